@@ -14,7 +14,7 @@ import { readAhead } from "./read-ahead.ts";
 
 /** A table's log objects, in the store or behind a cache. */
 export interface LogObjects {
-  /** Up to and with the key `from`, newest first. */
+  /** Lists the log objects up to and including the key `from`, newest first. */
   listBackwards(from: string, call: StoreCall): AsyncIterable<ListedLog>;
   /** @throws OperatingError ArchiveDamaged, also if the object is missing. */
   readHeader(key: string, call: StoreCall): Promise<LogHeader>;
@@ -29,24 +29,27 @@ export interface BackwardQuery {
   readonly from: string;
   /** Objects up to this time are not read. */
   readonly afterMs?: number;
-  /** A damaged or missing object is skipped, unless this throws. */
+  /** Called for each damaged or missing object. The object is then skipped, unless the callback throws. */
   readonly onDamage?: (error: OperatingError) => void;
 }
 
 export interface ChainQuery<Start extends ChainStart> extends Omit<BackwardQuery, "afterMs"> {
-  /** By slot: where its chain ends, and the places at which it may begin. */
+  /** Both are indexed by slot. A slot's chain ends at its position in `ends`, and may begin at any of its `starts`. */
   readonly ends: readonly LogPosition[];
   readonly starts: readonly (readonly Start[])[];
-  /** A missing entry is searched for back to this time. Without it, the search ends where the checkpoints have long lacked it. */
+  /**
+   * The search for a missing entry goes back to this time. By default, the search ends once the checkpoints have been behind that
+   * entry for LOG_MARGIN_MS.
+   */
   readonly oldestMs?: number;
   readonly onHeader?: (object: HeadedObject) => void;
 }
 
 export interface BrokenChain {
   readonly slot: number;
-  /** The entry before the part that was found. */
+  /** The entry that directly precedes the part of the chain that was found. */
   readonly needed: LogPosition;
-  /** The chain does not lead through any of the slot's starts. Otherwise the archive lacks `needed`. */
+  /** True if the chain has bypassed all of the slot's starts. False if the archive lacks the entry `needed`. */
   readonly hasPassed: boolean;
 }
 
@@ -54,7 +57,7 @@ export interface FoundChains<Start extends ChainStart> {
   /** Undefined if a chain is broken. */
   readonly chains: Chains<Start> | undefined;
   readonly broken: readonly BrokenChain[];
-  /** What was found, also of the broken chains. Oldest first. */
+  /** The log objects that were found, including those of broken chains. Oldest first. */
   readonly logs: readonly ChainLog[];
 }
 
@@ -69,7 +72,7 @@ export function storedLogs(store: ObjectStore, folder: string): LogObjects {
   };
 }
 
-/** It reads further ahead the longer it goes, so a short walk makes no request in vain. */
+/** Yields the log objects with their headers, newest first. The read-ahead grows gradually, so a short walk wastes no requests. */
 export async function* readBackwards(
   logs: LogObjects,
   { from, afterMs = -1, onDamage }: BackwardQuery,
@@ -103,7 +106,7 @@ export async function followChains<Start extends ChainStart>(
       return { slot, needed, hasPassed: (starts[slot] ?? []).every(isPassed) };
     });
   const listSought = () => listBroken().filter(({ hasPassed }) => !hasPassed);
-  /** By slot, the time of the object since which the checkpoints are before the needed entry. */
+  /** By slot, the time of the object at which the walk began to see only checkpoints that are behind the needed entry. */
   const lackingMs = new Map<number, number>();
   for await (const object of listSought().length > 0 ? readBackwards(logs, query, call) : []) {
     const { key, timeMs, header } = object;
@@ -112,7 +115,8 @@ export async function followChains<Start extends ChainStart>(
     const hopeful = listSought().filter(({ slot, needed }) => {
       if (comparePositions(header.slots[slot]?.position ?? needed, needed) >= 0) lackingMs.delete(slot);
       else if (!lackingMs.has(slot)) lackingMs.set(slot, timeMs);
-      // A second archiver may have stored the entry this long before the first one's checkpoint lacks it.
+      // Search LOG_MARGIN_MS further back: a second archiver may have stored the entry while the first archiver's checkpoints
+      // still lacked it.
       return timeMs >= (oldestMs ?? (lackingMs.get(slot) ?? 0) - LOG_MARGIN_MS);
     });
     if (hopeful.length === 0) break;

@@ -10,7 +10,7 @@ import { baseDoneKey, basePartKey, basesFolder, parseStamp } from "./names.ts";
 const BASE_OBJECT = /^(\d{5})\/([^/]+)\/(\d{6}|done\.json)$/;
 
 export interface ScannedBase extends ListedBase {
-  /** The archiver process that wrote it. */
+  /** The run id of the archiver process that wrote the copy. */
   readonly run: string;
   /** The size of done.json. Undefined for an incomplete copy. */
   doneBytes: number | undefined;
@@ -18,7 +18,7 @@ export interface ScannedBase extends ListedBase {
   readonly partBytes: number[];
 }
 
-/** By slot, and each slot's oldest first. Files that are not ours are skipped. */
+/** Returns the table's base copies, sorted by slot and then oldest first. Skips files that do not belong to the archive. */
 export async function scanBases(store: ObjectStore, table: string, call?: StoreCall): Promise<ScannedBase[]> {
   const prefix = basesFolder(table);
   const bases = new Map<string, ScannedBase>();

@@ -1,4 +1,7 @@
-/** Which tables an archive has, and which moments of each can be restored. A damaged object hides no other table. */
+/**
+ * Finds the tables of an archive, and the restorable moments of each.
+ * A damaged object of one table does not hide the other tables.
+ */
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { listSome } from "../../node/base/text/list-some.ts";
@@ -27,11 +30,11 @@ export interface Catalog {
 export interface NewestLog {
   /** The newest log object with a readable header. Its windows are those of the table. */
   readonly log: { readonly key: string; readonly header: LogHeader } | undefined;
-  /** One error for each newer log object. */
+  /** One error for each damaged log object that is newer than `log`. */
   readonly damage: readonly OperatingError[];
 }
 
-/** A list for a message, which names only the first few. */
+/** Formats a list of names for a message. Only the first few are shown. */
 export function nameSome(names: readonly string[], separator = ", "): string {
   return listSome([...new Set(names)], { max: MAX_NAMED, separator });
 }
@@ -39,7 +42,7 @@ export function nameSome(names: readonly string[], separator = ", "): string {
 async function readEntry(store: ObjectStore, folder: string, call: StoreCall): Promise<CatalogTable | undefined> {
   const table = await readTable(store, folder, call);
   if (table !== undefined) return { folder, table };
-  // Retention deletes table.json after the log, so a folder without both is being deleted.
+  // Retention deletes table.json after the log. So a missing table.json is damage only if log objects remain.
   for await (const _ of listLogs(store, folder, { ...call, pageSize: 1 })) throw missingObject(tableKey(folder));
   return undefined;
 }

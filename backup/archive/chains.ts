@@ -1,6 +1,6 @@
 /**
- * Finds what restores a moment: a base copy of each slot, and the runs that follow it. It reads only headers and
- * documents. A damaged or missing object matters only if a chain cannot do without it.
+ * Finds the objects needed to restore a moment: a base copy of each slot, and the runs of log entries that follow it.
+ * Only headers and documents are read. A damaged or missing object is an error only if a slot's chain needs it.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -44,16 +44,16 @@ interface SlotSearch {
   readonly end: SlotEnd | undefined;
 }
 
-/** Whether the chain is known to pass this copy, so that it needs no older one. */
+/** Whether this base copy is known to lie on the slot's chain. If so, no older copy is needed. */
 function isOnChain({ copy: { timeMs, position } }: StoredBase, { checkpoint, end }: SlotSearch): boolean {
   const isOfCheckpoint = timeMs === checkpoint.base.timeMs && position.index === checkpoint.base.index;
   if (end === undefined) return isOfCheckpoint;
-  // A failover may have taken the checkpoint's chain away from the end.
+  // After a failover, the chain that leads to the checkpoint may no longer contain `end`.
   const passesEnd = checkpoint.position.term === end.position.term && checkpoint.position.index >= end.position.index;
   return timeMs === end.baseMs || position.term === end.position.term || (isOfCheckpoint && passesEnd);
 }
 
-/** The copies up to the moment, back to one that is known to be on the chain. */
+/** Reads the slot's base copies up to the moment, newest first. Stops at the first copy that is known to be on the chain. */
 async function readCandidates(store: ObjectStore, slot: SlotSearch, search: Search): Promise<StoredBase[]> {
   const candidates: StoredBase[] = [];
   for (const one of slot.listed.toReversed()) {
@@ -70,11 +70,14 @@ async function readCandidates(store: ObjectStore, slot: SlotSearch, search: Sear
 export interface SlotBases {
   /** The copies at which the slot's walk may end, newest first. */
   readonly candidates: readonly StoredBase[];
-  /** The one that is on the chain without a walk to prove it. */
+  /** The candidate that is known to be on the chain even without walking the log. */
   readonly certain: StoredBase | undefined;
 }
 
-/** The base copies of one slot that may restore the moment. @param checkpoint the slot's, in the moment's log object. */
+/**
+ * Returns the base copies of one slot from which the moment may be restored.
+ * @param checkpoint the slot's checkpoint in the moment's log object.
+ */
 export async function findSlotBases(
   store: ObjectStore,
   {

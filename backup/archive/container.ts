@@ -64,14 +64,14 @@ function assertKnown(key: string, { format, level }: { readonly format: number; 
   });
 }
 
-/** WebCrypto would hash on the thread pool, but its copy of the input costs more than the hash. */
+/** Hashes synchronously. WebCrypto would use the thread pool, but copying the input for it costs more than the hash. */
 function sha256(bytes: Buffer): Buffer {
   return createHash("sha256").update(bytes).digest();
 }
 
 async function packSection(plain: Buffer): Promise<{ stored: Buffer; section: ValueOf<typeof SECTION> }> {
   const stored = await promisify(zstdCompress)(plain, {
-    // One chunk makes one job for the thread pool.
+    // Make the output fit into one chunk, so that compression is a single job for the thread pool.
     chunkSize: plain.length + (plain.length >> 7) + 1024,
     params: { [constants.ZSTD_c_compressionLevel]: ZSTD_LEVEL },
   });
@@ -105,7 +105,7 @@ function readPrefix(kind: ContainerKind, { key, bytes }: StoredObject): ValueOf<
   return prefix;
 }
 
-/** How many of the object's first bytes `unpackHeader` needs. `object` must have at least its first 137. */
+/** Returns how many of the object's first bytes `unpackHeader` needs. `object` must contain at least the first 137 bytes. */
 export function headerEndOf(kind: ContainerKind, object: StoredObject): number {
   return PREFIX_BYTES + readPrefix(kind, object).header.storedBytes;
 }

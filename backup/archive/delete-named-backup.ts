@@ -10,7 +10,7 @@ import { readAhead } from "./read-ahead.ts";
 
 export interface NamedDeletion {
   readonly name: string;
-  /** Absent: the only cluster that has a backup of this name. */
+  /** Defaults to the only cluster that has a backup of this name. */
   readonly clusterId?: string | undefined;
   readonly mayBeMissing: boolean;
 }

@@ -37,7 +37,10 @@ export class Deleter {
     this.#call = call;
   }
 
-  /** Oldest first, because a lock ends for those first. A copy's done.json goes before its parts. */
+  /**
+   * Deletes base copies oldest first, because a bucket's locks expire in that order.
+   * A copy's done.json is deleted before its parts.
+   */
   async deleteBases(bases: readonly ScannedBase[]): Promise<void> {
     for (const base of bases.toSorted((a, b) => a.timeMs - b.timeMs)) {
       if (base.doneBytes !== undefined) await this.delete({ key: baseDoneKey(base.folder), sizeBytes: base.doneBytes });
@@ -50,7 +53,7 @@ export class Deleter {
     if (bytes !== undefined) await this.delete({ key, sizeBytes: bytes.length });
   }
 
-  /** Several at once. */
+  /** Deletes the objects, several in parallel. */
   async deleteAll(objects: Iterable<Doomed> | AsyncIterable<Doomed>): Promise<void> {
     for await (const _ of readAhead(objects, PARALLEL_DELETES, (object) => this.delete(object)));
   }

@@ -46,7 +46,7 @@ export function missingObject(key: string): OperatingError {
   });
 }
 
-/** Gives an ArchiveDamaged error as a value, for callers that go on without the object. Other errors are thrown. */
+/** Returns an ArchiveDamaged error as a value, for callers that can continue without the object. Other errors are thrown. */
 export async function orDamage<T>(reading: Promise<T>): Promise<T | OperatingError> {
   try {
     return await reading;
@@ -56,7 +56,7 @@ export async function orDamage<T>(reading: Promise<T>): Promise<T | OperatingErr
   }
 }
 
-/** @throws OperatingError ArchiveDamaged if it is missing. */
+/** @throws OperatingError ArchiveDamaged if the object is missing. */
 export async function readObject(store: ObjectStore, key: string, call?: StoreCall): Promise<StoredObject> {
   const bytes = await store.get(key, call);
   if (bytes === undefined) throw missingObject(key);
@@ -81,7 +81,10 @@ export async function listTableFolders(store: ObjectStore, clusterId: string, ca
   return names.filter((name) => TABLE_FOLDER.test(name)).map((name) => `${clusterId}/${name}/`);
 }
 
-/** Reads table.json or a later description. Like all readers here, it gives undefined if that is missing, and throws if it is damaged. */
+/**
+ * Reads table.json or a later description of the table. Like all document readers here, it returns undefined for a missing
+ * document and throws for a damaged one.
+ */
 export async function readDescription(
   store: ObjectStore,
   { folder, key }: { readonly folder: string; readonly key: string },
@@ -94,7 +97,7 @@ export async function readDescription(
   return table;
 }
 
-/** The descriptions that followed table.json, oldest first. */
+/** Lists the table's descriptions that were stored after table.json, oldest first. */
 export async function listSettings(
   store: ObjectStore,
   folder: string,
@@ -107,7 +110,10 @@ export async function listSettings(
   });
 }
 
-/** The newest description that can be read. It needs table.json, and skips damaged later ones, since no replay needs those. */
+/**
+ * Returns the table's newest readable description, or undefined if table.json is missing.
+ * Damaged later descriptions are skipped, because replaying the log does not need them.
+ */
 export async function readTable(
   store: ObjectStore,
   folder: string,
@@ -135,7 +141,7 @@ export function readNamedBackup(store: ObjectStore, key: string, call?: StoreCal
   return readDocument(store, { key, schema: namedBackupSchema }, call);
 }
 
-/** Oldest first. */
+/** Lists the base copies of one slot, oldest first. */
 export async function listBasesOfSlot(
   store: ObjectStore,
   { table, slot }: { readonly table: string; readonly slot: number },
@@ -159,7 +165,10 @@ export async function listBases(
   return new Map(await Array.fromAsync(readAhead(names, SMALL_READS, listSlot)));
 }
 
-/** Undefined for a copy that is incomplete: it is being written or deleted, or was abandoned. */
+/**
+ * Reads a base copy's done.json. Returns undefined if the copy is incomplete: it is being written, is being deleted, or was
+ * abandoned.
+ */
 export async function readBase(
   store: ObjectStore,
   listed: ListedBase,

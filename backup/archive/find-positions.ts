@@ -14,7 +14,7 @@ import { LOG_MARGIN_MS } from "./log-reader.ts";
 import { entriesOfRun, type LogHeader, unpackLog } from "./objects.ts";
 
 class PositionSearch {
-  /** By slot. */
+  /** The positions found so far, indexed by slot. */
   readonly found: (LogPosition | undefined)[];
   readonly #wanted: readonly SlotPosition[];
 
@@ -53,8 +53,9 @@ class PositionSearch {
 }
 
 /**
- * Searches from `place.logKey` back to the time at which the positions were the ends of their logs.
- * @returns by slot, undefined for an entry that the archive does not have.
+ * Searches the log backwards for `positions`, starting at `logKey`.
+ * The search ends LOG_MARGIN_MS before `timeMs`, the time at which the slots' logs ended at those positions.
+ * @returns each slot's position with its CRC, or undefined for an entry that the archive does not have.
  * @throws OperatingError ArchiveDamaged, ArchiveTooNew, or an error of the store.
  */
 export async function findPositions(

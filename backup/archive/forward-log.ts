@@ -7,7 +7,7 @@ import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type ListedLog, LOG_MARGIN_MS, listLogs, listLogsBackwards } from "./log-reader.ts";
 import { lastLogKey, logKeyBefore, type Stamp } from "./names.ts";
 
-/** Every so many listings look for late objects, even if there is no sign of a second archiver. */
+/** One listing in this many also looks back for objects that were stored late, even without a sign of a second archiver. */
 const LOOK_BACK_LISTINGS = 30;
 
 /** Which objects have been read. It is plain data, and is never changed in place. */
@@ -38,7 +38,10 @@ export class ForwardLog {
     this.#folder = folder;
   }
 
-  /** No entry is later than its object. A reader begins one object before `sinceMs`, to notice if the next one is missing. */
+  /**
+   * Returns the mark from which to read all entries since `sinceMs`. Earlier objects have no such entries.
+   * The mark still includes the last earlier object, so that the reader notices if the next object is missing.
+   */
   async findStart(sinceMs: number, call: StoreCall): Promise<LogMark> {
     if (sinceMs <= 0) return { floorMs: 0, archivers: {} };
     const from = lastLogKey(this.#folder, sinceMs - 1);
@@ -47,7 +50,10 @@ export class ForwardLog {
     return { floorMs: sinceMs, archivers: {} };
   }
 
-  /** The objects that the mark lacks, up to the present end. It makes one listing, unless it meets a new archiver. */
+  /**
+   * Yields the log objects that `mark` does not record as read, up to the current end of the log.
+   * This takes one listing, unless a new archiver appears.
+   */
   async *listUnread(mark: LogMark, call: StoreCall): AsyncGenerator<ListedLog> {
     const list = (fromMs: number) =>
       listLogs(this.#store, this.#folder, { ...call, after: logKeyBefore(this.#folder, fromMs) });

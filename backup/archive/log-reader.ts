@@ -8,14 +8,14 @@ import { headerEndOf } from "./container.ts";
 import { logFolder, logKey, logKeyBefore, parseStamp, type Stamp } from "./names.ts";
 import { type LogHeader, unpackLogHeader } from "./objects.ts";
 
-/** A second archiver may store entries in an object whose key is this much earlier than the first one's. */
+/** When two archivers store the same entry, the times in their objects' keys may differ by this much. */
 export const LOG_MARGIN_MS = 600_000;
 /** Enough for the header of a table with some hundred slots. */
 const FIRST_READ_BYTES = 16 * 1024;
-/** A busy table has 150 objects in this time. */
+/** The time span of the first backward listing. A busy table stores 150 objects in this time. */
 const SPAN_MS = 300_000;
 const SPAN_GROWTH = 4;
-/** A backward listing takes longer spans until one has so many objects. */
+/** A backward listing widens its time span until a span contains this many objects. */
 const FULL_SPAN_OBJECTS = 4000;
 const MAX_TIME_MS = 10 ** 14 - 1;
 
@@ -35,7 +35,7 @@ export async function readLogHeader(store: ObjectStore, key: string, call?: Stor
   return bytes === undefined ? undefined : unpackLogHeader({ key, bytes });
 }
 
-/** The object's first bytes, at least up to the end of its header. It fails as `readLogHeader` does. */
+/** Returns the object's first bytes, at least up to the end of its header. Fails in the same way as `readLogHeader`. */
 export async function readLogStart(store: ObjectStore, key: string, call?: StoreCall): Promise<Buffer | undefined> {
   const bytes = await store.get(key, { ...call, maxBytes: FIRST_READ_BYTES });
   if (bytes === undefined) return undefined;
@@ -82,7 +82,7 @@ async function findEnd(
   return foundMs;
 }
 
-/** The log objects up to and with the key `from`, or all of them, newest first. */
+/** Lists the log objects newest first, starting with the key `from` if that is given. */
 export async function* listLogsBackwards(
   store: ObjectStore,
   table: string,

@@ -1,5 +1,5 @@
 /**
- * Finds what the archive shows about wrong clocks around a moment, and the log objects that a restore needs because of them
+ * Detects wrong clocks around a moment, and finds the additional log objects that a restore then needs
  * (docs/decisions/0058-restores-and-clocks.md). It does not use this machine's clock.
  */
 
@@ -15,10 +15,13 @@ import { lastLogKey, logKeyBefore, parseStamp } from "./names.ts";
 import type { LogHeader, LogRun } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";
 
-/** The search after a moment ends when so many objects have shown nothing: nearly three hours of a busy table. */
+/**
+ * The forward search from a moment ends after this many objects without a sign of a wrong clock.
+ * For a busy table, that is nearly three hours.
+ */
 const ORDINARY_OBJECTS = 5000;
 const FIRST_SUSPECTS = 64;
-/** A running archiver has stored a write after this time, also in a slow store. */
+/** A running archiver stores a write within this time, even if the store is slow. */
 const STORED_WITHIN_MS = 10_000;
 /** An archiver that starts again may store a few objects before it has fetched the entries that it missed. */
 const RESUMING_OBJECTS = 4;
@@ -28,14 +31,17 @@ export interface HeadedLog extends TimedLog {
 }
 
 export interface LastStoredLog extends HeadedLog {
-  /** The archiver or the store was down after this object, so writes from well before the time may be missing from it. */
+  /**
+   * True if the archiver or the store was down after this object. The object may then lack writes from well before the requested
+   * time.
+   */
   readonly isBeforeOutage: boolean;
 }
 
 interface Surroundings {
   readonly evidence: ClockEvidence;
   readonly newest: TimedLog;
-  /** The last objects before the moment, and those from it on. Both are oldest first. */
+  /** `earlier` has the last log objects before the moment, and `later` has the objects from the moment on. Both are oldest first. */
   readonly earlier: readonly TimedLog[];
   readonly later: readonly TimedLog[];
 }
@@ -46,7 +52,7 @@ async function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
   return taken;
 }
 
-/** The newest log object that is not after `timeMs`, or the newest of all. */
+/** Returns the newest log object that is not after `timeMs`. Without `timeMs`, returns the newest of all. */
 export async function findLastLog(
   store: ObjectStore,
   { folder, timeMs }: { readonly folder: string; readonly timeMs?: number },
@@ -115,7 +121,7 @@ export class LogTimes {
     return new LogTimes(store, { ...place, evidence, newest, earlier: earlier.reverse(), later }, call);
   }
 
-  /** What the user should know although the moment can be restored. */
+  /** Warnings for the user that do not prevent the restore. */
   get notes(): string[] {
     const { usualLeadMs } = this.#around.evidence;
     if (usualLeadMs <= MAX_CLOCK_OFFSET_MS) return [];
@@ -124,7 +130,7 @@ export class LogTimes {
     ];
   }
 
-  /** The listing of an object from the time on. */
+  /** Returns the listed log object with this key. Only the newest object and the objects from the requested time on are searched. */
   find(key: string): TimedLog | undefined {
     return [this.#around.newest, ...this.#around.later].find((log) => log.key === key);
   }
@@ -133,7 +139,7 @@ export class LogTimes {
     return this.#around.evidence.isAhead(log);
   }
 
-  /** The error for a time that means one moment by the table's time and another by the store's clock. */
+  /** Returns a ClockWrong error if the table's time and the store's clock disagree around the requested time. */
   findDoubt(table: string, startKey?: string): OperatingError | undefined {
     const { evidence, earlier, later } = this.#around;
     const { timeMs } = this.#place;
@@ -147,7 +153,10 @@ export class LogTimes {
     return new OperatingError("ClockWrong", `${problem}; ${remedy}`, { data: { timeMs, leadMs, key: log.key } });
   }
 
-  /** The newest object that the store had at the time, if it is complete and the store has taken another since. */
+  /**
+   * Returns the newest log object that the store had at the requested time.
+   * Returns undefined if its checkpoint is incomplete, or if no object was stored after it.
+   */
   async findStored(): Promise<LastStoredLog | undefined> {
     const { timeMs } = this.#place;
     const [store, place, call, { later }] = [this.#store, this.#place, this.#call, this.#around];
@@ -168,11 +177,14 @@ export class LogTimes {
     return undefined;
   }
 
-  /** A pause that an idle table could explain counts only if one of the `next` objects has a write from early in it. */
+  /**
+   * Whether archiving was down between this object and the requested time. A short pause may only mean that the table was idle.
+   * It counts as an outage only if one of the `next` objects has a write from early in the pause.
+   */
   async #isBeforeOutage({ storedMs = 0, header }: HeadedLog, next: readonly TimedLog[]): Promise<boolean> {
     const overdueMs = this.#place.timeMs - storedMs - STORED_WITHIN_MS;
     if (overdueMs <= 0 || overdueMs > IDLE_SEAL_MS) return overdueMs > 0;
-    // A slot's time runs at half speed after its clock was set back.
+    // Double the elapsed time, because a slot's time runs at half speed after its clock was set back.
     const isOverdue = ({ slot, firstMs }: LogRun) => {
       const elapsedMs = firstMs - (header.slots[slot]?.timeMs ?? 0);
       return elapsedMs >= 0 && 2 * elapsedMs < overdueMs;
@@ -182,8 +194,9 @@ export class LogTimes {
   }
 
   /**
-   * The last object after `start` with entries up to the time that `start` lacks. There are such entries if a slot's time has gone
-   * back: its leader's clock was ahead, it logged nothing then, and the next leader began at the right time.
+   * Returns the last log object after `start` that has new entries stamped at or before the requested time.
+   * Such entries exist if a slot's time has gone back. This happens when a leader whose clock is ahead logs nothing, and the next
+   * leader begins at the correct time.
    */
   async findLateEntries(start: { readonly key: string; readonly header: LogHeader }): Promise<HeadedLog | undefined> {
     const { later } = this.#around;
@@ -191,7 +204,7 @@ export class LogTimes {
     let found: HeadedLog | undefined;
     for await (const log of readAhead(suspects, SMALL_READS, (one) => this.#readIfLate(one, start.header)))
       found = log ?? found;
-    // An archiver that catches up needs several objects.
+    // Check the following objects too, because an archiver that is catching up spreads the late entries over several objects.
     for (const listed of later.filter(({ key }) => found !== undefined && key > found.key)) {
       const log = await this.#readIfLate(listed, start.header);
       if (log === undefined) break;
@@ -203,7 +216,8 @@ export class LogTimes {
   async #readIfLate(log: TimedLog, { slots }: LogHeader): Promise<HeadedLog | undefined> {
     const header = await orDamage(readLogHeader(this.#store, log.key, this.#call));
     if (header === undefined || header instanceof OperatingError) return undefined;
-    // A lagging archiver's entries look late if a failover has voided them, but its windows do not reach the time.
+    // Ignore an object whose windows end before the requested time. It comes from a lagging archiver, whose entries look late if
+    // a failover has voided them.
     if ((header.windows.at(-1)?.untilMs ?? 0) < this.#place.timeMs) return undefined;
     const isLate = header.runs.some(({ slot, previous, last, firstMs }) => {
       const { term = 0, index = 0 } = slots[slot]?.position ?? {};
@@ -213,14 +227,18 @@ export class LogTimes {
   }
 }
 
-/** The archiver adds a millisecond to the last key's time if the table's time has not passed that. */
+/**
+ * Whether the archiver had to force the object's time forward. If the table's time has not passed the previous key's time, the
+ * archiver uses that key's time plus 1 ms.
+ */
 function isForced(log: TimedLog, previous: TimedLog | undefined): boolean {
   return previous !== undefined && log.timeMs - previous.timeMs <= 1;
 }
 
 /**
- * The objects that may be the last with entries from after a step back. Reading all would take hours, so these are the first
- * ones, the last, and those beside a sign of trouble: a forced time, a pause by either clock, or a new archiver.
+ * Returns the log objects to check for entries written after a slot's time went back. Reading all objects would take hours.
+ * The selection is the first FIRST_SUSPECTS objects, the last object, and the neighbours of each anomaly.
+ * An anomaly is a forced time, a pause by either clock, or a new archiver.
  */
 function listSuspects(logs: readonly TimedLog[]): TimedLog[] {
   const runs = new Set<string | undefined>();

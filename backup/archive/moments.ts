@@ -1,7 +1,7 @@
 /**
- * Resolves a table's name and a time, a backup's name or "latest" to the log object from which a restore starts.
- * Several clusters may have a table of one name, and so may one cluster that deleted a table and created it again. The
- * moment chooses among them. It never chooses between clusters that both have the moment.
+ * Finds the log object from which a table's restore starts, given a time, a backup's name or "latest".
+ * Several archived tables may share a name: they are from different clusters, or the table was deleted and recreated. The table
+ * that has the requested moment is chosen. If several clusters have that moment, the request is refused as ambiguous.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -36,24 +36,30 @@ const COVERING_READS = 4;
 export interface MomentQuery {
   readonly table: string;
   readonly clusterId?: string | undefined;
-  /** The cluster that restores, if the user has chosen none. Its table of this name is not replaced by another cluster's. */
+  /**
+   * The id of the restoring cluster, set if the user gave no `clusterId`.
+   * If this cluster has archived a table of this name, another cluster's table is refused.
+   */
   readonly ownClusterId?: string | undefined;
-  /** At most one of these two. Neither means the latest moment. */
+  /** At most one of `timeMs` and `backup` is set. Without either, the latest moment is restored. */
   readonly timeMs?: number | undefined;
   readonly backup?: string | undefined;
-  /** With `timeMs`. */
+  /** The clock that `timeMs` refers to. */
   readonly clock?: MomentClock | undefined;
 }
 
-/** What a journal keeps of a moment. Positions are too large for it, so it names the backup that has them. */
+/**
+ * A moment as the restore journal stores it. The slots' positions are too large for the journal, so `backup` names the backup
+ * that has them.
+ */
 export interface FixedMoment extends MomentPlace {
-  /** The positions are those of the log object. */
+  /** Set if the slots end at the checkpoint of the log object `logKey`. */
   readonly isCheckpoint?: true | undefined;
   readonly backup?: string | undefined;
 }
 
 export interface Moment extends FixedMoment, CatalogTable {
-  /** What the user should know about the choice. */
+  /** Messages for the user about how the moment was chosen. */
   readonly notes: readonly string[];
 }
 
@@ -144,7 +150,7 @@ function choose(candidates: readonly Candidate[], { table: name, timeMs }: Momen
   if (new Set(fitting.map(({ table }) => table.clusterId)).size > 1) throw ambiguous(name, fitting.map(describe));
   // Ids grow, so they say which table is the later one even if a clock was wrong.
   const [chosen] = fitting.toSorted((a, b) => b.table.id - a.table.id || endOf(b) - endOf(a));
-  // A damaged newest object may have had the moment, or a later "latest".
+  // A damaged object at the end of the log may have covered the requested time. It may also hide the true latest moment.
   const [damage] = candidates.flatMap((candidate) => candidate.damage);
   if (chosen !== undefined && (timeMs !== undefined || damage === undefined)) return chosen;
   const spans = nameSome(candidates.map(describe), "; ");
@@ -217,7 +223,10 @@ async function findPlace(store: ObjectStore, search: Search, call: StoreCall | u
   return { chosen, place: await (askedMs === undefined ? placeAtLatest : placeAtTime)(store, wanted, call) };
 }
 
-/** A new cluster has no table in the archive, so it may take another one's. */
+/**
+ * Throws if the moment is from another cluster although the restoring cluster has archived its own table of this name.
+ * A new cluster has archived no table, so it may restore another cluster's.
+ */
 function refuseForeign(
   moment: Moment,
   { tables, query }: { readonly tables: readonly CatalogTable[]; readonly query: MomentQuery },
@@ -265,7 +274,7 @@ export async function findMoment(store: ObjectStore, query: MomentQuery, call?: 
   return check({ ...place, table, notes });
 }
 
-/** The moment that `findMoment` gave earlier. */
+/** Loads a moment that `findMoment` returned earlier. */
 export async function momentAt(store: ObjectStore, place: FixedMoment, call?: StoreCall): Promise<Moment> {
   const table = await readTable(store, place.folder, call);
   if (table === undefined) throw missingObject(tableKey(place.folder));

@@ -41,11 +41,14 @@ const tableFieldsSchema = z.object({
   leaders: z.enum(["Spread", "Together"]),
   distribution: z.enum(["Hash", "Range"]).default("Hash"),
   orderedKeys: z.boolean().default(false),
-  /** Exactly in a Range table, oldest first. Ranges do not change yet, so there is one element, from time 0. */
+  /**
+   * The history of the table's ranges, oldest first. Present if and only if this is a Range table.
+   * Ranges do not change yet, so there is one element, from time 0.
+   */
   bounds: z.array(boundsSchema).min(1).optional(),
   /** The names of the users that ACL SETUSER has made, so that a restore can say which are missing. 0.3.0 stores none. */
   dynamicUsers: z.array(z.string().regex(USER_NAME_PATTERN)).max(MAX_USERS_OF_TABLE).optional(),
-  /** From feature level 5 on. */
+  /** Stored only from feature level 5 on. */
   readOnly: z.literal(true).optional(),
 });
 
@@ -70,10 +73,10 @@ export const baseCopySchema = z.object({
   /** Parts are numbered from 0. An empty slot has none. */
   partCount: countSchema,
   entryCount: countSchema,
-  /** The size of all keys and values, and of the parts as they are stored. */
+  /** `sizeBytes` is the size of all keys and values. `storedBytes` is the size of the parts in the store. */
   sizeBytes: countSchema,
   storedBytes: countSchema,
-  // The other fields are those of the snapshot's SnapshotBegin.
+  // The fields below come from the snapshot's SnapshotBegin message.
   position: z.object({ term: countSchema, index: countSchema, crc: countSchema }),
   nowMs: countSchema,
   ...keyCounts,
@@ -95,7 +98,7 @@ const savedTableSchema = z.object({
   folder: z.string(),
   /** The key of the log object from which a restore starts. */
   log: z.string(),
-  /** By slot, from feature level 4 on. Without it, a restore cuts the log by the backup's time. */
+  /** Each slot's last entry, stored from feature level 4 on. Without `ends`, a restore cuts the log at the backup's time. */
   ends: z.array(slotEndSchema).optional(),
 });
 export type SavedTable = z.infer<typeof savedTableSchema>;
@@ -106,7 +109,7 @@ export const namedBackupSchema = z.object({
   id: z.string().max(64),
   name: backupNameSchema,
   timeMs: countSchema,
-  /** The newest base copies of its tables as they are stored, plus the log since them before compression. */
+  /** The stored size of the tables' newest base copies, plus the uncompressed size of the log since those copies. */
   sizeBytes: countSchema,
   tables: z.array(savedTableSchema).max(MAX_TABLES),
 });
@@ -119,7 +122,7 @@ const SLOT_CHECKPOINT = record({
   timeMs: U64,
   /** The time of the first base copy from which the log leads to `position` without a gap. 0 while there is none. */
   sinceMs: U64,
-  /** The newest such copy, or all 0. */
+  /** The newest base copy from which the log leads to `position` without a gap. All fields are 0 if there is none. */
   base: record({ timeMs: U64, index: U64, sizeBytes: U64, storedBytes: U64 }),
 });
 export type SlotCheckpoint = ValueOf<typeof SLOT_CHECKPOINT>;
@@ -131,11 +134,14 @@ export type LogRun = ValueOf<typeof RUN>;
 const LOG_HEADER = record({
   /** The spans that can be restored, both ends included, oldest first. */
   windows: list(record({ fromMs: U64, untilMs: U64 })),
-  /** Entries archived since the newest round of base copies began. */
+  /** The size of the entries archived since the newest round of base copies began. */
   logBytes: U64,
-  /** By slot. */
+  /** The checkpoints, indexed by slot. */
   slots: list(SLOT_CHECKPOINT),
-  /** The body has their entries in this order. Those of one slot are in the order in which they were fetched. */
+  /**
+   * The runs of entries, in the order in which the body has them. The runs of one slot are in the order in which they were
+   * fetched.
+   */
   runs: list(RUN),
 });
 export type LogHeader = ValueOf<typeof LOG_HEADER>;
@@ -172,7 +178,7 @@ export function packLog(header: LogHeader, body: Buffer, level?: number): Promis
   return packContainer("log", { header: encode(LOG_HEADER, header), body }, level);
 }
 
-/** Needs the object only up to `headerEndOf`. */
+/** Decodes a log object's header. Needs the object's bytes only up to `headerEndOf`. */
 export async function unpackLogHeader(object: StoredObject): Promise<LogHeader> {
   return decode(LOG_HEADER, { key: object.key, bytes: await unpackHeader("log", object) });
 }
@@ -201,7 +207,7 @@ function readPlainEntry(input: ByteReader): SnapshotEntry {
   return { key: input.bytes(), value: input.bytes() };
 }
 
-/** As `unpackPart`, and checks that the object is that part of that copy. */
+/** Like `unpackPart`, but also checks that the object is part number `part` of `copy`. */
 export async function unpackPartOf(
   object: StoredObject,
   { copy, part }: { readonly copy: BaseCopy; readonly part: number },
@@ -213,7 +219,7 @@ export async function unpackPartOf(
   throw damagedObject(object.key, problem);
 }
 
-/** The entries are views, and can be walked once. */
+/** Decodes a part of a base copy. The entries are views into its body, and can be iterated only once. */
 export async function unpackPart(
   object: StoredObject,
   readEntry = readPlainEntry,

@@ -1,11 +1,12 @@
 /**
- * Retention: deletes from one cluster's folder what no window and no named backup needs (docs/formats/archive.md).
- * It may be interrupted after any delete, and two archivers may run it at once. It leaves files that are not ours.
+ * Retention: deletes the objects in one cluster's folder that no window and no named backup needs (docs/formats/archive.md).
+ * It may be interrupted after any delete, and two archivers may run it at once.
+ * Files that do not belong to the archive are left alone.
  *
- * A checkpoint names a base copy that its chain reaches, so a few headers show what is needed. That matters because the
- * newest copy before a moment may have been voided by a failover.
+ * The newest base copy before a moment is not always the needed one, because a failover may have voided it.
+ * Each checkpoint names a copy that its chain reaches, so a few headers show which copies are needed.
  *
- * A bucket's lock ends for older objects first. So each kind of object is deleted oldest first, up to the first refusal.
+ * A bucket's locks expire for older objects first. So each kind of object is deleted oldest first, up to the first refusal.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -38,18 +39,19 @@ import { logKey, logKeyBefore, namedBackupKey, parseStamp, type Stamp, tableKey 
 import { type LogHeader, type NamedBackup, packLog } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";
 
-/** A younger base copy without done.json may be one that a second archiver is writing. */
+/** A base copy without done.json counts as abandoned at this age. Until then, a second archiver may still be writing it. */
 export const ABANDONED_AFTER_MS = 86_400_000;
-/** At least so many headers are read at each end of the windows, to see those of a second archiver. */
+/** At least this many headers are read at each end of the windows, so that a second archiver's headers are seen too. */
 const SAMPLED_HEADERS = 16;
 
 export interface PruneOptions extends StoreCall {
   readonly clusterId: string;
-  /** Earlier moments need not stay restorable, once the newest log object no longer names them. */
+  /** Moments before this time may be pruned, once the windows of the newest log object no longer include them. */
   readonly horizonMs: number;
   /**
-   * No restore may begin for a moment before `beforeMs`, but one that has begun keeps its objects until `horizonMs` has passed it.
-   * `level` is the feature level of the object that ends a table's windows.
+   * Closes the moments before `beforeMs` to new restores. Their objects stay for running restores until `horizonMs` passes those
+   * moments.
+   * `level` is the feature level of the log object that ends a table's windows.
    */
   readonly withdrawal?: { readonly beforeMs: number; readonly level: number };
   readonly nowMs: number;
@@ -57,7 +59,7 @@ export interface PruneOptions extends StoreCall {
   readonly heldNames: ReadonlySet<string>;
   /** The folders of the tables that are being archived. */
   readonly archivedFolders: ReadonlySet<string>;
-  /** Kept by the caller from run to run. Without it, every table gets a pass. */
+  /** State that the caller keeps from run to run. Without it, no table is skipped. */
   readonly memory?: PruneMemory;
 }
 
@@ -68,7 +70,10 @@ interface Table {
   readonly bases: ReadonlyMap<number, readonly ScannedBase[]>;
 }
 
-/** The earliest time at which a copy replaces a slot's oldest one. A slot's next copy is not before `nowMs`. */
+/**
+ * Returns the earliest time at which a newer base copy supersedes some slot's oldest copy.
+ * A slot with only one copy counts as `nowMs`.
+ */
 function nextCopyMs(kept: readonly ScannedBase[], nowMs: number): number {
   const slots = Map.groupBy(kept, ({ slot }) => slot).values();
   return slots.reduce((least, copies) => Math.min(least, copies[1]?.timeMs ?? nowMs), nowMs);
@@ -98,7 +103,7 @@ class Pruner {
     });
     const backups: { readonly key: string; readonly backup: NamedBackup }[] = [];
     for await (const { key, backup } of readAhead(keys, SMALL_READS, read)) {
-      // Nothing shows what a damaged held backup needs, so nothing more may be deleted.
+      // If a held backup's document is damaged, the objects that it needs are unknown. So stop deleting.
       if (backup instanceof OperatingError && heldKeys.has(key)) throw backup;
       if (!(backup instanceof OperatingError || backup === undefined)) backups.push({ key, backup });
     }
@@ -117,11 +122,12 @@ class Pruner {
 
   async pruneArchivedTable(folder: string, named: readonly MomentPlace[], memory: TableMemory): Promise<PassResult> {
     const { nowMs } = this.#options;
-    // The header comes first: a base copy that is finished meanwhile is then in the listing, or after the horizon.
+    // Read the header before listing the copies. A base copy that finishes meanwhile is then either in the listing or after the
+    // horizon.
     const { log: newest } = await readNewestLog(this.#store, folder, { ...this.#call, nearMs: nowMs });
     const all = await scanBases(this.#store, folder, this.#call);
     keepOnly(memory.logAfterMs, new Set(all.map((base) => base.folder)));
-    // These may be younger than the retention, so a lock on them is not worth a word.
+    // Abandoned copies may be younger than the retention period, so a lock on them is not reported.
     const abandoned = all.filter((base) => base.doneBytes === undefined && base.timeMs < nowMs - ABANDONED_AFTER_MS);
     await isRefusedByLock(this.deleter.deleteBases(abandoned));
     if (newest === undefined) return { advanceMs: nowMs - this.#options.horizonMs, isLocked: false };
@@ -161,7 +167,7 @@ class Pruner {
     }
     if (newestMs >= horizonMs) return waitUntil(newestMs - horizonMs);
     const bases = await scanBases(this.#store, folder, this.#call);
-    // With table.json alone, a second archiver may just have begun.
+    // Keep a folder that has only table.json: a second archiver may just have begun to archive the table.
     if (newest === undefined && bases.length === 0) return waitUntil(Number.POSITIVE_INFINITY);
     const copiedMs = bases.reduce((most, { timeMs }) => Math.max(most, timeMs), Number.NEGATIVE_INFINITY);
     const advanceMs = copiedMs - Math.min(horizonMs, nowMs - ABANDONED_AFTER_MS);
@@ -169,7 +175,10 @@ class Pruner {
     return { advanceMs: Number.POSITIVE_INFINITY, isLocked: await isRefusedByLock(this.#deleteTable(folder, bases)) };
   }
 
-  /** Stores a last log object without windows, unless the newest has none. Its time postpones the table's deletion. */
+  /**
+   * Stores a final log object without windows, and returns whether it did.
+   * Does nothing if the newest object already has no windows. The new object's time postpones the table's deletion.
+   */
   async #endWindows(
     { folder, newest }: { readonly folder: string; readonly newest: string },
     { beforeMs, level }: NonNullable<PruneOptions["withdrawal"]>,
@@ -177,7 +186,8 @@ class Pruner {
     const header = await this.#readHeader(newest);
     if (header === undefined || header.windows.length === 0) return false;
     const key = logKey(folder, { ...(parseStamp(newest) as Stamp), timeMs: beforeMs });
-    // An archiver that continued the chains would open a window at their first base copies, which may be deleted.
+    // Reset `sinceMs`. Otherwise an archiver that resumed the chains would open a window at their first base copies, which may
+    // have been deleted.
     const slots = header.slots.map((checkpoint) => ({ ...checkpoint, sinceMs: 0 }));
     const bytes = await packLog({ ...header, slots, windows: [], runs: [] }, Buffer.alloc(0), level);
     await this.#store.put(key, bytes, this.#call);
@@ -185,7 +195,7 @@ class Pruner {
   }
 
   async #deleteTable(folder: string, bases: readonly ScannedBase[]): Promise<void> {
-    // One at a time and newest first, so that an archiver that takes the table up again continues an unbroken chain.
+    // Delete one object at a time, newest first. An archiver that resumes the table then finds an unbroken chain.
     for await (const log of listLogsBackwards(this.#store, folder, this.#call)) await this.deleter.delete(log);
     await this.deleter.deleteAll(await listSettings(this.#store, folder, this.#call));
     await this.deleter.deleteDocument(tableKey(folder));
@@ -198,8 +208,9 @@ class Pruner {
   }
 
   /**
-   * The time of the oldest log object that is kept for these copies. One archiver's copies of a slot have ascending
-   * `logAfterMs`, so only the first readable one of them is read.
+   * Returns the time from which log objects must be kept for these base copies.
+   * `logAfterMs` ascends among the copies that one archiver made of one slot.
+   * So only the first readable copy of each such series is read.
    */
   async #logStartOf({ memory }: Table, bases: readonly ScannedBase[]): Promise<number> {
     const readFirst = async (copies: readonly ScannedBase[]): Promise<number> => {
@@ -223,7 +234,10 @@ class Pruner {
     return header instanceof OperatingError ? undefined : header;
   }
 
-  /** One copy for each slot. If a chain is broken, all copies up to the moment, since the archive may be repaired. */
+  /**
+   * Returns the base copies that the moment needs, one for each slot.
+   * If a chain is broken, returns all copies up to the moment, because the archive may still be repaired.
+   */
   async #basesOfMoment({ bases, memory }: Table, moment: MomentPlace): Promise<ScannedBase[]> {
     const earlier = [...bases.values()].flat().filter(({ slot, timeMs }) => timeMs <= latestBaseMs(moment, slot));
     const times =
@@ -241,7 +255,10 @@ class Pruner {
     return earlier.filter(({ folder }) => folders.has(folder));
   }
 
-  /** For each slot, the oldest copy that the horizon or a checkpoint after it needs, and all later ones. */
+  /**
+   * Returns the base copies to keep for the windows. Each slot keeps its copies from the oldest one that the horizon or a later
+   * checkpoint needs.
+   */
   async #basesOfWindows(
     table: Table,
     { horizonMs, newest }: { readonly horizonMs: number; readonly newest: { key: string; header: LogHeader } },
@@ -277,7 +294,10 @@ class Pruner {
     return [...bases.values()].flat().filter((base) => base.timeMs >= (oldest.get(base.slot) ?? 0));
   }
 
-  /** A failover soon after the horizon may void the copy that serves the horizon, and fall back on an older one. */
+  /**
+   * Returns the keys of the log objects shortly after `after`. Their checkpoints may need an older base copy, if a failover
+   * voided the copy that serves the horizon.
+   */
   async #keysAfter(folder: string, after: string): Promise<string[]> {
     const untilMs = (parseStamp(after)?.timeMs ?? 0) + LOG_MARGIN_MS;
     const keys: string[] = [];
@@ -297,7 +317,7 @@ class Pruner {
 }
 
 /**
- * A lock that refuses a delete is no error. `options.memory` reports it.
+ * Runs retention once. A delete that a bucket's lock refuses is not an error, and is reported in `options.memory`.
  * @throws OperatingError ArchiveDamaged if a held backup's document is damaged, ArchiveTooNew, or an error of the store.
  */
 export async function prune(store: ObjectStore, options: PruneOptions): Promise<Pruned> {

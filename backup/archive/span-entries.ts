@@ -18,14 +18,14 @@ export interface SlotSpan extends EntrySpan {
 
 export interface SpanSearch extends StoreCall {
   readonly folder: string;
-  /** No object after this key has been read. */
+  /** The key at which the backward search starts. The caller has read no later object. */
   readonly from: string;
   readonly spans: readonly SlotSpan[];
   /** The order of the runs. The entries of one run are always oldest first. */
   readonly isNewestFirst: boolean;
 }
 
-/** A run of entries, or a slot whose entries since that time could not all be found. */
+/** Either a run of entries, or a report that some of the slot's entries since `lostFromMs` were not found. */
 export type SpanPart =
   | { readonly slot: number; readonly bodies: readonly Buffer[] }
   | { readonly slot: number; readonly lostFromMs: number };
@@ -33,7 +33,7 @@ export type SpanPart =
 /** @throws OperatingError ArchiveTooNew, or an error of the store. */
 export async function* readSpans(store: ObjectStore, search: SpanSearch): AsyncGenerator<SpanPart> {
   const bySlot = [...Map.groupBy(search.spans, ({ slot }) => slot).values()];
-  // One walk takes one span of each slot.
+  // A backward walk handles only one span of each slot, so further spans need further rounds.
   for (let round = 0; bySlot.some((spans) => round < spans.length); round++)
     yield* readRound(store, { ...search, spans: bySlot.flatMap((spans) => spans[round] ?? []) });
 }

@@ -1,11 +1,11 @@
-/** How an archived table divides and orders its keys, in the terms of a PikaTable, for the output of the verbs. */
+/** Describes how an archived table divides and orders its keys, in the terms of a PikaTable. Used in CLI output. */
 
 import { splitKeysOf } from "../../node/meta/tables/split-keys.ts";
 import { nameSome } from "./catalog.ts";
 import type { ArchivedTable } from "./objects.ts";
 
 export interface TableLayout extends Pick<ArchivedTable, "distribution" | "orderedKeys"> {
-  /** Exactly in a Range table: those that give a new table the same ranges. */
+  /** The split keys that give a new table the same ranges. Present if and only if this is a Range table. */
   readonly splitKeys?: readonly string[];
 }
 

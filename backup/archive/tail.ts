@@ -1,11 +1,12 @@
 /**
- * Reads a table's archived log forwards, and gives the entries of all slots in the order of their times. It only reads
- * the store, and goes on past damaged and missing objects.
+ * Reads a table's archived log forwards, and yields the entries of all slots in time order.
+ * It never writes to the store, and continues past damaged and missing objects.
  *
  * Invariants
- * 1. An entry is given once, and again if a failover brings it back. Those of a slot come in the order in which they were archived.
- * 2. An entry waits until all slots are complete up to its time. If a slot lags until MAX_WAITING_BYTES wait, the oldest
- *    are given anyway, and that slot's entries come late. Memory therefore does not grow with the log.
+ * 1. An entry is yielded once, and again if a failover brings it back.
+ *    A slot's entries come in the order in which they were archived.
+ * 2. An entry waits until all slots are complete up to its time. If more than MAX_WAITING_BYTES wait for a lagging slot, the
+ *    oldest entries are yielded anyway, and that slot's entries come late. Memory therefore does not grow with the log.
  * 3. An entry that a failover has voided is left out, or is followed by a `rewind` that covers it.
  */
 
@@ -20,19 +21,22 @@ import { entriesOfRun, type LogHeader, unpackLog } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";
 import { readSpans, type SlotSpan, type SpanPart } from "./span-entries.ts";
 
-/** Before compression, a log object has up to about 8 MiB. */
+/** How many log objects are read ahead. Each has up to about 8 MiB before compression. */
 const LOGS_AHEAD = 4;
 const MAX_WAITING_BYTES = 16 * 1024 * 1024;
-/** What a waiting entry counts for beside its body. */
+/** The memory that is counted for a waiting entry in addition to its body. */
 const ENTRY_OVERHEAD_BYTES = 512;
 
 export interface TailQuery<Value> {
   /** The table's folder. */
   readonly folder: string;
-  /** Both ends are included. */
+  /** The time range to read. Both ends are included. */
   readonly sinceMs: number;
   readonly untilMs: number;
-  /** What to keep of an entry's body (docs/formats/binlog.md), or undefined to skip it. It must not keep a view of the body. */
+  /**
+   * Extracts the value to keep from an entry's body (docs/formats/binlog.md), or returns undefined to skip the entry.
+   * The value must not be a view of the body.
+   */
   readonly select: (body: Buffer, header: EntryHeader) => Value | undefined;
 }
 
@@ -43,7 +47,7 @@ export interface TailEntry<Value> extends EntryPlace {
 }
 
 export type TailEvent<Value> =
-  /** One for each log object. The archive has all slots up to `completeMs`. */
+  /** Emitted once for each log object. The archive has the entries of all slots up to `completeMs`. */
   | { readonly kind: "entries"; readonly entries: readonly TailEntry<Value>[]; readonly completeMs: number }
   | ({ readonly kind: "rewind"; readonly slot: number } & Rewind)
   /** The archive lacks entries of this span, in at least one slot. */
@@ -126,7 +130,7 @@ class Merger<Value> {
     yield this.release(this.completeMs);
   }
 
-  /** Gives the waiting entries up to this time, and as many later ones as exceed the limit. */
+  /** Releases the waiting entries up to `untilMs`. Also releases later entries until at most MAX_WAITING_BYTES remain. */
   release(untilMs: number): TailEvent<Value> {
     const waiting = this.#waiting.sort((one, other) => one.timeMs - other.timeMs);
     let excessBytes = waiting.reduce((sum, { sizeBytes }) => sum + sizeBytes, -MAX_WAITING_BYTES);

@@ -9,11 +9,11 @@ import type { MomentPlace, SlotEnd } from "./core/named-place.ts";
 import { formatLead, type HeadedLog, isComplete, LogTimes } from "./log-times.ts";
 import type { LogHeader } from "./objects.ts";
 
-/** Whose time `--time` is: that of the table's log, or the store's. Without a choice, the two must agree. */
+/** The clock that `--time` refers to: the table's log or the store. If the user chooses neither, the two clocks must agree. */
 export type MomentClock = "table" | "store";
 
 export interface TimePlace extends MomentPlace {
-  /** The moment is all that the log object has, and `ends` are its positions. */
+  /** Set if the moment is the checkpoint of the log object. `ends` then has the checkpoint's positions. */
   readonly isCheckpoint?: true | undefined;
   readonly notes: readonly string[];
 }
@@ -36,7 +36,10 @@ export function endsOfCheckpoint({ slots }: LogHeader): SlotEnd[] {
   return slots.map(({ position, base }) => ({ position, baseMs: base.timeMs }));
 }
 
-/** Its time decides only which keys had expired, so it is the earlier of the table's and the store's. */
+/**
+ * Returns the moment at the log object's checkpoint. Its `timeMs` decides only which keys had expired, and is the earlier of the
+ * table's time and the store's time.
+ */
 function placeAtCheckpoint(folder: string, log: HeadedLog, note: string): TimePlace {
   const timeMs = log.timeMs - Math.max(0, leadOf(log));
   return { folder, timeMs, logKey: log.key, ends: endsOfCheckpoint(log.header), isCheckpoint: true, notes: [note] };
@@ -59,7 +62,11 @@ export async function placeAtTime(
   return { folder, timeMs, logKey: (late ?? start).key, notes: times?.notes ?? [] };
 }
 
-/** The end of the window. If a clock was ahead, later writes may have earlier times or lie beyond that end, so it takes them all. */
+/**
+ * Returns the latest moment, which is normally the end of the window.
+ * If a clock was ahead, later writes may have earlier times or lie beyond that end.
+ * The moment is then the newest checkpoint, which includes all those writes.
+ */
 export async function placeAtLatest(
   store: ObjectStore,
   { folder, name, timeMs, start, newest }: Wanted & { readonly newest: Log },
@@ -89,13 +96,14 @@ export async function placeAtLatest(
 
 export interface StorePlace {
   readonly place: TimePlace;
-  /** Set if the place is too long before the time to stand for it. */
+  /** Set if an outage puts `place` too long before the requested time. */
   readonly refusal: OperatingError | undefined;
 }
 
 /**
- * All that the store had of the table at that time by its own clock.
- * Undefined if that is not restorable, or if the store has taken nothing since, so that more may be on its way.
+ * Returns the moment that includes everything that the store had of the table at `timeMs`, by the store's clock.
+ * Returns undefined if that moment is not restorable. Also returns undefined if nothing was stored since, because an upload may
+ * be in flight.
  */
 export async function placeByStore(
   store: ObjectStore,
@@ -117,7 +125,7 @@ function inOutage(
   name: string,
   { timeMs, storedMs }: { readonly timeMs: number; readonly storedMs: number },
 ): OperatingError {
-  // The store's times may be whole seconds.
+  // Round up, because the store may report its times in whole seconds.
   const beforeMs = 1000 * (Math.floor(storedMs / 1000) + 1);
   const problem = `the store took nothing of table ${name} in the ${Math.round((timeMs - storedMs) / 1000)} s before ${formatTime(timeMs)}, so a restore by its clock would lack the writes of that period`;
   const remedy = `pass --time ${formatTime(beforeMs)} to restore the state before it, or --clock table to cut the log by the table's own time (in spec.restore, time and clock: Table)`;

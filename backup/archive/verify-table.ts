@@ -1,6 +1,6 @@
 /**
- * Reads all complete base copies and all log objects of a table, and finds which moments a restore would reach.
- * An archiver may run meanwhile: what it adds is not read, and what its retention deletes is not reported.
+ * Reads all complete base copies and all log objects of a table, and finds which moments can be restored.
+ * An archiver may run meanwhile. Its new objects are not read, and the objects that its retention deletes are not reported.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -21,17 +21,17 @@ import { type NamedBackup, unpackLogHeader } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";
 
 const PARALLEL_READS = 8;
-/** More problems than these are only counted. */
+/** Problems beyond this number are counted but not listed. */
 const MAX_PROBLEMS = 1000;
 
 export interface ArchiveProblem {
-  /** The object, or the nearest name that is known. */
+  /** The object's key, or the closest known name if the key is unknown. */
   readonly key: string;
   readonly problem: string;
 }
 
 export interface TableVerdict {
-  /** The two parts of the table's windows. */
+  /** `restorable` and `lost` together make up the table's windows. */
   readonly restorable: Spans;
   readonly lost: Spans;
   readonly backups: readonly { readonly name: string; readonly timeMs: number; readonly isRestorable: boolean }[];
@@ -40,12 +40,15 @@ export interface TableVerdict {
 }
 
 export interface VerifyOptions extends CatalogTable, StoreCall {
-  /** The named backups of its cluster. */
+  /** The named backups of the table's cluster. */
   readonly backups: readonly NamedBackup[];
   readonly onRead: (sizeBytes: number) => void;
-  /** The moments to judge. Default: the windows of the newest log object, without what retention removes meanwhile. */
+  /** The moments to verify. Default: the windows of the newest log object, minus the moments that retention removes meanwhile. */
   readonly windows?: Spans;
-  /** Reads only these parts and log objects whole, and judges the others by listings and headers. Default: it reads all. */
+  /**
+   * If set, only the parts and log objects with these keys are read in full.
+   * The other objects are checked by listings and headers.
+   */
   readonly onlyBodiesOf?: ReadonlySet<string>;
 }
 
@@ -56,7 +59,7 @@ interface NamedWalk {
   isStarted: boolean;
 }
 
-/** The time that stands for a backup in a walk: none of its base copies is later. */
+/** Returns the time that represents a named backup in a CoverageWalk. None of the backup's base copies is later. */
 function walkTimeOf({ timeMs, ends }: MomentPlace): number {
   return ends?.reduce((latest, { baseMs = 0 }) => Math.max(latest, baseMs), 0) ?? timeMs;
 }
@@ -75,7 +78,10 @@ class TableCheck {
   readonly #bases = new Map<number, CheckedBase[]>();
   /** `slot/time` of each copy that has a done.json. */
   readonly #done = new Set<string>();
-  /** The copies without one that checkpoints name, and the latest moment for which they do. */
+  /**
+   * The base copies that a checkpoint names but that have no done.json.
+   * `untilMs` is the latest moment whose checkpoint names the copy.
+   */
   readonly #absent = new Map<string, { readonly slot: number; readonly timeMs: number; readonly untilMs: number }>();
 
   constructor(store: ObjectStore, options: VerifyOptions) {
@@ -143,7 +149,7 @@ class TableCheck {
     }
   }
 
-  /** Undefined if retention deleted it meanwhile. */
+  /** Checks the parts of a base copy. Returns undefined if retention deleted the copy meanwhile. */
   async #checkBase(base: StoredBase): Promise<CheckedBase | undefined> {
     const { folder, copy } = base;
     const check = async (part: number) => {
@@ -245,7 +251,7 @@ class TableCheck {
     }
   }
 
-  /** Nothing if retention deleted the backup meanwhile. */
+  /** Returns the result for one named backup, or an empty list if retention deleted the backup meanwhile. */
   async #judge({ backup, place, walk, isStarted }: NamedWalk): Promise<TableVerdict["backups"]> {
     const { name, timeMs } = backup;
     if (covers(walk.restorable, walkTimeOf(place))) return [{ name, timeMs, isRestorable: true }];
@@ -257,7 +263,10 @@ class TableCheck {
   }
 }
 
-/** @throws OperatingError ArchiveTooNew, or an error of the store. Damage is in the verdict. */
+/**
+ * Verifies one table. Damage is reported in the result, not thrown.
+ * @throws OperatingError ArchiveTooNew, or an error of the store.
+ */
 export function verifyTable(store: ObjectStore, options: VerifyOptions): Promise<TableVerdict> {
   return new TableCheck(store, options).run();
 }

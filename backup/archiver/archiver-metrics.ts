@@ -1,4 +1,7 @@
-/** The archiver's own metrics. The manager has those about the restorable window, since it also sees a dead archiver. */
+/**
+ * The archiver's own metrics. The manager exports the metrics of the restorable window, so that they exist even while the
+ * archiver is down.
+ */
 
 import type { Metrics } from "../../node/base/metrics.ts";
 import type { Archiver } from "./archiver.ts";

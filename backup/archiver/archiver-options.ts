@@ -1,4 +1,4 @@
-/** The options of `pika backup run`: apart from its process, so that the command line need not load that. */
+/** The options of `pika backup run`. They have their own file so that the CLI can parse them without loading the archiver. */
 
 import { LOG_LEVEL, type OptionTable } from "../../node/base/options.ts";
 import { storeOptions } from "../store/store-options.ts";

@@ -14,7 +14,7 @@ import { NodeLinks } from "./node-links.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
-/** Less than a supervisor waits before it kills the process. */
+/** The time allowed for storing the last entries. It is shorter than a supervisor waits before killing the process. */
 const FINISH_MS = 10_000;
 
 /** Archives until the signal aborts. @throws OperatingError when it cannot start. */

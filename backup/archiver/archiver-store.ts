@@ -1,12 +1,13 @@
 /**
- * The store as the archiver writes to it. It counts uploads, and lets a PUT be repeated after its reply was lost:
- * a bucket that refuses overwrites refuses the repetition, although it has the object.
+ * Wraps the store for the archiver. The wrapper counts uploads, and makes a PUT safe to retry after a lost reply.
+ * A bucket that forbids overwrites refuses such a retry. The PUT still counts as successful if the stored object has the same
+ * bytes.
  */
 
 import { codeOf } from "../../node/base/errors.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 
-/** A store answers with the second code if the credentials may create objects but not replace them. */
+/** A store answers with `StoreAccessDenied` if the credentials may create objects but not replace them. */
 const OVERWRITE_REFUSALS: ReadonlySet<string | undefined> = new Set(["ObjectLocked", "StoreAccessDenied"]);
 
 export function createArchiverStore(store: ObjectStore, countUpload: (sizeBytes: number) => void): ObjectStore {
@@ -15,7 +16,7 @@ export function createArchiverStore(store: ObjectStore, countUpload: (sizeBytes:
       await store.put(key, bytes, call);
     } catch (error) {
       if (!OVERWRITE_REFUSALS.has(codeOf(error))) throw error;
-      // If the read fails too, the refused write is the error that explains more.
+      // If the read fails too, throw the write's error, which is more informative.
       const stored = await store.get(key, call).catch(() => undefined);
       if (!stored?.equals(bytes)) throw error;
     }

@@ -36,16 +36,19 @@ const BACKLOG_BYTES = 32 * 1024 * 1024;
 const MAX_COPIES = 6;
 const MAX_PART_UPLOADS = 4;
 const PRUNE_MS = 3_600_000;
-/** An attempt of the retention makes a hundred requests, so it is repeated slowly after a problem that only a person can fix. */
+/**
+ * The longest backoff of retention after errors that only a person can fix.
+ * It is long because each attempt makes about a hundred requests.
+ */
 const PRUNE_RETRY_MS = { StoreAccessDenied: 600_000, ArchiveDamaged: 600_000, ArchiveTooNew: 600_000 };
 
 export interface ArchiverOptions {
-  /** See Stamp. */
+  /** The random id of this archiver process. See `Stamp`. */
   readonly run: string;
   readonly retentionMs: number;
   /** How often the whole archive is read and checked; 0 for never. */
   readonly verifyPeriodMs: number;
-  /** How long a table that is no longer archived, or an archiver that stops, may take to store the last entries. */
+  /** The time allowed for storing a table's last entries, when the archiver stops or the table is no longer archived. */
   readonly finishMs: number;
   readonly nextCopyMs: ArchiverContext["nextCopyMs"];
 }
@@ -82,11 +85,11 @@ export class Archiver {
   readonly #retention: Retention;
   readonly #pruneMemory = new PruneMemory();
   readonly #notices: BucketNotices;
-  /** By folder. One that is stopping stays until it has ended, so that a table never has two. */
+  /** The table archivers, by folder. A stopping archiver stays here until it has ended, so that a table never has two. */
   readonly #tables = new Map<string, RunningTable>();
   readonly #failed = Promise.withResolvers<never>();
   #topology: Topology | undefined;
-  /** From the manager's last reply. */
+  /** The named backups that the manager requested in its last reply. */
   #wanted: readonly WantedBackup[] | undefined;
   #pruneCancel: AbortController | undefined;
 
@@ -123,7 +126,7 @@ export class Archiver {
     this.#notices = new BucketNotices(deps);
   }
 
-  /** What it waits for before it can work. */
+  /** The reasons why the archiver is not ready. Empty once it has a topology. */
   get unready(): readonly string[] {
     return this.#topology === undefined ? [this.#reports.problem?.message ?? "waiting for a manager"] : [];
   }
@@ -147,7 +150,7 @@ export class Archiver {
     };
   }
 
-  /** Archives until the signal aborts and the nodes that stop too have gone, and then stores the last entries. */
+  /** Archives until the signal aborts. Then waits for any nodes that are stopping too, and stores the last entries. */
   async run(signal: AbortSignal): Promise<void> {
     const ended = new AbortController();
     const running = ended.signal;
@@ -206,7 +209,7 @@ export class Archiver {
     }
     for (const [folder, table] of byFolder) {
       if (this.#tables.has(folder)) continue;
-      // The retention must not treat it as a table that is no longer archived.
+      // Cancel a running retention pass, which would treat this table as no longer archived.
       this.#pruneCancel?.abort();
       logger.info({ table: table.name, folder }, "archiving a table");
       const archiver = new TableArchiver(table, this.#context, this.#guard.shared);
@@ -238,7 +241,7 @@ export class Archiver {
     }
   }
 
-  /** False where it cannot know yet what must be kept. */
+  /** Runs retention once. Returns false without deleting if it is not yet known which objects must be kept. */
   async #prune(signal: AbortSignal): Promise<boolean> {
     const { logger } = this.#deps;
     const tables = this.#archived();

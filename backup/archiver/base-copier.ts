@@ -1,7 +1,7 @@
 /**
- * Makes one table's base copies: for a slot that has none, for all slots by the schedule, and for all slots once the log
- * outweighs the data, which bounds the time of a restore. A copy comes from a follower where one can give it.
- * A copy counts only if its position is on the slot's chain, so one that a failover has voided is made again.
+ * Makes one table's base copies, from a follower where possible. A slot without a copy is copied at once.
+ * All slots are copied on schedule, and also when the log outgrows the data, which bounds the time of a restore.
+ * A copy counts only if its position is on the slot's chain. A copy that a failover has voided is made again.
  */
 
 import { delay } from "../../node/base/clock.ts";
@@ -20,11 +20,11 @@ import { archiveLevel, nameOfNode, nodesOfSlot, problemOf, type TableContext } f
 
 /** A log of this size replays in about a minute, so a small table need not be copied more often. */
 const LEAST_LOG_BYTES = 1024 * 1024 * 1024;
-/** Slots of one table that are worked on at once. Some of them only wait for their chain. */
+/** How many slots of one table are copied at once. Some workers only wait for the archived log to reach their snapshot. */
 const WORKERS = 16;
 const CHAIN_POLL_MS = 50;
 const RETRY_MS = 1000;
-/** A failover or a move interrupts a copy once or twice, which is no problem worth reporting. */
+/** This many failed rounds in a row are not reported, because a failover or a move interrupts a copy once or twice. */
 const QUIET_FAILURES = 2;
 
 export class BaseCopier {
@@ -33,10 +33,10 @@ export class BaseCopier {
   readonly #context: TableContext;
   /** Copies from before this time are to be replaced. */
   #dueMs = 0;
-  /** By slot, the time of a copy that is to be replaced. The slots' clocks may differ, so one time would not do. */
+  /** By slot, the time of the base copy that must be replaced. Each slot needs its own time, because the slots' clocks may differ. */
   #replacedMs: readonly (number | undefined)[] = [];
   #scheduled = { afterMs: 0, timeMs: 0 };
-  /** A copy's time is part of its keys, so two attempts must not share one. */
+  /** By slot, the time of the last attempted copy. The time is part of a copy's keys, so each attempt needs a different time. */
   readonly #lastTimesMs = new Map<number, number>();
   #failedRounds = 0;
 
@@ -54,7 +54,7 @@ export class BaseCopier {
     return timeMs !== undefined && timeMs === this.#replacedMs[slot];
   }
 
-  /** Copies each slot that is due, or tries to. True where it has completed a copy. */
+  /** Tries to copy each slot that is due. Returns true if at least one copy was completed. */
   async round(signal: AbortSignal): Promise<boolean> {
     const { log, logger, table, clock } = this.#context;
     this.#updateDue();
@@ -71,7 +71,7 @@ export class BaseCopier {
       for (const slot of queue) {
         const failure = await this.#copySlot(slot, signal);
         if (failure === undefined) progress.doneSlots++;
-        // A store that is down would otherwise have every slot read in vain.
+        // Stop after many failures. If the store is down, reading the remaining slots would be wasted work.
         else if (failures.push(failure) >= WORKERS) return;
       }
     };
@@ -95,7 +95,10 @@ export class BaseCopier {
     this.problem = this.#failedRounds > QUIET_FAILURES ? failure : undefined;
   }
 
-  /** All times are the nodes', so a wrong clock here starts no copy. */
+  /**
+   * Decides whether new base copies are due. It uses only the nodes' times, so a wrong clock on the archiver's machine starts no
+   * copy.
+   */
   #updateDue(): void {
     const { log, nextCopyMs } = this.#context;
     const oldestMs = log.least((chain) => chain.base.timeMs);
@@ -112,7 +115,7 @@ export class BaseCopier {
   /** Tries the replicas in turn, the leader last. Resolves with the last failure if none gave a copy. */
   async #copySlot(slot: number, signal: AbortSignal): Promise<BackupProblem | undefined> {
     const [leader, ...followers] = nodesOfSlot(this.#context, slot);
-    // Followers share the work by slot.
+    // Rotate the followers by slot number, to spread the load among them.
     const nodes = [
       ...followers.splice(slot % Math.max(1, followers.length)),
       ...followers,
@@ -163,7 +166,7 @@ export class BaseCopier {
       writer = undefined;
       await store.put(key, packDocument(copy, archiveLevel(this.#context)), { signal });
       if (log.chains[slot] !== chain || !chain.contains(copy.position)) {
-        // A void copy that a lock keeps is harmless, because no chain leads to it.
+        // If a bucket's lock refuses this delete, the voided copy stays. That is harmless, because no chain leads to it.
         await isRefusedByLock(store.delete(key, { signal }));
         throw voidCopy();
       }
@@ -174,14 +177,17 @@ export class BaseCopier {
     }
   }
 
-  /** A snapshot is usually a little ahead of the archived log. @throws OperatingError where it turns out to be void. */
+  /**
+   * Waits until the archived log reaches the snapshot's position, which is usually a little ahead.
+   * @throws OperatingError CopyVoid if the position is not on the slot's chain.
+   */
   async #awaitChain(
     slot: number,
     { chain, position }: { readonly chain: SlotChain; readonly position: LogPosition },
     signal: AbortSignal,
   ): Promise<void> {
     const { log, clock } = this.#context;
-    // The first answer may have been in flight since before the snapshot.
+    // Wait for two replies that reach the end of the leader's log. The first may have been in flight since before the snapshot.
     const lastCount = chain.caughtUpCount + 2;
     while (log.chains[slot] === chain && chain.position.index < position.index && chain.caughtUpCount < lastCount) {
       await delay(clock, CHAIN_POLL_MS, signal);

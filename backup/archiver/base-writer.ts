@@ -1,4 +1,4 @@
-/** Cuts one slot's snapshot into parts and stores them. It does not write done.json, without which a copy does not exist. */
+/** Splits one slot's snapshot into parts and stores them. The caller writes done.json, without which the copy does not count. */
 
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { OperatingError } from "../../node/base/errors.ts";
@@ -9,7 +9,7 @@ import { type BaseCopy, packPart } from "../archive/objects.ts";
 import { archiveLevel, type TableContext } from "./table-context.ts";
 
 const PART_BYTES = 4 * 1024 * 1024;
-/** The chunk that fills a part usually fits into this. */
+/** Extra room in a part's buffer, which is usually enough for the chunk that crosses PART_BYTES. */
 const SLACK_BYTES = 256 * 1024;
 
 export class BaseWriter {
@@ -22,7 +22,10 @@ export class BaseWriter {
   #part: ByteWriter;
   #partEntryCount = 0;
   #chunkCount = 0;
-  /** A snapshot can have data of a new feature level before the archiver has the topology with that level. */
+  /**
+   * The highest feature level of the snapshot's entries. It can exceed the level in the archiver's topology, which may be
+   * outdated.
+   */
   #entryLevel = 0;
 
   constructor(
@@ -51,7 +54,7 @@ export class BaseWriter {
     this.#part = this.#newPart();
   }
 
-  /** Resolves with the chunk's bytes once there is room for the next one. */
+  /** Adds a chunk to the copy. Resolves with its size in bytes once there is room for the next chunk. */
   async write({ number, entries }: SnapshotChunk): Promise<number> {
     if (number !== this.#chunkCount++) throw new OperatingError("BadSnapshot", "a chunk of the snapshot is missing");
     const part = this.#part;
@@ -83,7 +86,7 @@ export class BaseWriter {
     return this.#copy;
   }
 
-  /** Removes the parts of a copy that failed. Retention removes what this cannot. */
+  /** Deletes the parts of a failed copy. Retention later deletes any parts that are left. */
   async discard(): Promise<void> {
     await Promise.all(this.#uploads);
     const signal = this.#signal;
@@ -96,7 +99,7 @@ export class BaseWriter {
     return new ByteWriter(this.#context.spareParts.pop() ?? PART_BYTES + SLACK_BYTES);
   }
 
-  /** One that has grown for a large value is not kept. */
+  /** Returns a part's buffer to the pool, unless the buffer has grown for a large value. */
   #recycle({ buf }: ByteWriter): void {
     if (buf.length === PART_BYTES + SLACK_BYTES) this.#context.spareParts.push(buf);
   }

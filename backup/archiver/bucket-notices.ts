@@ -20,7 +20,7 @@ export class BucketNotices {
       this.#hasNotedLock = true;
       this.#logger.info(fields, "the bucket's lock outlasts the retention; old objects are deleted when it ends");
     }
-    // Reading the lifecycle rules would need another permission, so this cannot know whether the rule exists.
+    // Warn even if the lifecycle rule exists, because reading the rules would need another permission.
     if (this.#store.isVersioned && !this.#hasNotedVersions) {
       this.#hasNotedVersions = true;
       this.#logger.warn(

@@ -1,4 +1,7 @@
-/** Reports a slot whose time is ahead. The manager sees only the window, which ends at the earliest slot's time. */
+/**
+ * Reports a slot whose time is in the future. The manager cannot detect that: it sees only the window, which ends at the earliest
+ * slot's time.
+ */
 
 import type { TableBackup } from "../../node/meta/api/backup-api.ts";
 import { MAX_ARCHIVE_LEAD_MS } from "../../node/meta/reports/clock-report.ts";
@@ -11,7 +14,10 @@ const SLOT_AHEAD = problem(
   "its log has times in the future, so a node's clock is or was ahead, or the archiver's is behind; check NTP. A restore to a time may be refused meanwhile, but named backups and the latest moment work",
 );
 
-/** The key of a log object has the latest time of any slot. */
+/**
+ * Returns the table's report, with a ClockWrong problem if the newest log object's key is too far in the future.
+ * That key has the latest time of any slot.
+ */
 export function reportWithClock({ report, stored }: TableArchiver, wallMs: number): TableBackup {
   const leadMs = (parseStamp(stored?.key ?? "")?.timeMs ?? 0) - wallMs;
   return leadMs > MAX_ARCHIVE_LEAD_MS && report.problem === undefined ? { ...report, problem: SLOT_AHEAD } : report;

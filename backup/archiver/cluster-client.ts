@@ -83,7 +83,7 @@ export class ClusterClient implements Service {
     return http.port;
   }
 
-  /** Dials the nodes as a peer with an id of its own. The first topology says which cluster they belong to. */
+  /** Connects to the nodes as a peer with its own random id. The cluster id comes from the first topology. */
   dial(topology: Topology, links: Links): void {
     if (!this.#dials) return;
     if (this.#pool === undefined) {
@@ -102,7 +102,7 @@ export class ClusterClient implements Service {
     await this.#pool?.stop();
   }
 
-  /** Why there is no link to a node. */
+  /** Returns the reason why there is no link to a node, if known. */
   readonly explain = (id: NodeId): string | undefined =>
     this.#pool?.status().find(({ node }) => node === id)?.lastFailure;
 

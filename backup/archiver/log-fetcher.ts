@@ -12,18 +12,18 @@ import type { LogPosition } from "../../node/wire/replication/binlog-sync.ts";
 import { LagTrend } from "./core/lag-trend.ts";
 import { nameOfNode, nodesOfSlot, problem, type TableContext } from "./table-context.ts";
 
-/** A slot that was written within ACTIVE_MS is polled in every round, and others this often. */
+/** The poll interval of an idle slot. A slot that was written within ACTIVE_MS is polled in every round. */
 const IDLE_POLL_MS = 1000;
 const ACTIVE_MS = 10_000;
-/** A failover takes less time than this. */
+/** A slot counts as late after this long without an answer from its leader. A failover takes less time. */
 const UNANSWERED_MS = 15_000;
 /** A pause of this process can fail the request in flight, so failures count only once they have lasted this long. */
 const FAILING_MS = 5000;
 
 /**
- * What a slot asks for. When its leader cannot continue the chain, the slot goes through the steps in this order.
- * - `next`: the entries after its position.
- * - `rewind`: those after any known position, since a failover may have voided the last ones.
+ * What the fetcher requests for a slot. If the leader cannot continue the chain, the steps are tried in this order.
+ * - `next`: the entries after the chain's end.
+ * - `rewind`: the entries after any known position, since a failover may have voided the last ones.
  * - `followers`: the next entries from each follower, since a leader that began with a snapshot lacks older ones.
  * - `restart`: the end of the leader's log, from which a new chain starts.
  */
@@ -32,18 +32,18 @@ type Step = "next" | "rewind" | "followers" | "restart";
 interface Poll {
   readonly slot: number;
   step: Step;
-  /** Counts refusals, and so chooses the replica to ask. */
+  /** The number of refusals. It selects the next replica to ask. */
   refusals: number;
   leader: NodeId | undefined;
   /** The node that answered at `answeredMs`. */
   lastLeader: NodeId | undefined;
   followers: NodeId[];
-  /** Monotonic times. `answeredMs` is when the last request that the leader answered was made. */
+  /** These three are monotonic times. `answeredMs` is the send time of the last request that the leader answered. */
   dueMs: number;
   answeredMs: number;
   writtenMs: number;
   failure: string;
-  /** The first failure since the last answer. */
+  /** The monotonic time of the first failure since the last answer. */
   failedMs: number;
 }
 
@@ -83,7 +83,8 @@ export class LogFetcher {
     }
     const failed = late.find(({ failure, failedMs }) => failure !== "" && clock.monotonicMs() - failedMs >= FAILING_MS);
     if (failed === undefined) {
-      // Slots are also late after this process or the store has paused. The next rounds ask for them.
+      // Late slots alone are not a problem. They also occur after this process or the store has paused, and the next rounds poll
+      // them.
       if (!isFallingBehind) return undefined;
       return problem("FallingBehind", "clients write faster than the archiver reads the log; give it more CPU");
     }
@@ -102,15 +103,15 @@ export class LogFetcher {
     return lastLeader && { node: lastLeader, answeredMs };
   }
 
-  /** The next round asks for all slots. */
+  /** Makes the next round poll all slots. */
   hurry(): void {
     for (const poll of this.#polls) poll.dueMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Asks once for each slot that is due. True where another round is worth making at once. */
+  /** Polls each slot that is due. Returns true if the next round should start at once. */
   async round(signal: AbortSignal): Promise<boolean> {
     const nowMs = this.#context.clock.monotonicMs();
-    // The longest wait goes first, since a full backlog ends a round early.
+    // Poll first the slots that have waited longest, because a full backlog ends a round early.
     const due = this.#polls.filter(({ dueMs }) => dueMs <= nowMs).sort((a, b) => compare(a.answeredMs, b.answeredMs));
     const asked = [false, true].flatMap((acceptsFollower) => {
       const polls = due.filter(({ step }) => (step === "followers") === acceptsFollower);
@@ -136,7 +137,8 @@ export class LogFetcher {
     const { links, wireTable, backlog, clock } = this.#context;
     const acceptsFollower = polls[0]?.step === "followers";
     let hasMore = false;
-    // Answers are short where slots have entries, and a long request would be sent again and again.
+    // Adapt the batch size to the last reply. A node answers only a few slots if they have entries, and the rest of a large batch
+    // would be sent again and again.
     let count = MAX_ARCHIVE_SLOTS;
     for (let at = 0; at < polls.length && backlog.sizeBytes < backlog.limitBytes; ) {
       const batch = polls.slice(at, at + count);
@@ -163,7 +165,7 @@ export class LogFetcher {
     return step === "rewind" ? chain.known : [chain.position];
   }
 
-  /** True where the slot should be asked again at once. */
+  /** Handles the answer for one slot. Returns true if the slot should be polled again at once. */
   #take(poll: Poll, answer: SlotAnswer, { node, askedMs }: { node: NodeId; askedMs: number }): boolean {
     const { state, entries } = answer;
     const { step, slot } = poll;
@@ -211,13 +213,13 @@ export class LogFetcher {
       return;
     }
     if (poll.failure === "") poll.failedMs = this.#context.clock.monotonicMs();
-    // The reason of the node that should lead is the one that helps.
+    // Prefer the error of the node that the topology names as leader, because it is the most useful.
     if (poll.failure === "" || node === nodesOfSlot(this.#context, poll.slot)[0]) {
       poll.failure = `${nameOfNode(this.#context, node)}: ${why}`;
     }
     if (poll.leader === undefined) poll.refusals++;
     poll.leader = undefined;
-    // Another leader may have what this one lacked.
+    // Start again at the first step, because another leader may have the entries that this node lacked.
     if (this.#context.log.chains[poll.slot] !== undefined) poll.step = "next";
   }
 }

@@ -1,10 +1,10 @@
 /**
- * Follows one table's log to its end: polls the leaders, reads what is left on a node that stops or drops the table, and
- * extends the window over the last write once no replica is left (docs/decisions/0062-archiving-at-a-stop.md).
+ * Follows one table's log to its end (docs/decisions/0062-archiving-at-a-stop.md). It polls the leaders, and reads the remaining
+ * entries from a node that stops or drops the table. Once no replica is left, it extends the window to include the last write.
  *
  * Invariants
  * 1. Only one request at a time may advance a slot's chain.
- * 2. A window passes a leader's last answer only if every slot of the table has ended and is archived to its end.
+ * 2. A window extends past a leader's last answer only if every slot of the table has ended and is archived to its end.
  */
 
 import { delay } from "../../node/base/clock.ts";
@@ -20,15 +20,18 @@ import { nameOfNode, type TableContext } from "./table-context.ts";
 
 const ROUND_PAUSE_MS = 200;
 const POLL_MS = 20;
-/** Nodes learn of a table's deletion at about the same time as the archiver. */
+/**
+ * How long to wait for the nodes' last entries after a table's deletion.
+ * The nodes learn of the deletion at about the same time as the archiver.
+ */
 const DELETION_MS = 5000;
 
-/** A node whose logs were read after it had called them final. */
+/** A node that has declared its logs final, and whose logs were then read. */
 interface EndedNode {
-  /** `NodeLinks.openedCount` at that time, and the nodes that were linked. */
+  /** `NodeLinks.openedCount` and the linked nodes at the time when that final read began. */
   readonly openedCount: number;
   readonly linked: ReadonlySet<NodeId>;
-  /** The slots whose logs it could not show. */
+  /** The slots whose logs the node refused to send. */
   readonly refused: ReadonlySet<number>;
 }
 
@@ -38,9 +41,9 @@ export class LogFollower {
   readonly #requests = new Gate(1);
   readonly #finished = new AbortController();
   readonly #ended = new Map<NodeId, EndedNode>();
-  /** The newest end of each slot's log that a node has shown and the chain has not reached. */
+  /** By slot, the newest log end that a node has reported but that could not be fetched. */
   readonly #missed = new Map<number, LogPosition>();
-  /** From the last topology that had the table. */
+  /** The slots' assignments in the last topology that had the table. */
   #assignments: readonly SlotAssignment[] = [];
 
   constructor(context: TableContext, fetcher: LogFetcher) {
@@ -48,7 +51,7 @@ export class LogFollower {
     this.#fetcher = fetcher;
   }
 
-  /** Fetches until `stop` aborts, and then what has been written by that time, unless `giveUp` aborts first. */
+  /** Fetches the log until `stop` aborts. Then fetches the entries written up to that time, unless `giveUp` aborts first. */
   async run({ stop, giveUp }: { readonly stop: AbortSignal; readonly giveUp: AbortSignal }): Promise<void> {
     const { clock, log, backlog } = this.#context;
     try {
@@ -58,7 +61,7 @@ export class LogFollower {
       await this.#awaitDeletion(giveUp);
       this.#fetcher.hurry();
       await this.#round(giveUp);
-      // Clients may still be writing, so this goes only as far as the leaders were just now.
+      // Clients may still be writing, so fetch only up to the time that the leaders have just reported.
       const lastMs = log.most((chain) => chain.nowMs);
       for (let hasMore = true; hasMore && log.least((chain) => chain.timeMs) < lastMs; ) {
         await delay(clock, 1, giveUp);
@@ -120,7 +123,10 @@ export class LogFollower {
     return this.#assignments.flatMap(({ replicas }, slot) => (replicas.some((one) => one.node === node) ? slot : []));
   }
 
-  /** The nodes of a deleted table keep their logs until `readLast` has run for them. */
+  /**
+   * If the table was deleted, waits until `readLast` has run for its nodes, which keep their logs until then.
+   * Waits at most DELETION_MS.
+   */
   async #awaitDeletion(signal: AbortSignal): Promise<void> {
     const { clock, links } = this.#context;
     if (this.#findAssignments() !== undefined) return;
@@ -130,7 +136,7 @@ export class LogFollower {
     while (nodes.some(isAwaited) && clock.monotonicMs() < untilMs) await delay(clock, POLL_MS, signal);
   }
 
-  /** The node answers the first of the slots, and at least one. */
+  /** Fetches from the node. Returns answers for a non-empty prefix of `slots`. */
   async #ask(
     node: NodeId,
     slots: readonly number[],
@@ -144,7 +150,11 @@ export class LogFollower {
     return answer.slots.slice(0, asked.length);
   }
 
-  /** A log that ends in a later term may rewind a chain, as a new leader's does. Takes the slots out of `ends`. */
+  /**
+   * Fetches from the node until each chain reaches its position in `ends`.
+   * Slots that the node cannot continue are removed from `ends`.
+   * A log that ends in a later term may rewind a chain, just like a new leader's log.
+   */
   async #readUpTo(node: NodeId, ends: Map<number, LogPosition>, isStoreFailing: () => boolean): Promise<void> {
     const { clock, log, backlog } = this.#context;
     const listBehind = (): number[] => [...ends].flatMap(([slot, end]) => (this.#lacks(slot, end) ? slot : []));
@@ -179,13 +189,16 @@ export class LogFollower {
     return chain !== undefined && end !== undefined && comparePositions(end, chain.position) > 0;
   }
 
-  /** Undefined also for a node that has been linked again, since it may have restarted. */
+  /**
+   * Returns the record of a node whose final logs were read. Returns undefined if the node has reconnected since, because it may
+   * have restarted.
+   */
   #findEnded(node: NodeId): EndedNode | undefined {
     const ended = this.#ended.get(node);
     return ended && !this.#context.links.wasOpenedAfter(node, ended.openedCount) ? ended : undefined;
   }
 
-  /** Whether the chain has every write that a replica has acknowledged, and none of them takes another one. */
+  /** Whether the slot's chain has every acknowledged write, and no replica accepts further writes. */
   #hasEnded(slot: number, { replicas }: SlotAssignment): boolean {
     const { log, links } = this.#context;
     if (log.chains[slot] === undefined || this.#lacks(slot, this.#missed.get(slot))) return false;
@@ -197,12 +210,15 @@ export class LogFollower {
     return replicas.every(({ node }) => this.#findEnded(node) !== undefined || wasDown(node));
   }
 
-  /** A window ends at the earliest slot's time. Without this, it would end where the first node stopped. */
+  /**
+   * Once all slots have ended, advances every chain to the time of the latest one.
+   * A window ends at the earliest slot's time, so it would otherwise end when the first node stopped.
+   */
   #extendWindow(): void {
     const { log } = this.#context;
     const assignments = this.#assignments;
     if (assignments.length === 0 || !assignments.every((assignment, slot) => this.#hasEnded(slot, assignment))) return;
-    // A chain's time is 1 ms before its last entry.
+    // Add 1 ms, because a chain's time is 1 ms before its last entry.
     const lastMs = log.most((chain) => chain.timeMs) + 1;
     for (const chain of log.chains) if (chain !== undefined) chain.timeMs = lastMs;
     log.lastEntryMs = Math.max(log.lastEntryMs, lastMs);

@@ -1,6 +1,6 @@
 /**
- * Stores one table's log objects, in order and one at a time. An object that the store refuses is offered again until it is
- * taken, so the newest object always has all earlier ones behind it.
+ * Stores one table's log objects, in order and one at a time. A failed upload is retried until it succeeds, so an object is
+ * stored only after all earlier ones.
  */
 
 import { codeOf } from "../../node/base/errors.ts";
@@ -12,16 +12,19 @@ import { Retrier } from "./retrier.ts";
 import { archiveLevel, type TableContext } from "./table-context.ts";
 import { TableDescriber } from "./table-describer.ts";
 
-/** New entries wait this long for others to share an object with, unless there are this many bytes of them. */
+/** New entries are batched into one log object for SEAL_MS, or until they reach SEAL_BYTES. */
 const SEAL_MS = 2000;
 const SEAL_BYTES = 8 * 1024 * 1024;
-/** Older checkpoints let the archiver rewind after a failover that happened while it was down. */
+/**
+ * How many log headers are read at startup. Their checkpoints let the archiver rewind after a failover that happened while it was
+ * down.
+ */
 const RESUMED_HEADERS = 8;
 
 export interface StoredLog {
   readonly key: string;
   readonly header: LogHeader;
-  /** See SealedLog. Unknown for an object of an earlier process. */
+  /** See `SealedLog.window`. Undefined for an object that an earlier archiver process stored. */
   readonly window: RestorableWindow | undefined;
 }
 
@@ -31,7 +34,7 @@ export class LogUploader {
   readonly #context: TableContext;
   readonly #retrier: Retrier;
   readonly #describer: TableDescriber;
-  /** Monotonic. */
+  /** The monotonic time at which the last log object was sealed. */
   #sealedMs = Number.NEGATIVE_INFINITY;
   #isWanted = false;
 
@@ -45,7 +48,7 @@ export class LogUploader {
     return this.#retrier.problem;
   }
 
-  /** Describes the table in the store, and continues what an earlier archiver has left there. */
+  /** Stores the table's description, and resumes the log from the objects of an earlier archiver. */
   async resume(signal: AbortSignal): Promise<void> {
     const { store, folder, log, clock } = this.#context;
     await this.#retrier.run(signal, async () => {
@@ -67,7 +70,7 @@ export class LogUploader {
     return this.#describer.describe(signal);
   }
 
-  /** The next object is due now. */
+  /** Makes the next log object due at once. */
   hurry(): void {
     this.#isWanted = true;
   }

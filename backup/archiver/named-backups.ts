@@ -1,9 +1,9 @@
 /**
- * Makes the named backups that the manager asks for. A named backup copies nothing: it is a document that says where a
- * restore ends. It is stored once the objects that it needs were seen in the store.
+ * Makes the named backups that the manager requests. A named backup copies nothing: it is a document that says where a restore
+ * ends. The document is stored once all objects that it needs were seen in the store.
  *
- * From feature level 4 on, the manager has recorded log positions, and the backup has exactly those or fails.
- * Below it, the archiver chooses the earliest time that it can, which follows every write acknowledged before the request.
+ * From feature level 4 on, the manager records the log positions. The backup either ends exactly there or fails.
+ * Below level 4, the archiver chooses the earliest possible time that includes every write acknowledged before the request.
  */
 
 import { setMaxListeners } from "node:events";
@@ -24,17 +24,17 @@ type Outcome = Omit<NamedBackupState, "id" | "name">;
 interface Job {
   readonly wanted: WantedBackup;
   readonly retrier: Retrier;
-  /** What the running attempt works on. It begins again when these change. */
+  /** The tables that the running attempt covers. The attempt restarts when they change. */
   readonly tables: readonly TableArchiver[];
   readonly cancel: AbortController;
-  /** The time that the archiver has chosen. A failure of the store does not move it. */
+  /** The backup's time, if the archiver chooses it. Retries after a store failure keep the same time. */
   chosenMs?: Promise<number> | undefined;
   outcome?: Outcome | undefined;
 }
 
 export interface RunningTables {
   readonly archived: readonly TableArchiver[];
-  /** These and the ones that still store their last entries. */
+  /** The tables in `archived`, plus stopping tables that are still storing their last entries. */
   readonly all: readonly TableArchiver[];
 }
 
@@ -53,7 +53,7 @@ export class NamedBackups {
     });
   }
 
-  /** Starts what is new in `wanted`, and forgets what is missing from it. */
+  /** Starts a job for each new backup in `wanted`, and cancels the jobs of backups that are no longer wanted. */
   apply(wanted: readonly WantedBackup[], running: RunningTables): void {
     const ids = new Set(wanted.map(({ id }) => id));
     for (const [id, job] of this.#jobs) {
@@ -78,7 +78,7 @@ export class NamedBackups {
       }
       const { signal } = job.cancel;
       setMaxListeners(0, signal);
-      // It rejects only when it is cancelled.
+      // The retrier rejects only when the job is cancelled.
       retrier.run(signal, () => this.#attempt(job)).catch(() => undefined);
     }
   }
@@ -102,13 +102,13 @@ export class NamedBackups {
     const { wanted, cancel } = job;
     const { signal } = cancel;
     const key = namedBackupKey(topology().clusterId, wanted.name);
-    // This comes before the first call to the store, which may be down.
+    // Choose the time before the first call to the store, so that a store outage cannot postpone it.
     if (choosesTime(wanted) && findMissing(job) === undefined) job.chosenMs ??= chooseTime(job);
     job.chosenMs?.catch(() => undefined);
     job.outcome = await this.#find(key, job);
     if (job.outcome !== undefined) return;
     if (wanted.moment === undefined && wanted.timeMs !== undefined) {
-      // One that was taken before stands for its old moment, so it is never taken again.
+      // This backup was completed earlier, and its document is gone. Taking it again would change its moment, so it fails.
       const text = `${store.label} no longer has this backup; delete it, or correct the URL`;
       job.outcome = { state: "failed", problem: problem("BackupMissing", text) };
       return;
@@ -117,7 +117,7 @@ export class NamedBackups {
       ? await this.#reachPositions(job, wanted.moment)
       : job.chosenMs && (await reachTime(job, await job.chosenMs));
     if (made === undefined) return;
-    // A second archiver may have been faster.
+    // Look for the document again, because a second archiver may have stored it meanwhile.
     const outcome = (await this.#find(key, job)) ?? ("reason" in made ? { state: "failed", problem: made } : undefined);
     if (outcome === undefined) await store.put(key, packDocument(made, archiveLevel(this.#context)), { signal });
     const { timeMs, sizeBytes } = made as NamedBackup;
@@ -167,7 +167,7 @@ function choosesTime({ moment, lacksMoment, timeMs }: WantedBackup): boolean {
 
 function isSameWork(job: Job, wanted: WantedBackup, tables: readonly TableArchiver[]): boolean {
   if (job.wanted.timeMs !== wanted.timeMs || job.wanted.lacksMoment !== wanted.lacksMoment) return false;
-  // A table that is created later does not move a time that was chosen.
+  // Once the backup's time is chosen, a newly created table does not restart the job.
   const isEnough = job.chosenMs !== undefined || job.tables.length === tables.length;
   return isEnough && job.tables.every((table) => tables.includes(table));
 }
@@ -181,7 +181,10 @@ async function chooseTime({ tables, cancel }: Job): Promise<number> {
   return Math.max(...(await Promise.all(tables.map((table) => table.findCurrentMs(cancel.signal)))));
 }
 
-/** After a gap, or before the first base copy, the time moves to the start of the next window. */
+/**
+ * Waits until all tables are archived up to `chosenMs`, and returns the backup's document.
+ * If that time lies in a gap or before the first base copy, it moves to the start of the next window.
+ */
 async function reachTime(job: Job, chosenMs: number): Promise<NamedBackup> {
   const { signal } = job.cancel;
   for (let timeMs = chosenMs; ; ) {
@@ -202,7 +205,7 @@ async function reachTime(job: Job, chosenMs: number): Promise<NamedBackup> {
   }
 }
 
-/** Says which table the backup waits for. */
+/** Returns a message if the backup waits for a table that is not archived. */
 function findMissing({ wanted, tables }: Job): string | undefined {
   if (!choosesTime(wanted)) return undefined;
   const name = wanted.tables?.find((one) => !tables.some((table) => table.name === one));

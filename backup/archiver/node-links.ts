@@ -1,6 +1,7 @@
 /**
- * The archiver's requests to nodes, over the links that it dials. A request fails with an OperatingError when its link is
- * missing or closes, or when the node stays silent. Few requests run on a node at once, so that they cannot crowd it.
+ * The archiver's requests to nodes, over the links that it dials. A request fails with an OperatingError when its link is missing
+ * or closes, or when the node stays silent.
+ * Only a few requests run on a node at once, so that they cannot overload it.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -36,7 +37,7 @@ class Link extends RequestLink<Reply> {
   isStopping = false;
 }
 
-/** A node acknowledges no more writes to a table, or to ALL_TABLES, and waits for the archiver. */
+/** A node's notice that it acknowledges no more writes to `table`, which may be ALL_TABLES. The node now waits for the archiver. */
 export interface NodeEnding {
   readonly node: NodeId;
   readonly table: number;
@@ -46,7 +47,7 @@ export interface NodeEnding {
 }
 
 export class NodeLinks {
-  /** Grows with each new link. A node that has restarted has forgotten what to keep. */
+  /** Counts the links opened so far. A new link may mean that the node has restarted, and has forgotten which log entries to keep. */
   openedCount = 0;
   onEnding: (ending: NodeEnding) => void = ({ release }) => release();
   readonly #clock: Clock;
@@ -93,7 +94,7 @@ export class NodeLinks {
     return this.#links.values().some(({ isStopping }) => isStopping);
   }
 
-  /** Whether the node is linked, and says when its logs end. */
+  /** Whether the node is linked, and its protocol version announces the end of its logs. */
   reportsEnds(node: NodeId): boolean {
     const channel = this.#links.get(node)?.channel;
     return channel !== undefined && (channel.version ?? ARCHIVE_END_VERSION) >= ARCHIVE_END_VERSION;
@@ -141,7 +142,7 @@ export class NodeLinks {
     await link.copies.run(() => link.request(receive, signal));
   }
 
-  /** Is dropped where there is no link. */
+  /** Notifies the node which log entries to keep. The message is dropped if there is no link. */
   keep(node: NodeId, keep: ArchiveKeep): void {
     const channel = this.#links.get(node)?.channel;
     if (channel !== undefined && servesArchivers(channel)) channel.send("archiveKeep", 0, keep);

@@ -1,6 +1,6 @@
 /**
- * The archiver's side of a stop of the cluster: it reads the last entries of each node that stops, and outlasts those nodes
- * when it is asked to stop itself (docs/decisions/0062-archiving-at-a-stop.md). Every wait has a limit.
+ * The archiver's part in stopping a cluster (docs/decisions/0062-archiving-at-a-stop.md). The archiver reads the last entries of
+ * each stopping node. If it is asked to stop too, it keeps running until those nodes are gone. Every wait has a limit.
  */
 
 import { once } from "node:events";
@@ -13,15 +13,21 @@ const HOLD_MS = 500;
 const POLL_MS = 50;
 /** How long an archiver that stops waits for a node or the managers to stop too. */
 const SIGNAL_SKEW_MS = 2000;
-/** How long it waits for a node if the managers are gone, which suggests that the whole cluster stops. */
+/**
+ * How long a stopping archiver waits for a node to stop if the managers are down, which suggests that the whole cluster is
+ * stopping.
+ */
 const UNMANAGED_SKEW_MS = 8000;
-/** With the pod's preStop hook and the last upload, this stays within its grace period. */
+/**
+ * The longest time that a stopping archiver waits for nodes. Together with the preStop hook and the last upload, it fits into the
+ * pod's grace period.
+ */
 const STAY_LIMIT_MS = 35_000;
 
 export interface OrderlyStopDeps {
   readonly clock: Clock;
   readonly links: NodeLinks;
-  /** Also those that are storing their last entries. */
+  /** All table archivers, including stopping ones that are storing their last entries. */
   readonly tables: () => readonly TableArchiver[];
 }
 
@@ -63,7 +69,8 @@ export class OrderlyStop {
     for (let lastStopMs = startMs; links.linkedNodes.size > 0 && tables().length > 0; ) {
       const nowMs = clock.monotonicMs();
       if (links.hasStoppingNode) lastStopMs = nowMs;
-      // An earlier answer proves nothing, because the managers may get their signal late too.
+      // Only a manager's reply after SIGNAL_SKEW_MS proves that the cluster keeps running.
+      // The managers may get their stop signal late.
       const isClusterRunning = this.#managerHeardMs - lastStopMs >= SIGNAL_SKEW_MS;
       if (isClusterRunning || nowMs - lastStopMs >= UNMANAGED_SKEW_MS || nowMs - startMs >= STAY_LIMIT_MS) return;
       await delay(clock, POLL_MS, signal);

@@ -1,4 +1,4 @@
-/** Finds in the archive what restores one table to the positions that the manager has recorded for a named backup. */
+/** Finds the archived objects that restore one table to the log positions that the manager recorded for a named backup. */
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { decodePositions, type RecordedTable } from "../../node/meta/api/backup-moment.ts";

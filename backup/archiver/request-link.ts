@@ -8,10 +8,13 @@ import { OperatingError } from "../../node/base/errors.ts";
 import type { Channel } from "../../node/replication/channel.ts";
 import { type HandlersOf, MESSAGES } from "../../node/wire/messages.ts";
 
-/** A dead node's link closes much sooner. This ends what a live one never answers, such as a flush that waits for a commit. */
+/**
+ * The timeout for a request that a live node never answers, such as a flush that waits for a commit.
+ * A dead node's link closes much sooner.
+ */
 export const SILENCE_MS = 120_000;
 
-/** The replies to one request. The node's window bounds how many wait. */
+/** The queue of replies to one request. The node's flow-control window bounds its length. */
 export class Replies<Reply> {
   readonly #queue: Reply[] = [];
   #error: unknown;
@@ -72,12 +75,12 @@ export class RequestLink<Reply> {
     }
   }
 
-  /** Undefined once the request has ended. */
+  /** Returns the reply queue of a request, or undefined once the request has ended. */
   repliesTo(id: number): Replies<Reply> | undefined {
     return this.#requests.get(id);
   }
 
-  /** The channel has closed. */
+  /** Fails all pending requests. Call it when the channel has closed. */
   failAll(): void {
     for (const replies of this.#requests.values()) replies.fail(linkLost());
   }
@@ -92,13 +95,16 @@ function linkLost(): OperatingError {
   return linkMissing("the connection to it broke");
 }
 
-/** The handlers of a dialer that is no node. A node sends every link news of elections, which it ignores. */
+/**
+ * Returns the default message handlers of the archiver and the replicator.
+ * They ignore messages such as the election updates that a node sends on every link.
+ */
 export function defaultHandlers(): HandlersOf<"acceptor", Channel> {
   const sent = Object.entries(MESSAGES).filter(([, { sentBy }]) => sentBy !== "dialer");
   const ignored = Object.fromEntries(sent.map(([name]) => [name, () => {}]));
   return {
     ...(ignored as unknown as HandlersOf<"acceptor", Channel>),
-    // A node that stops waits for this.
+    // A stopping node waits for this reply.
     goodbye: (channel) => channel.send("goodbyeReply", 0, {}),
   };
 }

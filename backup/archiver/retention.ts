@@ -1,6 +1,7 @@
 /**
- * Chooses the horizons of each pass of the retention (docs/decisions/0058-restores-and-clocks.md). It counts from the earliest of
- * three clocks: this machine's, the nodes' and the store's. So it deletes nothing early while one of them is right.
+ * Chooses the cut-off times of each retention pass (docs/decisions/0058-restores-and-clocks.md).
+ * The retention period counts back from the earliest of three clocks: this machine's, the nodes' and the store's.
+ * So nothing is deleted early as long as one clock is right.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -15,14 +16,14 @@ import type { ObjectStore } from "../store/object-store.ts";
 import { type EarlierRetention, GRACE_MS, RetentionTime } from "./core/retention-time.ts";
 import type { TableArchiver } from "./table-archiver.ts";
 
-/** A longer time without a log object is an outage or a leap of the clocks. */
+/** A longer pause between log objects means an outage or a jump of the clocks. */
 const LONGEST_PAUSE_MS = 3_600_000;
 
 export interface Horizons {
   readonly nowMs: number;
-  /** The windows name no earlier moment. */
+  /** Moments before this time have been removed from the windows. */
   readonly withdrawnMs: number;
-  /** Earlier moments may be deleted. */
+  /** The objects of moments before this time may be deleted. */
   readonly horizonMs: number;
 }
 
@@ -53,7 +54,10 @@ export class Retention {
     return { nowMs, withdrawnMs, horizonMs: this.#time.noteClipped(withdrawnMs, this.#clock.monotonicMs()) };
   }
 
-  /** The newest log object of all tables has the nodes' time in its key, and the store's in its listing. */
+  /**
+   * Returns the earliest time of the three clocks. The newest log object of any table provides two of them: the nodes' time in
+   * its key, and the store's time in its listing.
+   */
   async #readClocks(tables: readonly TableArchiver[], signal: AbortSignal): Promise<number> {
     const [newest] = tables
       .flatMap(({ folder, stored }) => (stored ? { folder, timeMs: parseStamp(stored.key)?.timeMs ?? 0 } : []))
@@ -72,7 +76,10 @@ export class Retention {
     return Math.min(this.#clock.wallMs(), timeMs - leadMs);
   }
 
-  /** Reads each table's log object of a day ago. Where none has one, nothing is known, and the first day deletes nothing. */
+  /**
+   * Derives the initial state of retention from each table's log object of a day ago.
+   * If no table has such an object, nothing is deleted during the first day.
+   */
   async #readEarlier(tables: readonly TableArchiver[], wallMs: number, signal: AbortSignal): Promise<EarlierRetention> {
     const dayAgoMs = wallMs - GRACE_MS;
     const read = async ({ folder }: TableArchiver) => {
@@ -83,7 +90,7 @@ export class Retention {
       return [{ timeMs: log.timeMs, fromMs: fromMs ?? Number.POSITIVE_INFINITY }];
     };
     const logs = (await Array.fromAsync(readAhead(tables, SMALL_READS, read))).flat();
-    // Without any table, this machine's clock is the only one.
+    // Without any table, there is no second clock to confirm this machine's clock, so it is not trusted yet.
     if (logs.length === 0) return { trustedMs: tables.length > 0 ? wallMs : 0, horizonMs: 0 };
     const lastMs = Math.max(...logs.map(({ timeMs }) => timeMs));
     const trustedMs = dayAgoMs - lastMs > LONGEST_PAUSE_MS ? lastMs : wallMs;

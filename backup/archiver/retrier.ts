@@ -1,4 +1,4 @@
-/** Repeats a task until it succeeds, with backoff, and says meanwhile why it fails. Each new reason is logged once. */
+/** Retries a task with backoff until it succeeds, and exposes the current failure as `problem`. Each new reason is logged once. */
 
 import { backoffMs } from "../../node/base/backoff.ts";
 import { delay } from "../../node/base/clock.ts";
@@ -15,8 +15,8 @@ export class Retrier {
   readonly #maxWaitsMs: Readonly<Record<string, number>>;
 
   /**
-   * @param fields name the subject in the log.
-   * @param maxWaitsMs longer limits of the backoff, by the problem's reason.
+   * @param fields log fields that identify the task.
+   * @param maxWaitsMs higher backoff limits, keyed by the problem's reason.
    */
   constructor(
     context: Pick<ArchiverContext, "clock" | "logger">,

@@ -1,4 +1,4 @@
-/** Archives one table: runs its fetcher, uploader and copier side by side, and tells its replicas which log to keep. */
+/** Archives one table. It runs the fetcher, uploader and copier concurrently, and notifies the replicas which log entries to keep. */
 
 import { setMaxListeners } from "node:events";
 import { delay } from "../../node/base/clock.ts";
@@ -28,7 +28,7 @@ export class TableArchiver {
   readonly #context: TableContext;
   readonly #uploader: LogUploader;
   readonly #copier: BaseCopier;
-  /** Made once the archive's state is known. */
+  /** Created once the table's state has been read from the archive. */
   #fetcher: LogFetcher | undefined;
   #follower: LogFollower | undefined;
 
@@ -53,7 +53,7 @@ export class TableArchiver {
     return this.#context.folder;
   }
 
-  /** Whether it has read what the store holds of the table. */
+  /** Whether the table's state has been read from the archive. */
   get isResumed(): boolean {
     return this.#fetcher !== undefined;
   }
@@ -112,7 +112,7 @@ export class TableArchiver {
     }
   }
 
-  /** A time that is not before any write which was acknowledged before this call. */
+  /** Returns a time at or after every write that was acknowledged before this call. */
   async findCurrentMs(signal: AbortSignal): Promise<number> {
     const { clock, log } = this.#context;
     const askedMs = clock.monotonicMs();
@@ -121,7 +121,10 @@ export class TableArchiver {
     return log.most((chain) => chain.nowMs);
   }
 
-  /** Waits for a log object in which each slot has a base copy, and has reached its position or never will. */
+  /**
+   * Waits until each slot has a base copy and is archived up to its entry in `positions`, and returns the next stored log object.
+   * It does not wait for a position that can never be reached.
+   */
   async archiveUpTo(positions: readonly SlotPosition[], signal: AbortSignal): Promise<StoredLog> {
     const { clock, log } = this.#context;
     await this.findCurrentMs(signal);
@@ -129,7 +132,7 @@ export class TableArchiver {
     const isSettled = (position: SlotPosition, slot: number): boolean => {
       const chain = log.chains[slot];
       if (chain === undefined || chain.sinceMs === 0) return false;
-      // If the leader's whole log is here without the position, a failover has voided it.
+      // If the chain has caught up with the leader without reaching the position, a failover has voided the position.
       return comparePositions(chain.position, position) >= 0 || chain.caughtUpCount > (counts.get(chain) ?? 0);
     };
     while (!positions.every(isSettled)) await delay(clock, ROUND_PAUSE_MS, signal);
@@ -141,7 +144,10 @@ export class TableArchiver {
     }
   }
 
-  /** Waits for a log object whose window reaches `timeMs`. That window may begin later, after a gap or a first copy. */
+  /**
+   * Waits for a log object whose window ends at or after `timeMs`. After a gap or a first base copy, the window may also begin
+   * after `timeMs`.
+   */
   async reach(timeMs: number, signal: AbortSignal): Promise<{ readonly log: StoredLog; readonly fromMs: number }> {
     const { clock, log } = this.#context;
     for (;;) {
@@ -165,7 +171,7 @@ export class TableArchiver {
     throw damage;
   }
 
-  /** See LogFollower. It does nothing before the table is resumed. */
+  /** See `LogFollower.readLast`. Does nothing until `isResumed` is true. */
   async readLast(node: NodeId, isStoreFailing: () => boolean): Promise<void> {
     await this.#follower?.readLast(node, isStoreFailing);
   }
@@ -180,7 +186,7 @@ export class TableArchiver {
     }
   }
 
-  /** Ends with a last object once `fetching` has ended. */
+  /** Uploads log objects when they are due. Once `fetching` has ended, uploads a final object and returns. */
   async #upload(fetching: Promise<void>, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#context;
     let isFetching = true;
@@ -202,7 +208,10 @@ export class TableArchiver {
     }
   }
 
-  /** Replicas are notified of a checkpoint one period late, so that a new leader still has the log that a rewind needs. */
+  /**
+   * Periodically notifies the replicas which log entries to keep. Each checkpoint is sent one period late, so that a new leader
+   * still has the entries that a rewind needs.
+   */
   async #keep(signal: AbortSignal): Promise<void> {
     const { clock, links, topology } = this.#context;
     for (let sent = ""; ; ) {

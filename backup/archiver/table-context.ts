@@ -1,4 +1,4 @@
-/** What the parts that archive one table share. */
+/** The context shared by the components that archive one table. */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../node/base/errors.ts";
@@ -13,35 +13,38 @@ import type { ObjectStore } from "../store/object-store.ts";
 import type { TableLog } from "./core/table-log.ts";
 import type { NodeLinks } from "./node-links.ts";
 
-/** The same for all tables of one archiver. */
+/** The context shared by all tables of one archiver. */
 export interface ArchiverContext {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly store: ObjectStore;
   readonly links: NodeLinks;
-  /** See Stamp. */
+  /** The random id of this archiver process. See `Stamp`. */
   readonly run: string;
   readonly topology: () => Topology;
   /** The first time after `timeMs` at which base copies are due. */
   readonly nextCopyMs: (timeMs: number) => number;
   /** Entries that were fetched and are not stored yet. Fetching pauses at the limit, and the nodes keep the log meanwhile. */
   readonly backlog: { sizeBytes: number; readonly limitBytes: number };
-  /** These two bound the memory of base copies. */
+  /** `copies` and `partUploads` limit concurrency, and so bound the memory that base copies use. */
   readonly copies: Gate;
   readonly partUploads: Gate;
-  /** Buffers of parts that are free again. A new one costs a page fault for each 4 KiB. */
+  /** A pool of free buffers for the parts of base copies. A new buffer costs a page fault for each 4 KiB. */
   readonly spareParts: Buffer[];
 }
 
 export interface TableContext extends ArchiverContext {
   readonly table: TopologyTable;
-  /** How messages name it. */
+  /** Identifies the table in messages to nodes. */
   readonly wireTable: ArchiveTable;
   readonly folder: string;
   readonly log: TableLog;
 }
 
-/** The feature level of new objects. It is the cluster's, so that a release that can still run the cluster can read its archive. */
+/**
+ * Returns the feature level of new objects, which is the cluster's level.
+ * Any release that can run the cluster can therefore read its archive.
+ */
 export function archiveLevel({ topology }: Pick<ArchiverContext, "topology">): number {
   return Math.min(topology().featureLevel, MAX_FEATURE_LEVEL);
 }

@@ -1,7 +1,8 @@
 /**
- * Keeps a table's description in the archive current, also on a bucket whose lock refuses overwrites.
- * table.json is stored once, and each later description is an object of its own. Below SETTINGS_LEVEL it replaces
- * table.json, which is all that older releases read and delete. If a lock refuses that, archiving goes on without it.
+ * Keeps a table's description in the archive current, even in a bucket whose lock refuses overwrites.
+ * table.json is stored once, and each later description is a separate object.
+ * Below SETTINGS_LEVEL, table.json is overwritten instead, because older releases read and delete only that file.
+ * If a lock refuses the overwrite, archiving continues with the old description.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -53,7 +54,10 @@ export class TableDescriber {
     this.#handled = undefined;
   }
 
-  /** Makes no request unless the table has changed. A table that has left the topology keeps its last description. */
+  /**
+   * Stores the table's description if it has changed, and otherwise makes no request.
+   * A table that has left the topology keeps its last description.
+   */
   async describe(signal: AbortSignal): Promise<void> {
     const { folder, table, topology, clock } = this.#context;
     const { clusterId, tables } = topology();
@@ -68,12 +72,12 @@ export class TableDescriber {
     this.#handled = { bytes, retryMs: isLocked ? clock.monotonicMs() + LOCKED_WAIT_MS : Number.POSITIVE_INFINITY };
   }
 
-  /** True if a lock refused to replace table.json. */
+  /** Stores the description. Returns true if a bucket's lock refused to replace table.json. */
   async #store(wanted: ArchivedTable, { level, signal }: { level: number; signal: AbortSignal }): Promise<boolean> {
     const { store, folder, run, log, logger, table } = this.#context;
     const put = (key: string) => store.put(key, packDocument(wanted, level), { signal });
     const read = (key: string) => orDamage(readDescription(store, { folder, key }, { signal }));
-    // Parsing puts the fields in the order in which a stored document is read.
+    // Parse `wanted` too, so that both JSON strings have their fields in the same order.
     const isWanted = (found: unknown) => JSON.stringify(found) === JSON.stringify(archivedTableSchema.parse(wanted));
     const first = await read(tableKey(folder));
     const isReplaced = first instanceof OperatingError || (level < SETTINGS_LEVEL && !isWanted(first));

@@ -1,11 +1,12 @@
 /**
- * Reads a table's changes from its archive, from a cursor on (docs/decisions/0070-changes.md).
+ * Reads a table's changes from its archive, starting at a cursor (docs/decisions/0070-changes.md).
  *
  * Invariants
- * 1. Every entry after the cursor is given, in the order of its slot, or a gap names its slot.
- * 2. An entry that a failover voids or brings back is given again after the failover, or a gap names its slot.
- * 3. The cursor passes a log object only after the caller has taken all its events, so `read` may fail or be left at any point.
- * 4. It holds a few log objects and the cursor, and nothing else.
+ * 1. Every entry after the cursor is yielded, in its slot's order. Otherwise a gap event names the slot.
+ * 2. An entry that a failover voids or brings back is yielded again after the failover. Otherwise a gap event names the slot.
+ * 3. The cursor passes a log object only after the caller has taken all its events.
+ *    So `read` may fail or be abandoned at any point.
+ * 4. The reader keeps only a few log objects and the cursor in memory.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -89,7 +90,7 @@ export class ChangeReader {
     };
     for await (const { listed, log } of readAhead(this.#log.listUnread(this.#cursor, call), LOGS_AHEAD, fetch)) {
       let { slots } = this.#cursor;
-      // If the object has had new entries, the next one shows the gap.
+      // No gap is reported here. If a damaged or missing object had new entries, the next object reveals the gap.
       if (log instanceof OperatingError)
         yield [{ type: "damage", object: listed.key, problem: problemOf(log).problem }];
       else if (log !== undefined) slots = yield* this.#take({ ...listed, ...log }, call);
@@ -98,7 +99,7 @@ export class ChangeReader {
     }
   }
 
-  /** Returns the slots' cursors after the object. */
+  /** Yields the events of one log object, and returns the slots' cursors after that object. */
   async *#take(log: LogObject, call: StoreCall): AsyncGenerator<readonly ChangeEvent[], Cursor["slots"]> {
     const { sinceMs } = this.#cursor;
     const walk = new ObjectWalk(this.#cursor, log);
@@ -146,7 +147,7 @@ export class ChangeReader {
   }
 }
 
-/** What the header of one log object means after a cursor. */
+/** Compares a log object's header with a cursor, to find the new, voided and revived entries and any gap. */
 class ObjectWalk {
   readonly newRuns: { readonly slot: number; readonly bytes: Buffer; readonly firstIndex: number }[] = [];
   readonly voided: SlotSpan[] = [];
@@ -184,7 +185,7 @@ class ObjectWalk {
     });
   }
 
-  /** The reader first sees the slot at `start`. Entries before it are missed unless they are before `sinceMs`. */
+  /** Reports a gap if entries since `sinceMs` may precede `start`, the position at which the reader first sees the slot. */
   #checkStart(slot: number, start: EntryPlace, untilMs: number): void {
     const { sinceMs, isSinceKept } = this.#cursor;
     const base = this.#log.header.slots[slot]?.base;

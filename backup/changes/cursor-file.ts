@@ -24,7 +24,10 @@ export function readCursorFile(path: string): Cursor | undefined {
   throw new OperatingError("CursorFile", `${path} ${problem}`);
 }
 
-/** A crash leaves the old cursor or the new one. @throws OperatingError `CursorFile` */
+/**
+ * Replaces the file atomically, so a crash leaves either the old or the new cursor.
+ * @throws OperatingError `CursorFile`
+ */
 export function writeCursorFile(path: string, cursor: Cursor): void {
   try {
     replaceFile(path, `${JSON.stringify(cursor)}\n`);

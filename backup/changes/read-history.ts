@@ -17,12 +17,12 @@ export interface HistoryRequest extends ChangeFilter {
   readonly sinceMs: number | undefined;
   readonly untilMs: number | undefined;
   readonly limit: number;
-  /** Gets the time up to which the log has been read. */
+  /** Called with the time up to which the log has been read. */
   readonly onProgress: (timeMs: number) => void;
 }
 
 export interface TableHistory {
-  /** The part of the request for which the archive has all slots. Undefined if there is none. */
+  /** The part of the requested time range for which the archive has all slots. Undefined if there is none. */
   readonly span: Spans[number] | undefined;
   readonly windows: Spans;
   readonly items: readonly HistoryItem[];
@@ -45,7 +45,8 @@ export async function readHistory(store: ObjectStore, request: HistoryRequest, c
   const problems = new Map<string, ArchiveProblem>();
   let gaps: Spans = [];
   let completeMs = 0;
-  // A flush that began before `sinceMs` needs its first part, or its time would restore half of it.
+  // Start earlier, to see the first slot's part of a flush that began before `sinceMs`.
+  // Otherwise the reported time would restore a half-flushed table.
   const query = { folder, sinceMs: Math.max(0, sinceMs - PARTS_APART_MS), untilMs };
   for await (const event of tailLog(store, { ...query, select: (...entry) => readChanges(...entry, request) }, call)) {
     if (event.kind === "rewind") history.rewind(event.slot, event);
@@ -79,7 +80,7 @@ export async function readHistory(store: ObjectStore, request: HistoryRequest, c
   };
 }
 
-/** Beyond the limit, the last gap grows instead. */
+/** Adds a gap to the list. Once there are MAX_GAPS, the last gap is extended instead. */
 function addGap(gaps: Spans, { fromMs, untilMs }: Spans[number]): Spans {
   const lastMs = gaps.length < MAX_GAPS ? fromMs : (gaps.at(-1)?.fromMs ?? fromMs);
   return unite(gaps, [{ fromMs: Math.min(fromMs, lastMs), untilMs }]);

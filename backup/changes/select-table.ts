@@ -1,4 +1,4 @@
-/** Which archived table a name means. A table that is deleted and created again is another table with another log. */
+/** Finds the archived tables that have a given name. A table that was deleted and recreated is a different table with its own log. */
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { type CatalogTable, nameSome, readCatalog, unknownTable } from "../archive/catalog.ts";
@@ -37,7 +37,7 @@ export async function sortNamesakes(
   tables: readonly CatalogTable[],
   { signal }: StoreCall,
 ): Promise<CatalogTable[]> {
-  // Ids ascend, but restored metadata can repeat one.
+  // Newer tables have higher ids. Restored metadata can reuse an id, and the time of the newest log object then breaks the tie.
   const dated = await Array.fromAsync(tables, async (one) => {
     const isRepeated = tables.some((other) => other !== one && other.table.id === one.table.id);
     const [key = ""] = isRepeated ? await newestLogKeys(store, one.folder, { count: 1, signal }) : [];

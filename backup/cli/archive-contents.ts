@@ -1,4 +1,4 @@
-/** What `pika backup list` and `pika backup verify` both start with: the tables and named backups that a query selects. */
+/** Reads the tables and named backups that a query selects, for `pika backup list` and `pika backup verify`. */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
@@ -20,7 +20,7 @@ export interface ArchiveVerbDeps extends StoreCall {
 
 export interface ClusterContents {
   readonly clusterId: string;
-  /** By name, and those of one name by id. */
+  /** Sorted by name, then by id. */
   readonly tables: readonly CatalogTable[];
   /** Oldest first. */
   readonly backups: readonly NamedBackup[];
@@ -56,7 +56,7 @@ export async function readContents(store: ObjectStore, query: ArchiveQuery, call
   return { clusters, problems };
 }
 
-/** For JSON, with times as `--time` takes them. */
+/** Formats spans for JSON output, in the time format that `--time` accepts. */
 export function spansAsText(spans: Spans): { readonly from: string; readonly until: string }[] {
   return spans.map(({ fromMs, untilMs }) => ({ from: formatTime(fromMs), until: formatTime(untilMs) }));
 }

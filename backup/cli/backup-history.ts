@@ -27,14 +27,14 @@ interface FoundHistory extends Pick<CatalogTable, "table"> {
 
 interface ListedChange {
   readonly time: string;
-  /** For `pika restore --time`. */
+  /** The moment just before the change, for `pika restore --time`. */
   readonly before: string;
   readonly isRestorable: boolean;
   readonly effect: HistoryItem["change"]["effect"];
   readonly command: string;
-  /** Empty for all. */
+  /** Empty means all databases. */
   readonly databases: readonly number[];
-  /** The first few, with the escapes of `escapeBytes`. */
+  /** The first few keys, escaped by `escapeBytes`. */
   readonly keys: readonly string[];
   readonly keyCount: number;
   readonly lost: keyof typeof LOST_NOTES;
@@ -116,7 +116,7 @@ function toJson({ table, history }: FoundHistory): object {
   };
 }
 
-/** Returns false if objects that it needed are missing or damaged. Each archived table of the name gets its own list. */
+/** Prints a separate history for each archived table of this name. Returns false if needed objects are missing or damaged. */
 export async function showHistory(query: HistoryQuery, deps: ArchiveVerbDeps): Promise<boolean> {
   const { clock, output, signal } = deps;
   const [sinceMs, untilMs] = [query.since, query.until].map((time) => time && resolveTime(time, clock.wallMs()));

@@ -21,7 +21,7 @@ interface ListedTable extends TableLayout {
   readonly windows: ReturnType<typeof spansAsText>;
   /** The newest copy of each slot, with the time of the oldest of them. Absent until every slot has one. */
   readonly baseCopy?: { readonly time: string; readonly sizeBytes: number; readonly storedBytes: number };
-  /** Uncompressed, since that round of base copies began. */
+  /** The uncompressed size of the log since the newest round of base copies began. */
   readonly logBytes: number;
 }
 

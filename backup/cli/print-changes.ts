@@ -1,6 +1,6 @@
 /**
  * `pika changes`: prints a table's changes as JSON lines.
- * Invariant: the cursor file never passes a line that the output has not accepted.
+ * Invariant: the cursor file advances past a change only after stdout has accepted its line.
  */
 
 import { backoffMs } from "../../node/base/backoff.ts";
@@ -24,12 +24,15 @@ import { openStore } from "../store/open-store.ts";
 
 const WRITE_CHARACTERS = 64 * 1024;
 const SAVE_MS = 1000;
-/** The archiver stores an object every 2 s. The pause grows by the shortest one with each poll that brings no change. */
+/**
+ * The pause between polls grows by SHORTEST_PAUSE_MS after each poll without a change.
+ * For comparison, the archiver stores an object every 2 s.
+ */
 const SHORTEST_PAUSE_MS = 1000;
 const LONGEST_PAUSE_MS = 4000;
-/** How often an idle `--follow` checks that the name still means its table. */
+/** How often an idle `--follow` checks whether the table was replaced by another of the same name. */
 const TABLE_CHECK_MS = 60_000;
-/** The archive of an idle table advances twice in this time. */
+/** An archive that lags by more than this is stale. Even an idle table's archive advances twice in this time. */
 const STALE_MS = 2 * IDLE_SEAL_MS;
 const BACKOFF = { initialMs: 1000, maxMs: 30_000 };
 
@@ -60,7 +63,7 @@ class ChangePrinter {
   #isComplete = true;
   #isStale = false;
   #saved: Cursor | undefined;
-  /** Monotonic. */
+  /** The monotonic time at which the cursor was last saved. */
   #savedMs = 0;
 
   constructor(store: ObjectStore, query: ChangesQuery, deps: ChangesDeps) {
@@ -112,7 +115,7 @@ class ChangePrinter {
     if (former === undefined || cursor.isSinceKept) return cursor;
     const formerKey = (await readNewestLog(this.#store, former.folder, { signal })).log?.key;
     const untilMs = parseStamp(formerKey ?? "")?.timeMs ?? 0;
-    // The changes of the deleted table are not printed.
+    // Print a gap in place of the changes of the deleted table that had this name.
     if (untilMs >= cursor.sinceMs)
       await this.#print([{ type: "gap", fromMs: cursor.sinceMs, untilMs, slots: [...cursor.slots.keys()] }]);
     return cursor;
@@ -149,7 +152,10 @@ class ChangePrinter {
     throw new OperatingError("TableReplaced", `${problem}; to read the new table, ${remedy}`);
   }
 
-  /** An archive that has ended looks like that of an idle table, except for its time. */
+  /**
+   * Warns when the archive becomes stale or recovers. Only its end time distinguishes a stopped archive from that of an idle
+   * table.
+   */
   #checkEnd({ table, slots }: Cursor, nowMs: number): void {
     const endMs = slots.reduce((least, slot) => Math.min(least, slot?.completeMs ?? 0), nowMs);
     const isStale = nowMs - endMs > STALE_MS;

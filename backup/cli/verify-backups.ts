@@ -20,7 +20,7 @@ const PROGRESS_INTERVAL_MS = 5000;
 
 type VerifiedTable = CatalogTable & TableVerdict;
 
-/** The catalog's problems, and the tables that a named backup has and the archive does not. */
+/** Returns the catalog's problems, plus one for each table that a named backup needs but the archive lacks. */
 function documentProblems({ clusters, problems }: ArchiveContents): ArchiveProblem[] {
   const found = new Map(problems.map((problem) => [problem.key, problem]));
   for (const { tables, backups } of clusters) {
@@ -41,7 +41,10 @@ interface Promised {
   readonly tables: readonly TableBackup[];
 }
 
-/** Asks before the archive is read, so the archive must have all of the answer. A string says why there is none. */
+/**
+ * Asks the cluster what it has archived. Returns the reason as a string if there is no usable answer.
+ * Call it before reading the archive, so that everything in the answer must already be stored.
+ */
 async function askCluster(store: ObjectStore, query: VerifyQuery): Promise<Promised | string> {
   if (query.readStatus === undefined) return "no cluster was asked; name its managers with --manager";
   try {
@@ -61,7 +64,7 @@ function isSameTable({ clusterId }: Promised, promised: TableBackup, { table }: 
   return table.clusterId === clusterId && table.id === promised.id && table.name === promised.name;
 }
 
-/** The promised tables of which the archive has nothing. */
+/** Returns a problem for each table that the cluster reports as archived but that is not in the archive. */
 function absentTables(promised: Promised, { clusters }: ArchiveContents): ArchiveProblem[] {
   const found = clusters.flatMap(({ tables }) => tables);
   return promised.tables
@@ -72,7 +75,10 @@ function absentTables(promised: Promised, { clusters }: ArchiveContents): Archiv
     }));
 }
 
-/** Adds the loss of the newest log objects, which the archive alone does not show. */
+/**
+ * Adds a problem to the result if the archive ends before the windows that the cluster reports.
+ * The archive alone cannot show that its newest log objects are lost.
+ */
 async function withLostEnd(
   store: ObjectStore,
   { verified, windows, signal }: StoreCall & { readonly verified: VerifiedTable; readonly windows: Spans },
@@ -80,7 +86,7 @@ async function withLostEnd(
   const { folder, restorable, lost, problems, problemCount } = verified;
   const endMs = unite(restorable, lost).at(-1)?.untilMs ?? -1;
   const timeMs = windows.at(-1)?.untilMs ?? -1;
-  // Of two archivers, the one that wrote last may be behind the other.
+  // An older object may cover the time: with two archivers, the newest object can come from the one that lags.
   if (timeMs <= endMs || (await findCoveringLog(store, { folder, timeMs }, { signal })) !== undefined) return verified;
   const problem = `the newest log objects are missing: the cluster has archived up to ${formatTime(timeMs)}`;
   return {

@@ -41,7 +41,7 @@ export class ArchiveReader {
   readonly #patience: Patience;
   readonly #clock: Clock;
   readonly #call: { readonly signal: AbortSignal };
-  /** Known once it was found, or from the start if the restore is resumed. */
+  /** The moment to restore. A resumed restore knows it from the start. */
   #moment: FixedMoment | undefined;
 
   constructor(store: ObjectStore, patienceSeconds: number, deps: ImportDeps) {
@@ -81,7 +81,7 @@ export class ArchiveReader {
     return readAhead(listParts(), PARTS_AHEAD, (slot) => this.readPart(slot, slot.part));
   }
 
-  /** The entries can be walked once. */
+  /** Reads one part of a base copy. Its entries can be iterated only once. */
   async readPart({ folder, base }: PlannedSlot, part: number): Promise<Iterable<SnapshotEntry>> {
     return await unpackPartOf(await this.#read(basePartKey(folder, part)), { copy: base, part });
   }
@@ -90,7 +90,10 @@ export class ArchiveReader {
     this.#store.close();
   }
 
-  /** Waits for a moment of the last seconds, which a running archiver has not stored yet. */
+  /**
+   * Finds the moment. If it is so recent that a running archiver may not have stored it yet, throws `Interrupted`, so that the
+   * caller retries.
+   */
   #findMoment(choice: MomentQuery): Promise<Moment> {
     const { timeMs = 0 } = choice;
     return findMoment(this.#store, choice, this.#call).catch((error: unknown) => {
@@ -104,7 +107,7 @@ export class ArchiveReader {
     return this.#insist(() => readObject(this.#store, key, this.#call));
   }
 
-  /** Objects that the retention has deleted are no damage. */
+  /** Rethrows the error, but replaces ArchiveDamaged with MomentExpired if retention has deleted the objects. */
   async #explain(error: unknown): Promise<never> {
     const moment = codeOf(error) === "ArchiveDamaged" ? this.#moment : undefined;
     throw (moment && (await findExpiry(this.#store, moment, this.#call))) ?? error;

@@ -1,4 +1,4 @@
-/** One pass of a whole restore: sorts the log, and writes the slots that the journal lacks. */
+/** One pass of a full restore. It sorts the log by slot, and writes the slots that the journal does not record as done. */
 
 import type { SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
@@ -24,11 +24,11 @@ export interface CopyJob extends CopyOptions {
   readonly status: RestoreStatus;
   readonly scratchDir: string;
   readonly scratchBytes?: number | undefined;
-  /** Seconds. */
+  /** How long to retry during an outage, in seconds. */
   readonly patience: number;
   /** Called before the first key is written. */
   readonly onSlots: () => void;
-  /** Aborts the signal. */
+  /** Aborts the restore's signal with this error. */
   readonly fail: (error: unknown) => void;
 }
 
@@ -44,7 +44,7 @@ export async function copySlots(job: CopyJob, deps: ImportDeps): Promise<void> {
     if (warning !== undefined) deps.output.line(warning);
     const log = await sortLog({ ...job, directory, isNeeded: (slot) => slot >= doneSlots }, deps);
     job.onSlots();
-    // A rest takes scratch space that writing key by key may not need.
+    // Send no copies if scratch space is short. Their SlotRest files take space that writing key by key may not need.
     const sendsCopies = warning === undefined && job.target.isGated && suitsCopies(plan, job);
     await writeSlots({ ...job, sendsCopies }, log, deps);
   } finally {
@@ -115,7 +115,7 @@ async function writeSlots(
     }
     await recorded;
   } catch (error) {
-    // This ends the downloads that are under way.
+    // Abort the downloads in flight.
     fail(error);
     throw error;
   } finally {

@@ -4,7 +4,7 @@ import { codeOf } from "../../node/base/errors.ts";
 
 const RETRY = 1;
 const PERMANENT_FAILURE = 2;
-/** A partial restore has restored all other keys. An import uses the same code. */
+/** A partial restore has finished, but some keys are missing. An import uses the same exit code. */
 const KEYS_MISSING = 3;
 
 const PERMANENT_CODES = new Set([

@@ -9,7 +9,7 @@ import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 
 const START_OVER = "start over with a later moment (docs/operations/restore-problems.md#start-over)";
 
-/** The error MomentExpired if the archive no longer promises the moment, whose objects may then be gone. */
+/** Returns a MomentExpired error if retention no longer keeps the moment, so that its objects may be gone. */
 export async function findExpiry(
   store: ObjectStore,
   { folder, timeMs, logKey, isCheckpoint, backup }: FixedMoment,

@@ -1,11 +1,12 @@
 /**
- * A restore's journal: a key in the target table with the moment and the slots that are done, so that any process can resume.
- * It is also the lease that keeps two restores apart.
+ * A restore's journal: a key in the target table that records the moment and the finished slots, so that any process can resume.
+ * It also acts as a lease, which prevents two restores from running at once.
  *
  * Invariants
  * 1. The journal is written before any key, and only by compare-and-set.
- * 2. Its owner rewrites it every second, and sends keys only within PERMIT_MS of beginning a write that succeeded.
- * 3. Another process takes it over only if it was released, or has not changed for LEASE_MS.
+ * 2. Its owner rewrites it every second. The owner sends keys only within PERMIT_MS after the start of a successful journal
+ *    write.
+ * 3. Another process takes the journal over only if it was released, or has not changed for LEASE_MS.
  */
 
 import { randomBytes } from "node:crypto";
@@ -36,14 +37,14 @@ const tallySchema = z.object({
   lastingCount: countSchema,
   /** Keys that existed at the moment, and had expired when they were to be written. */
   expiredCount: countSchema,
-  /** The same for hash fields. A journal of version 0.3.0 lacks it. */
+  /** Like `expiredCount`, for hash fields. Absent in a journal of version 0.3.0. */
   expiredFieldCount: countSchema.optional(),
-  /** With `--expiries shift`: the time from which the last expiry that was written counts. */
+  /** With `--expiries shift`: the time from which the most recently written TTL counts down. */
   shiftedFromMs: countSchema.optional(),
-  /** The earliest time from which any of them counts. */
+  /** With `--expiries shift`: the earliest time from which any written TTL counts down. */
   earliestShiftMs: countSchema.optional(),
   libraryCount: countSchema,
-  /** What the target has refused. The other counts include it. */
+  /** The keys and libraries that the target has refused. They are included in the other counts. */
   missing: missingSchema.optional(),
   /** All slots are done and counted, and only `missing` keeps the table closed. */
   hasEnded: z.literal(true).optional(),
@@ -52,7 +53,10 @@ export type Tally = z.infer<typeof tallySchema>;
 export const NOTHING_DONE: Tally = { doneSlots: 0, keyCount: 0, lastingCount: 0, expiredCount: 0, libraryCount: 0 };
 
 const entrySchema = z.object({
-  /** 2 if 0.3.0 must not resume the restore: it would overlook `missing`, or cut by time where the moment has positions. */
+  /**
+   * Version 2 prevents release 0.3.0 from resuming the restore. That release would ignore `missing`, or cut the log by time
+   * although the moment is defined by positions.
+   */
   version: z.literal([1, 2]),
   id: z.string().regex(/^[0-9a-f]{16}$/),
   /** The options that chose the moment and the expiries. A restore resumes only with the same ones. */
@@ -64,7 +68,7 @@ const entrySchema = z.object({
     backup: z.string().optional(),
     isCheckpoint: z.literal(true).optional(),
   }),
-  /** Drawn by each process. Empty after a process has stopped in good order. */
+  /** The random id of the process that owns the journal. Empty after a clean stop. */
   owner: z.string(),
   writeCount: countSchema,
   tally: tallySchema,
@@ -73,7 +77,7 @@ type JournalEntry = z.infer<typeof entrySchema>;
 
 export interface FoundJournal {
   readonly entry: JournalEntry;
-  /** Monotonic. */
+  /** The monotonic time at which the journal was read. */
   readonly readMs: number;
 }
 
@@ -124,7 +128,7 @@ export class Journal {
     return this.#permitUntilMs !== undefined;
   }
 
-  /** Must precede the first `save`. */
+  /** Waits until the previous owner's lease has expired. Call it before the first `save`. */
   async outwaitOwner(): Promise<void> {
     const { clock, output, signal } = this.#deps;
     if (!this.#found?.entry.owner) return;
@@ -158,7 +162,10 @@ export class Journal {
     await this.#replace(lane, ["DEL", JOURNAL_KEY]);
   }
 
-  /** The journal as a stored record, for the copy that replaces its slot. That may take it back by a `save`, as a failover can. */
+  /**
+   * Returns the journal as a stored record, to include in the copy that replaces its slot.
+   * Applying that copy may undo a later `save`, as a failover can.
+   */
   toRecord(): StoredRecord {
     return {
       key: JOURNAL_KEY,
@@ -188,7 +195,10 @@ export class Journal {
     if (replies.at(-1) === null) throw interrupted("the journal changed while it was being saved");
   }
 
-  /** A failover of the target can take the journal back to an earlier value. */
+  /**
+   * Whether this process may overwrite the stored journal `text`. Earlier values are accepted, because a failover of the target
+   * can roll the journal back.
+   */
   async #isOurs(lane: Lane, text: string | undefined): Promise<boolean> {
     const before = this.#found?.entry;
     if (text === undefined) return this.isClaimed ? (await readGate(lane)) === "restoring" : before === undefined;

@@ -7,7 +7,7 @@ import type { LargeValue, Library } from "./stored-value.ts";
 export interface KeySink {
   /** Whether to restore a record that existed at the moment. The internal database holds the function libraries. */
   takes(database: number, record: StoredRecord): boolean;
-  /** Called for a key that it takes, and that has expired since the moment. */
+  /** Called for a key that `takes` accepted but that has expired since the moment. */
   noteExpired?(database: number, key: Buffer): void;
   /** May resolve before the target has the batch. */
   write(database: number, batch: readonly WholeValue[]): Promise<void>;

@@ -14,11 +14,11 @@ import { scratchError } from "./scratch-directory.ts";
 export type SpoolName = number | "links";
 
 const SIZE_BYTES = 4;
-/** A block is written at this size, and all blocks are when they take MAX_BUFFERED_BYTES together. */
+/** A block is written when it reaches BLOCK_BYTES. All blocks are written when together they reach MAX_BUFFERED_BYTES. */
 const BLOCK_BYTES = 1024 * 1024;
 const MAX_BUFFERED_BYTES = 16 * 1024 * 1024;
 
-/** `read` gives at most so many entries at a time. */
+/** `read` yields at most this many entries at a time. */
 const BATCH_ENTRIES = 16_384;
 
 export class LogSpool {
@@ -29,7 +29,7 @@ export class LogSpool {
   #bufferedBytes = 0;
 
   /**
-   * @param directory or a function that creates it when the first file is written.
+   * @param directory the scratch directory, or a function that creates it when the first file is written.
    * @param memoryBytes no file is written until the entries exceed this size, or `flush` is called.
    */
   constructor(directory: string | (() => string), memoryBytes = 0) {
@@ -53,7 +53,7 @@ export class LogSpool {
     if (this.#bufferedBytes >= MAX_BUFFERED_BYTES) this.flush();
   }
 
-  /** Must precede `sizeOf`. */
+  /** Writes all buffered entries to their files. Call it before `sizeOf`. */
   flush(): void {
     this.#memoryBytes = 0;
     for (const [name, block] of this.#blocks) this.#write(name, block);

@@ -6,7 +6,10 @@ import { andMore } from "../../node/base/text/list-some.ts";
 import { countSchema } from "../../node/meta/schemas.ts";
 import { formatKeys, quote } from "../../operator/redis/writer/progress.ts";
 
-/** A journal holds the names, and is rewritten every second. */
+/**
+ * How many refused keys are listed by name. The list is short because it is stored in the journal, which is rewritten every
+ * second.
+ */
 const NAMED_COUNT = 20;
 const MAX_REASON_LENGTH = 200;
 
@@ -15,7 +18,7 @@ export const missingSchema = z.object({
   /** The keys without an expiry. */
   lastingCount: countSchema,
   libraryCount: countSchema,
-  /** The first ones, each with its reason. */
+  /** The names of the first refused keys and libraries, each with its reason. */
   names: z.array(z.string()).readonly(),
 });
 export type Missing = z.infer<typeof missingSchema>;
@@ -33,7 +36,7 @@ export function missingLibrary(name: string, cause: unknown): Missing {
   return { keyCount: 0, lastingCount: 0, libraryCount: 1, names };
 }
 
-/** Undefined stands for none. */
+/** Merges two records of refused keys. Undefined means that nothing was refused. */
 export function addMissing(one: Missing | undefined, other: Missing | undefined): Missing | undefined {
   if (one === undefined || other === undefined) return one ?? other;
   return {
@@ -44,7 +47,7 @@ export function addMissing(one: Missing | undefined, other: Missing | undefined)
   };
 }
 
-/** The lines of the output that name them. */
+/** Returns the output lines that list the refused keys and libraries. */
 export function listMissing({ keyCount, libraryCount, names }: Missing): string[] {
   const others = andMore(keyCount + libraryCount - names.length);
   return [...names.map((name) => `not restored: ${name}`), ...others];

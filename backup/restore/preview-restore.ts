@@ -19,7 +19,7 @@ import { checkScratchSpace } from "./scratch-space.ts";
 import { SlotRestorer } from "./slot-restorer.ts";
 import { sizeOf, sortLog } from "./sort-log.ts";
 
-/** The pages of a large value are estimated, and the target may fill them less than the source did. */
+/** A safety factor for the estimated size of a large value's pages. The target may fill its pages less than the source did. */
 const PAGE_MARGIN = 1.04;
 /** The restore's journal counts towards the target's quota. */
 const JOURNAL_BYTES = 1024;
@@ -43,7 +43,7 @@ export async function previewRestore(query: PreviewQuery, deps: ImportDeps): Pro
   }
 }
 
-/** Counts records as a quota does. It declines them all, so that no value is decoded. */
+/** Adds up the sizes of records in the same way as a quota. `takes` always returns false, so that no value is decoded. */
 class SizeCounter implements KeySink {
   sizeBytes = JOURNAL_BYTES;
   readonly #goneUntilMs: number;

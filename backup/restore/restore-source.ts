@@ -19,7 +19,7 @@ export interface OpenSource {
 }
 
 export class RestoreSource {
-  /** That of `--time`. */
+  /** The parsed `--time` option. */
   readonly time: TypedTime | undefined;
   readonly #timeMs: number | undefined;
   readonly #request: RestoreChoice;
@@ -60,7 +60,10 @@ export class RestoreSource {
     return { archive, plan };
   }
 
-  /** How to get this moment again without a journal. A relative time and the latest moment move on. */
+  /**
+   * Returns advice on how to restore the same moment again without a journal.
+   * A relative time or "latest" would select a later moment, so the advice then gives an absolute `--time`.
+   */
   describeRerun({ timeMs, isCheckpoint }: FixedMoment): string {
     const isFixed = this.time === undefined ? this.#request.backup !== "" || isCheckpoint : "timeMs" in this.time;
     return isFixed

@@ -1,7 +1,8 @@
 /**
- * `pika restore`: finds the moment, closes the target for clients, takes the journal, copies the slots and opens the target.
- * It refuses a target that has keys, unless they are those of the same restore, which it then resumes. If the target refuses
- * keys, it stays closed with its journal until the user accepts the loss. partial/ restores single keys instead.
+ * `pika restore`: finds the moment, closes the target to clients, takes the journal, copies the slots and opens the target.
+ * The target must be empty, or hold an unfinished run of the same restore, which is then resumed.
+ * If the target refuses keys, the table stays closed and keeps its journal until the user accepts the loss.
+ * The restore of single keys is in partial/.
  */
 
 import { every } from "../../node/base/clock.ts";
@@ -64,7 +65,7 @@ interface Ending {
   readonly tally: Tally;
 }
 
-/** The remedy comes first, because the status cuts a long message. */
+/** The message gives the remedy before the first refused key, because the status truncates long messages. */
 function incompleteError(missing: Missing): OperatingError {
   const remedy =
     "open the table as it is with 'pika restore --accept-missing' (docs/operations/restore-problems.md#refused-keys)";
@@ -76,7 +77,7 @@ class Restore {
   readonly #request: RestoreRequest;
   readonly #source: RestoreSource;
   readonly #target: RoutedServer | undefined;
-  /** Its signal also aborts at the first failure of anything that runs in the background. */
+  /** The caller's dependencies, with a signal that also aborts when any background task fails. */
   readonly #deps: ImportDeps;
   readonly #stop = new AbortController();
   readonly #status: RestoreStatus;
@@ -92,7 +93,8 @@ class Restore {
     this.#deps = { ...deps, signal };
     this.#source = new RestoreSource(request, this.#deps);
     this.#status = new RestoreStatus(deps.clock);
-    // Between the journal's removal and the end there is no way to resume.
+    // An abort does not close the connections during the final step. Once the journal is removed, the restore could not be
+    // resumed.
     signal.addEventListener("abort", () => this.#isFinishing || this.#target?.close(signal.reason));
   }
 
@@ -103,7 +105,8 @@ class Restore {
       const found = lane && (await this.#insist(lane, () => this.#inspect(lane)));
       if (found === "restored") return output.line("the target has been restored before; there is nothing to do");
       if (lane !== undefined && this.#request.acceptMissing) return await this.#acceptMissing(lane, found);
-      // A supervisor repeats this command, and must not copy the table each time.
+      // With `--once`, only report the earlier result. A supervisor reruns this command, and each run must not copy the table
+      // again.
       if (found?.entry.tally.hasEnded && this.#request.once) return this.#conclude(found.entry);
       const source = await this.#plan(found);
       const { moment } = source.plan;
@@ -152,7 +155,10 @@ class Restore {
     ].join(" ");
   }
 
-  /** Changes nothing. */
+  /**
+   * Checks that the target suits this restore, without changing it. Returns the journal to resume, "restored" if there is nothing
+   * to do, or undefined if there is no journal.
+   */
   async #inspect(lane: Lane): Promise<FoundJournal | "restored" | undefined> {
     const state = await readGate(lane);
     if (state === "restored" && this.#request.once) return state;
@@ -161,7 +167,7 @@ class Restore {
     if (this.#request.acceptMissing) return found;
     if (found === undefined) {
       if ((await countKeys(lane)).all === 0) return undefined;
-      // Another restore may have begun just now.
+      // Read the journal again, because the keys may come from another restore that has just begun.
       throw (await readJournal(lane)) ? interrupted("the target has changed") : notEmptyError(lane.target);
     }
     const { request, moment } = found.entry;
@@ -205,7 +211,10 @@ class Restore {
     return journal;
   }
 
-  /** A resumed restore starts again at the first slot if its finished slots are of no use. */
+  /**
+   * Restarts a resumed restore at the first slot if the last run ended with refused keys, or if its shifted expiries have run for
+   * too long.
+   */
   #chooseStart(journal: Journal, nowMs: number): void {
     const { hasEnded, shiftedFromMs = Number.POSITIVE_INFINITY } = journal.tally;
     const lostMs = nowMs - shiftedFromMs;
@@ -232,7 +241,7 @@ class Restore {
     output.line(`opened the table without ${formatContents(missing)}`);
   }
 
-  /** Without the journal, which must be there. */
+  /** Counts the target's keys, excluding the journal. The journal must exist. */
   #countKeys(lane: Lane): Promise<KeyCounts> {
     return this.#insist(lane, async () => {
       const { all, lasting } = await countKeys(lane);
@@ -248,7 +257,8 @@ class Restore {
     const status = this.#status;
     const fail = (error: unknown) => this.#stop.abort(error);
     const save = () => this.#insist(journalLane, () => journal.save(journalLane)).catch(fail);
-    // Outside an attempt, because a manager that is down is no reason to look for new leaders.
+    // Do not use `lane.attempt`, which looks up the leaders again after a failure.
+    // A report also fails when only the manager is down.
     const send = () => report(reportLane, "REPORT", status.toReport()).catch(() => reportLane.disconnect());
     const saving = every(clock, TICK_MS, save);
     const hideProgress = status.progress.show(output);
@@ -278,7 +288,10 @@ class Restore {
     }
   }
 
-  /** A table evicts nothing while it is restored. The last writes may have taken it over its quota, and it would evict once it opens. */
+  /**
+   * Waits while the table is over its quota and would evict keys once it opens.
+   * The last writes can cause that, because a table evicts nothing during a restore.
+   */
   async #checkRoom(lane: Lane): Promise<void> {
     const risk = await this.#insist(lane, async () => {
       const room = parseRoom(String(await lane.call(lane.target.entry, ["INFO", "memory"])));
@@ -289,7 +302,10 @@ class Restore {
     if (risk !== undefined) this.#deps.output.line(risk);
   }
 
-  /** Clients must not see the journal, so it goes first. It is written again if the table cannot be opened. */
+  /**
+   * Removes the journal and then opens the table, so that clients never see the journal.
+   * If the table cannot be opened, the journal is written again.
+   */
   async #finish(lane: Lane, journal: Journal): Promise<void> {
     const { target } = lane;
     const end = { ...this.#status.toReport(), secondsLeft: 0 };
@@ -312,14 +328,14 @@ class Restore {
     if (warning !== undefined) this.#deps.output.line(warning);
   }
 
-  /** Whether the last step has taken effect although its reply was lost. */
+  /** Whether an earlier attempt has opened the table, although its reply was lost. */
   async #hasOpened(lane: Lane, isGated: boolean): Promise<boolean> {
     const isOpen = isGated ? (await readGate(lane)) === "restored" : (await readJournal(lane)) === undefined;
     if (isOpen) await lane.call(lane.target.leaderOf(JOURNAL_KEY), ["DEL", JOURNAL_KEY]);
     return isOpen;
   }
 
-  /** Prints the result, and gives it to the status. */
+  /** Prints the result, and records it in the status. */
   #showResult({ moment, tally }: Ending): void {
     const { output } = this.#deps;
     const { doneSlots, missing } = tally;
@@ -339,7 +355,10 @@ class Restore {
     if (result.tally.missing !== undefined) throw incompleteError(result.tally.missing);
   }
 
-  /** A target without any restored key is left as it was found, so that another moment can be chosen. */
+  /**
+   * Releases the journal and reports the failure. If no key was restored yet, the target is reset to its earlier state, so that
+   * the user can choose another moment.
+   */
   async #giveUp(error: unknown): Promise<void> {
     const target = this.#target;
     const journal = this.#journal?.isClaimed ? this.#journal : undefined;

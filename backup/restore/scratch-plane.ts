@@ -1,7 +1,8 @@
 /**
- * A node's data plane in a scratch directory, in which slots of an archived table are rebuilt as a follower would: from a
- * snapshot and the log. Its slots never lead, so their time moves only by the entries, and no key expires early.
- * Nothing is synced, because a restore that dies rebuilds the slot. A failure of the disk ends every call at once.
+ * A node's data plane in a scratch directory. It rebuilds slots of an archived table from a snapshot and the log, as a follower
+ * would.
+ * The slots never lead, so only log entries advance their time, and no key expires early.
+ * Nothing is synced, because the slot is rebuilt after a crash. A disk error fails every call at once.
  */
 
 import { join } from "node:path";
@@ -28,12 +29,12 @@ const CACHE_BYTES = 64 * MIB;
 const SEGMENT_BYTES = 16 * MIB;
 const BUFFERS = { writeBufferBytes: 16 * MIB, blockCacheBytes: 8 * MIB };
 const OPEN_FILES = 256;
-/** A plane whose disk has failed may wait for it forever. */
+/** How long `close` waits for a failed data plane to stop. The plane may otherwise wait for its disk forever. */
 const FAILED_STOP_MS = 2000;
 const ANY_ID = "0".repeat(32);
 
 export interface ScratchPlaneOptions {
-  /** It is created, and deleted by `close`. */
+  /** The plane creates this directory, and `close` deletes it. */
   readonly directory: string;
   readonly table: TableId;
   readonly hashKey: HashKey;
@@ -44,9 +45,9 @@ export interface ScratchSlot {
   install(entries: readonly SnapshotEntry[]): Promise<void>;
   commit(): Promise<void>;
   replay(bodies: readonly Buffer[]): Promise<void>;
-  /** The caller closes it. */
+  /** Opens the slot's records for reading. The caller must close the result. */
   open(): Promise<StoredSlot>;
-  /** The slot as a base copy would have it. The caller closes it. */
+  /** Opens a snapshot of the slot, in the form of a base copy. The caller must close it. */
   openSnapshot(): Promise<SnapshotSource>;
 }
 
@@ -94,7 +95,11 @@ export class ScratchPlane {
     this.#plane.setActiveExpiry(false);
   }
 
-  /** @param base its counts may include records that `install` does not get, if the log never touches them. */
+  /**
+   * Begins to rebuild a slot.
+   * @param base the base copy's state. Its key counts may include records that are never installed, provided that the log does
+   * not touch them.
+   */
   async begin(slot: number, base: SnapshotState): Promise<ScratchSlot> {
     const { table } = this.#options;
     const { replicas } = this.#plane;
@@ -134,7 +139,10 @@ export class ScratchPlane {
     this.#failure.abort(isOfDisk ? scratchError(error, this.#options.directory) : error);
   }
 
-  /** A node outlasts a full disk by waiting for room. Here the first failure is final. */
+  /**
+   * Runs `work`, and rejects as soon as the plane fails. A node would wait for room on a full disk, but here the first failure is
+   * final.
+   */
   async #guard<Result>(work: () => Promise<Result>): Promise<Result> {
     const { signal } = this.#failure;
     signal.throwIfAborted();

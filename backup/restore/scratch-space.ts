@@ -12,8 +12,8 @@ export function estimateScratchBytes(slots: readonly PlannedSlot[]): number {
 }
 
 /**
- * Only the log surely needs room, since most slots need little or no replay.
- * @param givenBytes what the user says that the directory may take; undefined: the free space of its file system.
+ * Checks the scratch space. It fails only if the log does not fit, because most slots need little or no replay.
+ * @param givenBytes the user's limit for the directory. Defaults to the free space of its file system.
  * @returns a warning if the log fits, but the upper bound does not.
  * @throws OperatingError ScratchFull, ScratchFailed
  */

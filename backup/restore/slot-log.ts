@@ -1,4 +1,4 @@
-/** One slot's part of the sorted log, up to the cut, and what it does to the slot's keys. */
+/** Reads one slot's entries from the sorted log, up to the cut, and determines which keys they affect. */
 
 import type { HashKey } from "../../node/base/bytes/hash.ts";
 import { nextTurn } from "../../node/base/clock.ts";
@@ -9,14 +9,14 @@ import type { LogSpool } from "./log-spool.ts";
 import { WHOLE_BYTES } from "./stored-value.ts";
 
 const OVERWRITE_LIMITS = { valueBytes: WHOLE_BYTES, memoryBytes: 32 * 1024 * 1024 };
-/** Where a log entry has its index. */
+/** The byte offset of the index in a log entry. */
 const INDEX_AT = 16;
 
 export interface SlotLog {
   readonly slot: number;
   /** The index of the last log entry to replay. */
   readonly endIndex: number;
-  /** Selects the log entries to read. Absent: all. A replay needs all. */
+  /** Selects the log entries to read. By default all are read, which a replay requires. */
   readonly isRelevant?: ((body: Buffer) => boolean) | undefined;
 }
 
@@ -31,7 +31,7 @@ export async function* readSlotLog(
 ): AsyncGenerator<Buffer[]> {
   const isKept = (body: Buffer): boolean => readU64(viewOf(body), INDEX_AT) <= endIndex;
   for (const bodies of spool.read(slot)) {
-    // Timers must run meanwhile, or the journal's lease would lapse.
+    // Yield to the event loop, so that the timer that renews the journal's lease can run.
     await nextTurn();
     signal.throwIfAborted();
     const kept = isKept(bodies.at(-1) as Buffer) ? bodies : bodies.filter(isKept);
@@ -40,7 +40,10 @@ export async function* readSlotLog(
   }
 }
 
-/** The log's result if its relevant entries only overwrite strings, and otherwise the keys that a replay needs. */
+/**
+ * Scans the slot's log. Returns Overwrites if its relevant entries only set and delete strings.
+ * Otherwise returns the keys that a replay needs.
+ */
 export async function surveySlotLog(
   log: SlotLog,
   source: LogSource,

@@ -1,7 +1,8 @@
 /**
- * Restores one slot at a time. A record of the base copy goes straight to the target if it is inline and the log never
- * touches its key. So does the result of a log that only overwrites keys. All else is rebuilt in a scratch data plane, and
- * written from there. The plane's code is loaded only then, because that takes as long as restoring 20 MB.
+ * Restores one slot at a time. Two kinds of data go straight to the target: inline records whose keys the log never touches, and
+ * the result of a log that only overwrites keys.
+ * Everything else is rebuilt in a scratch data plane, and written from there.
+ * The plane's code is loaded on demand, because loading takes as long as restoring 20 MB.
  */
 
 import { join } from "node:path";
@@ -52,7 +53,7 @@ export interface SlotJob extends SlotLog {
   readonly sizeBytes: number;
 }
 
-/** The part of a slot that a partial restore needs, if the relevant log entries need no replay. */
+/** The subset of a slot's base copy and log that a partial restore needs. It is used only if those log entries need no replay. */
 export type Shortcut = Required<Pick<SlotJob, "parts" | "isRelevant">>;
 
 export interface SlotRestorerDeps {
@@ -144,7 +145,10 @@ export class SlotRestorer {
     return await this.#plane.begin(slot, base);
   }
 
-  /** Returns the entries that the scratch database needs. It needs no index, since nothing expires or is scanned in order there. */
+  /**
+   * Writes the inline records that the log does not touch, and returns the entries that the scratch database needs.
+   * Index entries are dropped, because the scratch database neither expires keys nor scans them in order.
+   */
   async #writeUntouched(
     entries: Iterable<SnapshotEntry>,
     base: BaseCopy,
@@ -221,7 +225,7 @@ export class SlotRestorer {
     }
   }
 
-  /** @param how.weight the share of the records' bytes that is not counted as progress yet. */
+  /** @param how.weight the fraction of the records' bytes to add to the progress. The remainder was counted earlier. */
   async #write(
     records: readonly StoredRecord[],
     { database, pages, weight }: { readonly database: number; readonly pages: PageSource; readonly weight: number },
@@ -281,7 +285,10 @@ export class SlotRestorer {
     await flush();
   }
 
-  /** Counts what the key has lost between the moment and `untilMs`. Returns whether anything of it is left. */
+  /**
+   * Adds the key or its hash fields to the tally if they expire between the moment and `untilMs`.
+   * Returns whether the key still exists then.
+   */
   #noteExpired(record: StoredRecord, pages: PageSource, untilMs: number): boolean {
     const { tally } = this;
     const isGone = isRecordExpired(record.value, 0, untilMs);
@@ -293,7 +300,10 @@ export class SlotRestorer {
     return !isGone;
   }
 
-  /** What enters the scratch database is half done. */
+  /**
+   * Counts bytes that enter the scratch database. Half of them count as progress now, and half when they are written to the
+   * target.
+   */
   #noteScratch(sizeBytes: number): void {
     this.#planeBytes += sizeBytes;
     this.#advance(sizeBytes / 2);

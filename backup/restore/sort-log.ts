@@ -39,7 +39,10 @@ export function sizeOf({ base, logBytes }: PlannedSlot): number {
   return base.sizeBytes + logBytes;
 }
 
-/** The slots that are not needed are read too, because the cut depends on all slots. */
+/**
+ * Downloads the log and spools the entries of the needed slots. The other slots' entries are read too, because the cut depends on
+ * all slots.
+ */
 async function spoolLog({ archive, plan, status, isNeeded }: SortJob, spool: LogSpool): Promise<Cut> {
   const spans = plan.slots.map(({ base, last }) => ({ base: base.position, last }));
   const cut = new Cut(spans, latestEntryMs(plan.moment));
@@ -65,7 +68,7 @@ async function spoolLog({ archive, plan, status, isNeeded }: SortJob, spool: Log
   throw new OperatingError("ArchiveDamaged", `${problem}; run 'pika backup verify' to see what can be restored`);
 }
 
-/** Lowers the cut until the spool's links name no partial transaction, and removes them. */
+/** Moves the cut back until it splits no transaction. Then removes the transactions' links from the spool. */
 export async function lowerCut(cut: Cut, spool: LogSpool, signal: AbortSignal): Promise<void> {
   for (let isLowered = true; isLowered; ) {
     isLowered = false;

@@ -28,16 +28,19 @@ export interface LargeValue extends PiecewiseValue {
 }
 
 export interface Library {
-  /** The key of its record, by which a node is chosen. */
+  /** The key of the library's record. It selects the node to which the library is sent. */
   readonly key: Buffer;
   readonly name: string;
   readonly code: Buffer;
 }
 
-/** A larger value is written in pieces. The smallest node takes about 4 MiB in one command. */
+/**
+ * The largest value that is written in one command. Larger values go in pieces.
+ * The smallest node accepts about 4 MiB in one command.
+ */
 export const WHOLE_BYTES = 1024 * 1024;
 
-/** @param stored must outlive `goneUntilMs`. */
+/** @param stored a record that does not expire by `goneUntilMs`. */
 export function readValue(
   stored: StoredRecord,
   pages: PageSource,
@@ -75,7 +78,10 @@ export function countExpiringFields(
   return countAt(afterMs) - countAt(untilMs);
 }
 
-/** The function libraries in a record of the internal database (docs/formats/functions.md). Its only hash holds them. */
+/**
+ * Yields the function libraries in a record of the internal database (docs/formats/functions.md).
+ * They are stored in that database's only hash.
+ */
 export function* readLibraries(stored: StoredRecord, pages: PageSource): Generator<Library> {
   if (recordType(stored.value, 0) !== RECORD_HASH) return;
   const { tx, argv } = openStoredKey(stored, pages);

@@ -1,4 +1,4 @@
-/** Reads a stream from a base copy or from the scratch database. Pages are read as the walks advance. */
+/** Reads a stream from a base copy or from the scratch database. Pages are read lazily during iteration. */
 
 import { present } from "../../node/base/assert.ts";
 import type { DumpedKey } from "../../node/commands/keys/dump-rdb.ts";
@@ -31,7 +31,7 @@ export function readStoredStream(value: DumpedKey): SourceStream {
   return { isLive: false, lastId, counters: { maxDeletedId, entriesAdded }, hasProducers: false, groups, entries };
 }
 
-/** Each walk needs a handle of its own. */
+/** Opens a new handle to the stream. Each iteration needs its own. */
 function openStream({ tx, record }: DumpedKey): Stream {
   const stream = new Stream(record);
   stream.load(tx);

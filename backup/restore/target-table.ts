@@ -1,4 +1,7 @@
-/** The target table of a restore, apart from its keys: its address and clock, its gate (PKRESTORE), and its key counts. */
+/**
+ * Helpers for the target table of a restore: its address, its clock, its key counts and its gate.
+ * The gate (PKRESTORE) keeps clients out during the restore.
+ */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { formatReasonTag, type RestoreProgress, TARGET_NOT_EMPTY } from "../../node/meta/api/backup-api.ts";
@@ -20,13 +23,13 @@ export interface KeyCounts {
 
 const NO_GATE = /^(NOTSUPPORTED|ERR unknown command)/;
 
-/** For the last commands of a restore that has stopped. */
+/** The timeout for the cleanup commands of a restore that has stopped. */
 const FAREWELL_MS = 5000;
 
 /** The reason with which connections are closed. */
 export const ENDED: OperatingError = new OperatingError("Stopped", "the restore has ended");
 
-/** A restore does not probe its target, which must be a table. */
+/** The target's capabilities. A restore does not probe them, because its target is always a Pika table. */
 export const TABLE_PLAN: TargetPlan = {
   target: { product: "Pika cluster", version: "", isSharded: false, info: new Map() },
   canRestore: true,
@@ -91,7 +94,7 @@ export async function closeGate(lane: Lane): Promise<boolean> {
   } catch (error) {
     if (NO_GATE.test(errorReplyOf(error))) return false;
     const reply = codeOf(error) === "Refused" ? errorReplyOf(error) : "";
-    // Nodes and managers up to 0.5.0 send only the text.
+    // Match the message text too, because nodes and managers up to 0.5.0 send no reason tag.
     const hasKeys = reply.endsWith(formatReasonTag(TARGET_NOT_EMPTY)) || reply.includes("has keys");
     throw hasKeys ? notEmptyError(target) : error;
   }

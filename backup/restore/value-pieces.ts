@@ -31,7 +31,7 @@ import { readStoredStream } from "./stream-reader.ts";
 
 const PIECE_ARGUMENTS = 1000;
 const PIECE_BYTES = 256 * 1024;
-/** Small, so that the holes of a sparse bitmap stay holes. */
+/** Pieces of strings are small, so that the all-zero regions of a sparse bitmap can be skipped. */
 const STRING_PIECE_BYTES = 16 * 1024;
 const ZEROS = Buffer.alloc(STRING_PIECE_BYTES);
 const BITS_OF_BYTE = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll("0", "").length);
@@ -157,7 +157,10 @@ function readNext(collection: RedisSet | Hash | Zset, position: number): Buffer 
   return copyOf(collection.element);
 }
 
-/** A lost piece leaves zeros and the same length, so the bits are counted too. */
+/**
+ * Writes a string with SETRANGE, and verifies it with BITCOUNT. The length alone would not reveal a lost piece, which just leaves
+ * zeros.
+ */
 async function addString(writer: PieceWriter, { tx, record }: OpenValue): Promise<void> {
   const sizeBytes = stringSize(record);
   let bitCount = 0;

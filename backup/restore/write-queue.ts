@@ -1,6 +1,7 @@
 /**
- * Runs the writes of a restore into a closed table on several lanes at once, and repeats each until the target has confirmed
- * it. Every write replaces its key. What the target refuses is noted as missing, and stops nothing else.
+ * Writes a restore's keys into a closed table, on several lanes at once.
+ * Each write replaces its key, and is retried until the target confirms it.
+ * A key that the target refuses is recorded as missing, and the restore continues.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
@@ -23,7 +24,7 @@ import type { LargeValue, Library } from "./stored-value.ts";
 import { clockOf, TABLE_PLAN } from "./target-table.ts";
 
 const LANES = 4;
-/** A piece can be refused because a failover has lost an earlier one. */
+/** How often a refused large value is tried. The target may refuse a piece only because a failover has lost an earlier piece. */
 const MAX_REFUSALS = 3;
 const NAME_IN_USE = "the restore's journal has this name; restore the key with --match once the table is open";
 
@@ -44,10 +45,10 @@ type Work = (channel: Channel) => Promise<Missing | undefined>;
 
 export class WriteQueue implements KeySink {
   readonly #deps: WriteQueueDeps;
-  /** The lane that has been busy longest comes first. A failure stays in `done`. */
+  /** The lanes, ordered by how long they have been busy, longest first. After a failure, a lane's `done` stays rejected. */
   readonly #lanes: { readonly lane: Lane; done: Promise<void> }[];
   readonly #oversized = new OversizedPieces();
-  /** What the target has refused of the writes since the last `endSlot`. */
+  /** The writes that the target has refused since the last `endSlot`. */
   #slot: { missing?: Missing | undefined } = {};
 
   constructor(deps: WriteQueueDeps) {
@@ -56,8 +57,9 @@ export class WriteQueue implements KeySink {
   }
 
   /**
-   * The archived table may have been the target of a restore or an import at that moment. Their temporary keys would stay forever
-   * under `--expiries drop`. An import's marker has no expiry, and is restored with the unfinished value that it marks.
+   * Skips the journal and the work keys of a restore or import that was writing to the archived table at the moment.
+   * With `--expiries drop`, the work keys would stay forever.
+   * An import's marker has no expiry, so it is restored together with the unfinished value that it marks.
    */
   takes(database: number, record: StoredRecord): boolean {
     const isTemporary = recordExpireAtMs(record.value, 0) !== 0 && isWorkKey(record.key.toString("latin1"));
@@ -103,7 +105,7 @@ export class WriteQueue implements KeySink {
     });
   }
 
-  /** Resolves once all writes since the last call have ended, with what the target has refused of them. */
+  /** Waits for all writes since the last call, and returns those that the target has refused. */
   async endSlot(): Promise<Missing | undefined> {
     const slot = this.#slot;
     this.#slot = {};
@@ -175,7 +177,7 @@ async function writeToNode(writer: KeyWriter, values: readonly WholeValue[]): Pr
     const error = outcomes[index];
     return error instanceof OperatingError ? [{ value, error }] : [];
   });
-  // Strings share an MSET and its refusal, so each is tried alone.
+  // A refused MSET fails all its strings, so retry each of them alone.
   const alone: Refusal[] = [];
   for (const group of Map.groupBy(refused, ({ error }) => error).values()) {
     if (group.length === 1) alone.push(...group);

@@ -1,4 +1,7 @@
-/** The manager as the replicator sees it. Each reply with a new epoch brings the topology to the links first. */
+/**
+ * The replicator's client for the manager. If a reply has a new epoch, the new topology is passed to the node links before the
+ * reply is returned.
+ */
 
 import { messageOf } from "../../node/base/errors.ts";
 import type { StandbyReply, StandbyReport } from "../../node/meta/api/standby-api.ts";
@@ -24,7 +27,7 @@ export class ClusterFollower implements StandbyManager {
     this.#deps = deps;
   }
 
-  /** What it waits for before it can work. The store never counts, since a promotion must work without it. */
+  /** The reasons why the replicator is not ready. Readiness never depends on the store, because a promotion must work without it. */
   get unready(): readonly string[] {
     return this.#epoch === undefined ? [this.#failure] : [];
   }

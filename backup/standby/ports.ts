@@ -13,27 +13,33 @@ export type Goal =
   | { readonly kind: "follow"; readonly delayMs: number; readonly untilMs?: number | undefined }
   | ({ readonly kind: "promote" } & Pick<Promotion, "backup" | "timeMs">);
 
-/** A slot's way to its position in a cut. */
+/** The data that brings one slot to its position in a cut. */
 export interface SlotStep {
   readonly slot: number;
-  /** Present if the slot must be copied, because it has no position or the archive does not lead on from it. */
+  /** Present if the slot must be copied: it has no position yet, or the archived log does not continue from its position. */
   readonly copy?: { readonly base: StoredBase; readonly cause: "Fill" | "Gap" | "LostWrites" } | undefined;
   /** The slot's position in the cut. */
   readonly last: SourcePosition;
-  /** The bodies of the entries after the slot's position, or after the base copy, up to and with `last`. It can be called again. */
+  /**
+   * Yields the bodies of the entries up to and including `last`. They start after the base copy if there is one, and otherwise
+   * after the slot's position. May be called more than once.
+   */
   entries(signal: AbortSignal): AsyncIterable<Buffer>;
 }
 
 /** The next cut. A restore of `timeMs` has the same entries. */
 export interface CutPlan {
   readonly kind: "cut";
-  /** It is 0 for a step of the first fill, which has only base copies. */
+  /** The cut's time. It is 0 for a plan of the first fill that has only base copies. */
   readonly timeMs: number;
-  /** Only the slots that change. It is empty if only the time advances. */
+  /** One step for each slot that changes. Empty if only the time advances. */
   readonly steps: readonly SlotStep[];
   /** Whether the goal is reached with this cut. A backlog is divided into cuts of a bounded size where the archive allows that. */
   readonly isFinal: boolean;
-  /** Why a promotion to the latest moment that ends with this cut lacks entries that the archive has. */
+  /**
+   * Set on the last cut of a promotion to the latest moment, if the archive has later entries that cannot be applied.
+   * It gives the reason.
+   */
   readonly leftOut?: string | undefined;
   /** Frees the plan's memory and files. */
   close(): Promise<void>;
@@ -41,16 +47,16 @@ export interface CutPlan {
 
 export type Plan =
   | CutPlan
-  /** The standby is at its goal. For a promotion, the store has just been asked. */
+  /** The standby is at its goal. For a promotion, this result rests on a fresh request to the store. */
   | ({ readonly kind: "reached" } & Pick<CutPlan, "leftOut">)
   /** The archive has no such moment or backup yet. `message` says what is missing and what to do. */
   | { readonly kind: "waiting"; readonly reason: string; readonly message: string }
   /** The standby has applied writes that are later than the time or the backup of the promotion. */
   | { readonly kind: "passed"; readonly message: string };
 
-/** Where the standby is. */
+/** The standby's current place in the source's log. */
 export interface Standing {
-  /** By slot. Undefined for a slot that has no data. */
+  /** Each slot's position in the source's log. Undefined for a slot that has no data. */
   readonly positions: readonly (SourcePosition | undefined)[];
   /** The time of its last cut, or 0. After a failover in the standby, slots may be before or after that cut. */
   readonly timeMs: number;
@@ -66,21 +72,24 @@ export interface SlotCopy {
 
 /** The source's archive. Failures of the store and damage are OperatingErrors, and the caller tries again. */
 export interface SourceArchive {
-  /** Finds the table, and keeps to it from then on. `known` is what the manager has recorded. */
+  /** Finds the source table, which all later calls then use. `known` is the source that the manager has recorded. */
   find(known: StandbyReply["source"], signal: AbortSignal): Promise<StandbySource>;
-  /** It only caches, so it may be called with any standing. One plan is open at a time. It does not wait for new objects. */
+  /**
+   * Plans the next cut, without waiting for new objects. Any `standing` is allowed, because the planner's state is only a cache.
+   * Only one plan may be open at a time.
+   */
   plan(standing: Standing, goal: Goal, signal: AbortSignal): Promise<Plan>;
   /** Resolves if the store answers one small request. It may be called before `find`, and during any other call. */
   probe(signal: AbortSignal): Promise<void>;
-  /** Whether the source's newest description says `readOnly`. It may be called when `probe` may. */
+  /** Whether the source's newest description says `readOnly`. It may be called before `find`, and during any other call. */
   isReadOnly(signal: AbortSignal): Promise<boolean>;
 }
 
 /** Reads whole slots from the archive. Several copies may be open at once. */
 export interface SourceCopies {
-  /** The base copy as it is. */
+  /** Opens a base copy without replaying any log. */
   openBase(base: StoredBase, signal: AbortSignal): Promise<SlotCopy>;
-  /** The slot at `step.last`: the step's base copy with its entries, replayed in a scratch database if there are any. */
+  /** Opens the slot's data at `step.last`. If the step has entries, they are replayed on its base copy in a scratch database. */
   openReplayed(step: SlotStep, signal: AbortSignal): Promise<SlotCopy>;
 }
 

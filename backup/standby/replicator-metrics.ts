@@ -1,4 +1,4 @@
-/** The replicator's own metrics. The manager has the lag and the state, since it also sees a dead replicator. */
+/** The replicator's own metrics. The manager exports the lag and the state, so that they exist even while the replicator is down. */
 
 import type { Metrics } from "../../node/base/metrics.ts";
 import type { StandbyReport } from "../../node/meta/api/standby-api.ts";

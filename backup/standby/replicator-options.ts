@@ -1,4 +1,4 @@
-/** The options of `pika replicate`: apart from its process, so that the command line need not load that. */
+/** The options of `pika replicate`. They have their own file so that the CLI can parse them without loading the replicator. */
 
 import type { OptionTable } from "../../node/base/options.ts";
 import { archiverOptions } from "../archiver/archiver-options.ts";

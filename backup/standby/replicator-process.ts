@@ -1,6 +1,7 @@
 /**
- * `pika replicate` as a process: the composition of the source's archive, links to the nodes, manager client, log and metrics.
- * Its start needs nothing from the store. After the promotion it idles, because a Deployment would restart it.
+ * `pika replicate` as a process. It wires up the source's archive, the links to the nodes, the manager client, logging and
+ * metrics.
+ * It can start while the store is down. After the promotion it idles instead of exiting, because a Deployment would restart it.
  */
 
 import { createHash, randomBytes } from "node:crypto";
@@ -60,10 +61,10 @@ async function replicate(
   const { cluster, store, signal } = deps;
   const { clock, logger } = cluster;
   const { table, sourceTable } = options;
-  // The same id after a restart removes the files of a killed process.
+  // The id is stable across restarts, so that a new process removes the scratch files of a killed one.
   const scratchId = createHash("sha256").update(`${options.managers} ${table}`).digest("hex").slice(0, 16);
   const scratchDirectory = createScratchDirectory(options.scratchDir, `standby-${scratchId}`);
-  // A call to a slot can take minutes, and ends only with its link.
+  // Close the links on abort. A call to a slot can take minutes, and only closing its link cancels it.
   const closeLinks = (): void => void cluster.stopDialing();
   signal.addEventListener("abort", closeLinks);
   try {

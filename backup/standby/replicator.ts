@@ -1,13 +1,14 @@
 /**
- * Keeps a standby table at its source's archive, and promotes it (docs/decisions/0071-standby-tables.md).
- * It stores nothing, so it may be killed at any moment. Its work is a series of rounds: survey the slots if that is needed,
- * plan a cut, and write it. A new desired state, a slot that falls back and a lost archive interrupt a round.
+ * Applies the source's archive to a standby table, and promotes the table (docs/decisions/0071-standby-tables.md).
+ * The replicator stores no state of its own, so it may be killed at any moment.
+ * Each round surveys the slots if needed, plans a cut, and writes it.
+ * A round is interrupted if the desired state changes, a slot falls back, or the archive is lost.
  *
  * Invariants
  * 1. No part of a cut is applied until all of its parts are staged.
- * 2. No cut that is planned after a request for a promotion has arrived passes that promotion's goal, unless the archive lacks
- *    the goal or the standby has passed it already.
- * 3. `promoted` is reported only when all slots are sealed at one cut, or with a shortfall that says otherwise.
+ * 2. Once a promotion request has arrived, no newly planned cut passes its goal.
+ *    This does not hold if the archive lacks the goal, or the standby has already passed it.
+ * 3. `promoted` is reported only when all slots are sealed at one cut, or with a shortfall that says that they are not.
  */
 
 import { AssertionError } from "../../node/base/assert.ts";
@@ -64,7 +65,7 @@ export class Replicator {
   readonly #judge: LossJudge;
   readonly #stop = new AbortController();
   #round = new AbortController();
-  /** The last reply, however old. */
+  /** The manager's last reply, however old. */
   #reply: StandbyReply | undefined;
   #source: StandbySource | undefined;
   #table: StandbyTable | undefined;
@@ -141,7 +142,7 @@ export class Replicator {
     const slotCount = reply.source?.slots ?? this.#source?.slots;
     const id = slotCount === undefined ? undefined : reply.tableId;
     if (id === this.#table?.id) return;
-    // The table has its shape now, or it has been deleted and created again.
+    // The table id has changed. Either the table has just been given the source's shape, or it was deleted and recreated.
     if (this.#table !== undefined) this.#source = undefined;
     this.#table =
       id === undefined || slotCount === undefined ? undefined : new StandbyTable({ id, slotCount }, { clock, slots });
@@ -191,7 +192,7 @@ export class Replicator {
     this.#isReading = true;
     await this.#findSource(signal);
     await this.#checker.check(view, signal);
-    // A moment that is being checked must not be passed meanwhile.
+    // While `pika promote` checks a moment, the standby must not advance past it.
     const asked = round.spec.promote === undefined ? this.#checker.moment : undefined;
     const goal = asked ? findInterimGoal({ ...round.spec, promote: asked }, view.timeMs) : goalOf(round.spec);
     const plan = await this.#archive.plan(view, goal, signal);
@@ -213,7 +214,10 @@ export class Replicator {
     throw new Setback(describeProblem("WaitingForArchive", cause));
   }
 
-  /** A promotion whose moment cannot be found must not leave the standby behind for good. */
+  /**
+   * Keeps following the source while the promotion's moment cannot be reached, so that the standby does not fall behind
+   * indefinitely.
+   */
   async #followMeanwhile(round: Round, view: TableView): Promise<void> {
     const plan = await this.#archive.plan(view, findInterimGoal(round.spec, view.timeMs), round.signal);
     if (plan.kind === "cut") await this.#follow(round, view, { ...plan, isFinal: false });
@@ -275,7 +279,7 @@ export class Replicator {
     return Math.max(0, startMs + POLL_MS - clock.monotonicMs());
   }
 
-  /** @param loss why the view is not the promotion's goal. */
+  /** @param loss the reason why the table is opened before the promotion's goal, if it is. */
   async #promote({ table, spec, signal }: Round, view: TableView, loss: Loss | undefined): Promise<number> {
     this.#isReading = false;
     this.#cuts.forgetCopy();

@@ -13,7 +13,7 @@ import {
   withProxy,
 } from "./request-failures.ts";
 
-/** Its cause already names the proxy that led to STS. */
+/** A failure to get credentials. Its cause already names any proxy that was used to reach STS. */
 export class CredentialFailure extends KnownFailure {}
 
 const STS_REMEDIES: readonly (readonly [code: RegExp, remedy: string])[] = [
@@ -46,7 +46,10 @@ function explainStsReply(error: Error, status: number): S3Failure {
   return { code: "StoreCredentialsRefused", cause, remedy, ...retry };
 }
 
-/** For what the SDK's credential chain throws. Its other sources wrap their failures, so a bare one is from STS. */
+/**
+ * Explains an error of the SDK's credential chain. An unwrapped error comes from STS, because the chain's other sources wrap
+ * theirs.
+ */
 export function explainCredentialFailure(error: unknown, proxy: string | undefined): S3Failure {
   if (error instanceof Error && /^(Credentials|Token)ProviderError$/.test(error.name)) {
     const remedy = `set ${KEYS}, or give the process an IAM role`;

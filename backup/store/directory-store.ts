@@ -17,7 +17,7 @@ const INCOMING = ".incoming";
 const ABANDONED_AFTER_MS = 3_600_000;
 const PAGE_SIZE = 256;
 const MAX_KNOWN_DIRECTORIES = 1024;
-/** A delete may remove an empty directory just before a put renames its file into it. */
+/** A put retries its rename, because a concurrent delete may have just removed the empty target directory. */
 const MAX_RENAME_ATTEMPTS = 5;
 const MAX_READ_BYTES = 2 ** 30;
 /** An archive has all the data of a table, so other users get no access. */
@@ -137,7 +137,7 @@ export class DirectoryStore implements ObjectStore {
     return this.#run(`delete ${key} from`, call, async () => {
       const path = this.#pathOf(key);
       await unlink(path).catch(ignoreMissing);
-      // Retention relies on the order of its deletes, also after a power cut.
+      // Sync each delete, because retention relies on their order even after a power cut.
       await syncDirectoryInBackground(dirname(path)).catch(ignoreMissing);
       for (let directory = dirname(path); directory !== this.#root; directory = dirname(directory)) {
         try {
@@ -152,7 +152,10 @@ export class DirectoryStore implements ObjectStore {
 
   close(): void {}
 
-  /** Keys also come from the archive's own documents, and none may lead out of the directory. */
+  /**
+   * Returns the key's path. It rejects keys that could escape the directory, because some keys come from the archive's own
+   * documents.
+   */
   #pathOf(key: string): string {
     if (/(^|\/)[./]|\0/.test(key)) {
       const text = `${JSON.stringify(key)} is not a valid key in ${this.label}; run 'pika backup verify'`;
@@ -185,7 +188,7 @@ export class DirectoryStore implements ObjectStore {
 
   async #prepare(directory: string): Promise<void> {
     await makeDirectories(directory);
-    // Another put may have made a level, and not have synced it yet.
+    // Sync every parent, because a concurrent put may have created a directory without syncing it yet.
     for (let level = directory; level !== this.#root; level = dirname(level)) {
       await syncDirectoryInBackground(dirname(level));
     }

@@ -9,7 +9,7 @@ import type { ProxyEnvironment } from "../../node/base/network/proxy-choice.ts";
 export interface StoreLocation {
   /** `s3://bucket/prefix` or `file:///directory`. */
   readonly url: string;
-  /** The URL of an S3 server other than AWS. This and the next two are "" where they are not set. */
+  /** The URL of an S3 server other than AWS. `endpoint`, `region` and `caFile` are "" if not set. */
   readonly endpoint: string;
   readonly region: string;
   /** PEM file with the CA certificates that verify the endpoint. */
@@ -26,7 +26,7 @@ export interface StoreLocation {
 export interface ListedObject {
   readonly key: string;
   readonly sizeBytes: number;
-  /** When the store took it, by the store's clock, to a second or better. A copy of the object has a later time. */
+  /** The object's upload time by the store's clock, accurate to a second or better. A copy of the object has a later time. */
   readonly storedMs?: number | undefined;
 }
 
@@ -35,9 +35,9 @@ export interface StoreCall {
 }
 
 export interface ListCall extends StoreCall {
-  /** Skips the keys up to and with this one. */
+  /** Skips the keys up to and including this one. */
   readonly after?: string;
-  /** How many objects to fetch at a time, for a caller that will stop early. The listing is the same. */
+  /** How many objects to fetch at a time, for a caller that will stop early. It does not change the result. */
   readonly pageSize?: number;
 }
 

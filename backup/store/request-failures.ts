@@ -73,7 +73,10 @@ function describeUntrusted(party: string, error: unknown): S3Failure {
   return { code: "StoreCertificateUntrusted", cause, remedy: GIVE_CA };
 }
 
-/** The status of a reply that was read to its end. A connection can also break in the body of a good reply. */
+/**
+ * Returns the reply's HTTP status, or undefined if the connection broke.
+ * A connection can break even in the body of a successful reply.
+ */
 export function statusOfWholeReply(error: unknown): number | undefined {
   const isBroken = codeOf(error)?.startsWith("ECONN") || (error as Error | undefined)?.name === "TimeoutError";
   return isBroken ? undefined : statusOf(error);

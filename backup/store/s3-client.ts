@@ -13,11 +13,11 @@ import type { StoreLocation } from "./object-store.ts";
 import { StoreAgents } from "./store-agents.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Shorter than the above, so that the message names the proxy. */
+/** Shorter than CONNECT_TIMEOUT_MS, so that it fires first and the error names the proxy. */
 const TUNNEL_TIMEOUT_MS = 8000;
-/** Without a byte in either direction. A slow transfer of a large object may take any time. */
+/** A request fails after this long without a byte in either direction. A slow transfer of a large object may take any time. */
 const IDLE_TIMEOUT_MS = 20_000;
-/** Other servers accept it, and AWS redirects to the bucket's region. */
+/** Used if no region is configured. Other S3 servers accept this region, and AWS redirects to the bucket's region. */
 const FALLBACK_REGION = "us-east-1";
 
 export interface ClientOptions extends StoreLocation {
@@ -34,7 +34,7 @@ export interface BucketClient {
 async function readCertificates(caFile: string): Promise<string> {
   try {
     const pem = await readFile(caFile, "utf8");
-    // TLS ignores a file that has no certificate.
+    // Parse the file to validate it, because TLS silently ignores a file without a certificate.
     new X509Certificate(pem);
     return pem;
   } catch (cause) {
@@ -58,7 +58,8 @@ export async function createBucketClient(options: ClientOptions): Promise<Bucket
     httpsAgent,
   });
   const region = options.region || (await findRegion());
-  // This client sends no request to S3. It runs the credential chain, so that those failures can be told apart.
+  // This client only runs the credential chain, and sends no request to S3.
+  // That separates credential failures from the store's failures.
   const identity = new S3Client({ region, requestHandler: handlerOf(toSts) });
   const sdk = new S3Client({
     region,
@@ -67,7 +68,7 @@ export async function createBucketClient(options: ClientOptions): Promise<Bucket
     credentials: withExplainedFailures(identity.config.credentials, toSts),
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
-    // With it, the SDK opens a new connection for each large upload.
+    // With `Expect: 100-continue`, the SDK would open a new connection for each large upload.
     expectContinueHeader: false,
     maxAttempts: 1,
     requestHandler: handlerOf(toStore),
@@ -93,7 +94,8 @@ function withExplainedFailures(provider: CredentialProvider, agents: StoreAgents
     provider(properties).catch((error: unknown) => {
       throw new CredentialFailure(explainCredentialFailure(error, agents.lastProxy));
     });
-  // The provider's properties tell the SDK that it caches by itself, and how to drop credentials that S3 has refused.
+  // Copy the provider's properties. From them the SDK learns that the provider caches, and how to drop credentials that S3 has
+  // refused.
   return Object.assign(explained, provider);
 }
 

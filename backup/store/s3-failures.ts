@@ -17,7 +17,7 @@ import {
   withProxy,
 } from "./request-failures.ts";
 
-/** What was sent. */
+/** The settings of the request that failed. */
 export interface FailedRequest {
   readonly isPut?: boolean;
   readonly endpoint?: string;
@@ -65,7 +65,7 @@ function explainKmsReply(error: Error, status: number, { isPut }: FailedRequest)
   return unusable(name.includes("NotFound") ? "does not exist" : "cannot be used", remedy);
 }
 
-/** Replies that one of the store's optional settings causes or fixes. */
+/** Explains the error replies that one of the store's optional settings causes or fixes. */
 function explainSettings(error: Error, status: number, request: FailedRequest): S3Failure | undefined {
   const name = nameOf(error);
   const reply = `${status} ${name}`.trim();
@@ -78,7 +78,8 @@ function explainSettings(error: Error, status: number, request: FailedRequest): 
     const cause = `the server refuses the encryption ${request.sseAlgorithm} (${reply}: ${textOf(error)})`;
     return { code: "EncryptionRefused", cause, remedy: `set up that encryption in the store, or change ${ENCRYPTION}` };
   }
-  // Only a proxy that reads the request can answer it, and the store's own errors have a code.
+  // Attribute the reply to the proxy if it lacks the error code that the store would send.
+  // A proxy can answer only plain HTTP requests.
   if (
     request.proxy !== undefined &&
     /^http:/i.test(request.endpoint ?? "") &&
@@ -99,7 +100,7 @@ function explainReply(error: Error, status: number, request: FailedRequest): S3F
     return { code: "StoreCredentialsRefused", cause: `the temporary credentials have expired (${cause})`, remedy };
   }
   if (name === "NoSuchBucket") {
-    // A server that does not know its own domain takes the first part of the key for the bucket.
+    // Mention the addressing style: a server that is not set up for virtual hosts mistakes the key's first part for the bucket.
     const style = request.addressingStyle === "VirtualHost" ? ` or ${STYLE}` : "";
     const remedy = `create it, or correct the URL${style}`;
     return { code: "BucketNotFound", cause: "the bucket does not exist", remedy };

@@ -52,7 +52,10 @@ class S3Store implements ObjectStore {
   readonly #options: S3Options;
   readonly #client: BucketClient;
   readonly #clock: Clock;
-  /** A bucket with Object Lock refuses an upload without a checksum. Other buckets are spared its cost. */
+  /**
+   * Set once the bucket has refused an upload without Content-MD5, as buckets with Object Lock do.
+   * For other buckets, the checksum is not computed.
+   */
   #needsMd5 = false;
 
   constructor(options: S3Options, deps: { readonly client: BucketClient; readonly clock: Clock }) {
@@ -92,7 +95,7 @@ class S3Store implements ObjectStore {
         return await readBody(Body as Readable, maxBytes ?? Number.POSITIVE_INFINITY);
       } catch (error) {
         if (error instanceof Error && error.name === "NoSuchKey") return undefined;
-        // An empty object has no first byte.
+        // A range request for an empty object fails with 416.
         if (statusOf(error) === 416) return Buffer.alloc(0);
         throw error;
       }
@@ -106,7 +109,7 @@ class S3Store implements ObjectStore {
     for await (const page of this.#pages(folder, query, call)) {
       for (const { Key = "", Size = 0, LastModified } of page.Contents ?? []) {
         const key = Key.slice(prefix.length);
-        // Consoles make an empty object with a final slash for each folder.
+        // Skip keys that end with a slash. Web consoles create such empty objects to represent folders.
         if (key > after && !key.endsWith("/")) yield { key, sizeBytes: Size, storedMs: LastModified?.getTime() };
       }
     }
@@ -152,7 +155,8 @@ class S3Store implements ObjectStore {
       const page = await this.#retry("list", call, (send) =>
         this.#client.sdk.send(new ListObjectsV2Command(input), send),
       );
-      // Any web server's page would parse as an empty listing, and an incomplete listing would mislead retention.
+      // Validate the listing, because an incomplete one would mislead retention.
+      // The SDK parses any web server's page as an empty listing.
       const isStuck = page.IsTruncated && (!page.NextContinuationToken || page.NextContinuationToken === token);
       if (isStuck || (page.IsTruncated ?? page.Name) === undefined) {
         const style =
@@ -175,7 +179,7 @@ class S3Store implements ObjectStore {
     for (let attempt = 1; ; attempt++) {
       signal?.throwIfAborted();
       try {
-        // A signal of its own for each request keeps many requests from piling listeners on the caller's.
+        // Give each request its own signal, so that listeners do not pile up on the caller's signal.
         return await work(signal === undefined ? {} : { abortSignal: AbortSignal.any([signal]) });
       } catch (error) {
         signal?.throwIfAborted();

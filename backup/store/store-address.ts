@@ -19,7 +19,7 @@ export interface BucketAddress {
 
 export type StoreAddress = BucketAddress | { readonly kind: "file"; readonly directory: string };
 
-/** Wider than the rule of AWS, which other servers and old buckets do not follow. */
+/** Accepts more bucket names than AWS does, because other servers and old buckets do not follow its rule. */
 const BUCKET = /^[A-Za-z0-9][\w.-]{1,254}$/;
 const NO_CREDENTIALS = "must not contain credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead";
 
@@ -62,14 +62,14 @@ function checkEndpoint(endpoint: string): void {
   }
 }
 
-/** In these cases the SDK would silently use the path style. */
+/** Rejects the endpoints and bucket names for which the SDK would silently use the path style. */
 function checkVirtualHost(bucket: string, endpoint: string): void {
   const refuse = (need: string) =>
     new OperatingError("BadStoreEndpoint", `addressingStyle VirtualHost needs ${need}; change that, or use Path`);
   if (endpoint !== "" && isIP(bareHost(new URL(endpoint).hostname)) !== 0) {
     throw refuse("an endpoint with a host name, not an IP address");
   }
-  // A wildcard certificate covers only one label.
+  // Over HTTPS the bucket name must have no dots, because a wildcard certificate covers only one label.
   const labels = /^http:/i.test(endpoint) ? bucket.split(".") : [bucket];
   if (!labels.every((label) => /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/.test(label))) {
     throw refuse("a bucket name of 3 to 63 lower-case letters, digits and '-'");

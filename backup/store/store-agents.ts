@@ -19,7 +19,7 @@ const POOL = { keepAlive: true, maxSockets: 64 };
 
 export interface AgentOptions {
   readonly proxies: ProxyEnvironment;
-  /** The CAs that verify servers, and those that verify an https:// proxy. Undefined stands for the system's. */
+  /** `serverCa` verifies servers, and `proxyCa` verifies an https:// proxy. Undefined means the system's CAs. */
   readonly serverCa: string[] | undefined;
   readonly proxyCa: string[] | undefined;
   /** How long a proxy may take to open a tunnel. */

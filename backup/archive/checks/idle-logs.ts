@@ -12,7 +12,7 @@ import { parseStamp } from "../names.ts";
 import type { LogHeader } from "../objects.ts";
 
 const MAX_STRETCH = 4096;
-/** A shorter stretch is cheaper to read than to bisect. */
+/** A stretch of fewer log objects than this is cheaper to read than to bisect. */
 const MIN_STRETCH = 12;
 
 interface SkipOptions extends StoreCall {
@@ -38,7 +38,7 @@ async function* thinOut(
     const header = await orDamage(readLogHeader(store, (stretch[at] as ListedLog).key, { signal }));
     return header instanceof OperatingError ? undefined : header;
   };
-  /** Yields what is needed after `first`, up to and with `last`. */
+  /** Yields the log objects that cannot be skipped, from after index `first` up to and including `last`. */
   async function* bisect(first: number, last: number, ends: (LogHeader | undefined)[]): AsyncGenerator<ListedLog> {
     const [a, b] = ends;
     const logs = stretch.slice(first + 1, last + 1);
@@ -56,7 +56,7 @@ async function* thinOut(
   yield* bisect(0, stretch.length - 1, [await headerAt(0), await headerAt(stretch.length - 1)]);
 }
 
-/** `logs` may be in either order. Of a stretch without entries it yields both ends. */
+/** Yields `logs` without the idle objects, but keeps both ends of each idle stretch. `logs` may be oldest first or newest first. */
 export async function* skipIdleLogs(
   store: ObjectStore,
   logs: AsyncIterable<ListedLog>,

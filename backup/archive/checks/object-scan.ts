@@ -1,6 +1,6 @@
 /**
  * Reads a table's base copies and log objects in the order of their keys, and checks each as `pika backup verify` does.
- * A later scan can continue after any key that it has yielded. What retention deletes meanwhile is no problem.
+ * A later scan can resume after any yielded key. Objects that retention deletes during the scan are not reported.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -19,7 +19,7 @@ import { problemOf } from "../verify-table.ts";
 import { skipIdleLogs } from "./idle-logs.ts";
 import type { Suspicion } from "./spot-check.ts";
 
-/** Each may hold an object of 8 MiB, and its plain form. */
+/** Each read may hold an object of 8 MiB in memory, plus its decompressed form. */
 const PARALLEL_READS = 3;
 
 export interface ScanOptions extends CatalogTable, StoreCall {
@@ -71,7 +71,7 @@ async function* scanParts(
     return { key, suspicion: damageOf(await orDamage(checking)) };
   };
   for await (const step of readAhead(parts, PARALLEL_READS, check)) {
-    // Retention deletes done.json before the parts.
+    // Retention deletes done.json before the parts. If done.json is gone, the copy is being deleted and is not damaged.
     if (step.suspicion && (await store.get(baseDoneKey(folder), { signal })) === undefined) return;
     yield step;
   }

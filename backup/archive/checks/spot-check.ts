@@ -1,6 +1,8 @@
 /**
- * Looks at a few objects at both ends of what a table promises: two LIST and about six GET requests, whatever its size.
- * That finds what a lifecycle rule, a replaced volume or a deleted folder does. A single missing object needs object-scan.ts.
+ * Checks a few objects at both ends of a table's restorable windows.
+ * This takes two LIST and about six GET requests, whatever the table's size.
+ * It detects losses from a lifecycle rule, a replaced volume or a deleted folder.
+ * Finding a single missing object takes object-scan.ts.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -16,7 +18,7 @@ import { archivedTableSchema, type LogHeader } from "../objects.ts";
 import { type ArchiveProblem, problemOf } from "../verify-table.ts";
 
 export interface Suspicion extends ArchiveProblem {
-  /** False if retention may explain it. Only a walk over the log can tell then. */
+  /** False if retention may have deleted the object on purpose. Only a walk over the log can then confirm the damage. */
   readonly isCertain: boolean;
 }
 
@@ -26,11 +28,11 @@ export async function hasObject(store: ObjectStore, key: string, call: StoreCall
 
 export class SpotCheck {
   readonly suspicions: Suspicion[] = [];
-  /** Objects that it has seen. A caller can watch these, which is cheaper than another check. */
+  /** The keys of the objects that the check found. A caller can poll these, which is cheaper than another check. */
   readonly seenKeys = new Set<string>();
   readonly #store: ObjectStore;
   readonly #folder: string;
-  /** Chooses the slot and the part. Callers count it up. */
+  /** Selects the slot and the part to check. Callers increment it for each check. */
   readonly #round: number;
   readonly #call: StoreCall;
 
@@ -65,7 +67,7 @@ export class SpotCheck {
     if (copyMs !== undefined) await this.#checkOldestLog({ fromMs, copyMs });
   }
 
-  /** For a named backup. */
+  /** Spot-checks the moment of a named backup. */
   async checkMoment(place: MomentPlace): Promise<void> {
     const { timeMs, logKey, ends } = place;
     const header = (await orDamage(readLogHeader(this.#store, logKey, this.#call))) ?? missingObject(logKey);
@@ -99,7 +101,10 @@ export class SpotCheck {
     return undefined;
   }
 
-  /** The log must begin before the copy that serves the start of the windows, or directly after all copies. */
+  /**
+   * Checks that the beginning of the log is not missing. The log must begin before `copyMs`, the time of the copy that the first
+   * window starts from. Alternatively, it may begin directly after the copies of all slots.
+   */
   async #checkOldestLog({ fromMs, copyMs }: { readonly fromMs: number; readonly copyMs: number }): Promise<void> {
     for await (const { key, timeMs } of listLogs(this.#store, this.#folder, { ...this.#call, pageSize: 2 })) {
       this.seenKeys.add(key);

@@ -1,7 +1,8 @@
 /**
- * Follows each slot's log backwards from a checkpoint to a base copy (docs/formats/archive.md). It is given the headers of
- * log objects, newest first. A run that does not contain the needed position was voided by a failover, or repeats what
- * a second archiver stored, and is skipped.
+ * Follows each slot's log backwards from a checkpoint to a base copy (docs/formats/archive.md).
+ * The input is the headers of log objects, newest first.
+ * A run of entries that does not contain the needed position is skipped.
+ * Either a failover voided that run, or it duplicates entries that a second archiver stored.
  */
 
 import type { BaseCopy, LogHeader, LogRun, SlotCheckpoint } from "../objects.ts";
@@ -25,12 +26,15 @@ interface IndexRange {
   readonly lastIndex: number;
 }
 
-/** What a log object adds to the chains. A day has 43,000 of them, so it is compact; `countedRuns` expands it. */
+/**
+ * The runs of one log object that belong to the chains. The form is compact, because a day has 43,000 log objects.
+ * `countedRuns` expands it.
+ */
 export interface ChainLog {
   readonly key: string;
   /** Indexes into the header's runs, ascending. */
   readonly runs: readonly number[];
-  /** For those of the runs that count only in part. */
+  /** For each run that belongs to a chain only in part, the range of entries that belong to it. */
   readonly parts: ReadonlyMap<number, IndexRange> | undefined;
 }
 
@@ -40,7 +44,7 @@ export interface CountedRun extends IndexRange {
 }
 
 export interface Chains<Base extends ChainStart = StoredBase> {
-  /** These three are by slot. */
+  /** `bases`, `ends` and `logBytes` are indexed by slot. */
   readonly bases: readonly Base[];
   readonly ends: readonly LogPosition[];
   readonly logBytes: readonly number[];
@@ -50,7 +54,7 @@ export interface Chains<Base extends ChainStart = StoredBase> {
   readonly totalBytes: number;
 }
 
-/** For a position of which only the term and the index are known. */
+/** A wildcard CRC, for a position of which only the term and the index are known. */
 export const ANY_CRC = -1;
 
 export function isSamePosition(a: LogPosition, b: LogPosition): boolean {
@@ -72,15 +76,16 @@ export function liesBefore({ copy }: ChainStart, run: LogRun, needed: LogPositio
 }
 
 /**
- * The moments for which a walk may start at this header. It also repeats the windows of earlier objects, and a failover
- * may since have rewound its checkpoint to before those.
+ * Returns the moments for which a backward walk may start at this header: its windows, cut off at the earliest checkpoint time of
+ * any slot.
+ * The cut is needed because a header repeats the windows of earlier objects, even if a failover has since rewound its checkpoint.
  */
 export function momentsOf({ windows, slots }: LogHeader): Spans {
   const untilMs = slots.reduce((least, { timeMs }) => Math.min(least, timeMs), Number.MAX_SAFE_INTEGER);
   return intersect(windows, [{ fromMs: 0, untilMs }]);
 }
 
-/** The order in which a walk meets copies. */
+/** Sorts base copies in the order in which a backward walk meets them: highest log index first. */
 export function sortForWalk<Base extends ChainStart>(bases: readonly Base[]): Base[] {
   return bases.toSorted((a, b) => b.copy.position.index - a.copy.position.index || b.copy.timeMs - a.copy.timeMs);
 }
@@ -123,7 +128,7 @@ export class ChainWalk<Base extends ChainStart = StoredBase> {
     return this.#slots.flatMap(({ base, needed }, slot) => (base === undefined ? [{ slot, needed }] : []));
   }
 
-  /** What the visited objects add to the chains, oldest first. */
+  /** The visited log objects that have entries of the chains, oldest first. */
   get logs(): ChainLog[] {
     return this.#logs.toReversed();
   }
@@ -149,7 +154,7 @@ export class ChainWalk<Base extends ChainStart = StoredBase> {
     if (runs.length > 0) this.#logs.push({ key, runs: runs.toReversed(), parts });
   }
 
-  /** Undefined while a slot is open. */
+  /** Returns the chains, or undefined if some slot has not reached a base copy. */
   finish(): Chains<Base> | undefined {
     const bases = this.#slots.flatMap(({ base }) => base ?? []);
     if (bases.length < this.#slots.length) return undefined;

@@ -1,18 +1,23 @@
 /**
- * Compares the times in the keys of log objects, which are the table's, with the times at which the store took them
- * (docs/decisions/0058-restores-and-clocks.md). Pure. An object is never stored before it was sealed, and a copy of it is stored
- * later still. So a key that is later than its stored time proves that a clock was wrong.
+ * Detects wrong clocks (docs/decisions/0058-restores-and-clocks.md). Pure.
+ * The key of a log object has the table's time at which the object was sealed.
+ * The store records the upload time by its own clock.
+ * An object is never stored before it is sealed, and a copy of it is stored later still.
+ * So a key's time that is later than the stored time proves that a clock was wrong.
  */
 
 import { MAX_CLOCK_OFFSET_MS } from "../../../node/meta/reports/clock-report.ts";
 
-/** A constant lead up to this is put down to the store's clock. */
+/** If the table's time is constantly ahead by at most this much, the store's clock is assumed to be the cause. */
 const MAX_USUAL_LEAD_MS = 60_000;
-/** Some tools give every file that they copy a fixed early date. */
+/** Stored times before this are ignored, because some tools give every file that they copy a fixed early date. */
 const EARLIEST_STORED_MS = Date.UTC(2020, 0);
-/** How many objects up to a moment show that the table's time was behind. */
+/** How many log objects before a moment are examined to detect that the table's time was behind. */
 export const PACED_OBJECTS = 4;
-/** A table whose clock was set back goes on at half speed. S3 gives whole seconds. */
+/**
+ * The largest accepted ratio of elapsed store time to elapsed table time.
+ * A table's time runs at half speed after its clock was set back, and S3 reports only whole seconds.
+ */
 const SLOWEST_PACE = 2.5;
 const RESOLUTION_MS = 1000;
 
@@ -34,7 +39,7 @@ export function isStoredBy({ storedMs = 0 }: TimedLog, timeMs: number): boolean 
 }
 
 export class ClockEvidence {
-  /** The lead that the table has at both ends of its archive. */
+  /** How far the table's time is normally ahead of the store's clock, judged by the oldest and the newest log object. */
   readonly usualLeadMs: number;
   readonly #oldest: TimedLog;
 
@@ -49,19 +54,21 @@ export class ClockEvidence {
   }
 
   /**
-   * An object that may have writes from before `timeMs` under a later time.
-   * @param later the objects from `timeMs` on, oldest first. @param startKey the first whose window has the time, if any has.
+   * Returns a log object that may contain writes made before `timeMs` but stamped with a later time.
+   * @param later the objects from `timeMs` on, oldest first.
+   * @param startKey the key of the first object whose windows cover `timeMs`, if any.
    */
   findAhead(timeMs: number, later: readonly TimedLog[], startKey = ""): TimedLog | undefined {
     const lastStored = later.findLastIndex((log) => isStoredBy(log, timeMs));
-    // The next object has the writes that were not stored yet.
+    // Include the object after `lastStored`, which has the writes that were not stored yet at `timeMs`.
     const count = Math.max(lastStored < 0 ? 0 : lastStored + 2, later.findIndex(({ key }) => key === startKey) + 1);
     return later.slice(0, count).findLast((log) => this.isAhead(log));
   }
 
   /**
-   * An object that may have writes from after `timeMs` under an earlier time. A slow store also makes objects late, but not by
-   * several objects, since they are sealed and stored in turn. A copy of the archive neither keeps their pace nor begins on time.
+   * Returns a log object that may contain writes made after `timeMs` but stamped with an earlier time.
+   * Two other causes of late objects are ruled out. A slow store never lags by several objects, because each is stored before the
+   * next is sealed. In a copied archive, the stored times do not keep pace with the keys, and the oldest object is late too.
    * @param earlier the last PACED_OBJECTS objects before `timeMs`, oldest first.
    */
   findBehind(timeMs: number, earlier: readonly TimedLog[]): TimedLog | undefined {

@@ -1,12 +1,13 @@
 /**
- * Notices missing log objects and base copies from the headers of those that exist, oldest first. Its only state is the last
- * header, so a scan can stop and continue anywhere. It says that something is missing; coverage.ts says what that costs.
+ * Detects missing log objects and base copies from the headers of the existing log objects, read oldest first.
+ * The only state comes from the last header, so a scan can stop and resume anywhere.
+ * coverage.ts works out which moments a missing object makes unrestorable.
  */
 
 import type { BaseCopy, LogHeader } from "../objects.ts";
 import { intersect, type Spans } from "./spans.ts";
 
-/** The index after which the object's entries of each slot begin. */
+/** Returns, by slot, the log index after which the object's entries begin. */
 export function startsOf({ slots, runs }: LogHeader): number[] {
   const starts = slots.map(({ position }) => position.index);
   for (const { slot, previous } of runs.toReversed()) starts[slot] = previous.index;
@@ -25,7 +26,10 @@ export class Continuity {
     this.#copies = Map.groupBy(copies, ({ slot }) => slot);
   }
 
-  /** Says what one of the `promised` moments lacks before this object. The holes that retention leaves are no problem. */
+  /**
+   * Takes the next header. Returns a message if a `promised` moment needs an earlier object that is missing.
+   * Holes left by retention are not reported.
+   */
   visit(header: LogHeader, promised: Spans): string | undefined {
     const [next] = intersect(promised, [{ fromMs: this.#untilMs + 1, untilMs: Number.MAX_SAFE_INTEGER }]);
     const problem = next && (this.#findHole(header, next.fromMs) ?? this.#findAbsentCopy(header, next.fromMs));

@@ -1,6 +1,7 @@
 /**
- * Which moments a restore can reach: the walk of chain.ts for all moments at once, in one pass over the log objects,
- * newest first. Moments that need the same entry of a slot walk together, so memory does not grow with the log.
+ * Computes which moments can be restored. It does the walk of chain.ts for all moments at once, in one pass over the log objects,
+ * newest first.
+ * Moments that need the same entry of a slot share one walk, so memory does not grow with the log.
  */
 
 import { findFirst } from "../../../node/base/find-first.ts";
@@ -24,7 +25,7 @@ export interface CheckedLog {
 export interface Gap {
   readonly slot: number;
   readonly needed: LogPosition;
-  /** The oldest log object that is known to follow it. */
+  /** The key of the oldest log object that is known to follow the missing entry. */
   readonly beforeKey: string;
   readonly moments: Spans;
 }
@@ -42,7 +43,7 @@ function* basesUpTo(sorted: readonly CheckedBase[], index: number): Generator<Ch
 
 export class CoverageWalk {
   readonly #bases: ReadonlyMap<number, readonly CheckedBase[]>;
-  /** By slot. Those that remain at the end are the gaps. */
+  /** The walks that have not reached a base copy, by slot. Any that remain after the last log object are gaps. */
   #open: Gap[][] = [];
   #started: Spans = [];
   #lost: Spans = [];
@@ -56,12 +57,15 @@ export class CoverageWalk {
     return this.#open.flat();
   }
 
-  /** After the last log object. */
+  /** The moments that can be restored. Valid only after the last log object was visited. */
   get restorable(): Spans {
     return this.gaps.reduce((left, { moments }) => subtract(left, moments), subtract(this.#started, this.#lost));
   }
 
-  /** Starts these moments from this object's checkpoint or from `ends`, in place of a newer one. Call it before `visit`. */
+  /**
+   * Starts the walks for `moments` at `ends`, by default this object's checkpoint.
+   * They replace any walks that a newer object started for the same moments. Call it before `visit`.
+   */
   start({ key, header }: CheckedLog, moments: Spans, ends: readonly SlotEnd[] = header.slots): void {
     this.#started = unite(this.#started, moments);
     this.#lost = subtract(this.#lost, moments);
@@ -88,7 +92,7 @@ export class CoverageWalk {
     }
   }
 
-  /** Returns the moments that go on before the run. */
+  /** Walks back through the run. Returns the moments that also need the entries before the run. */
   #cross({ slot, needed, moments }: Gap, run: LogRun, crcs: RunCrcs | undefined): Spans {
     if (crcs === undefined || !hasEntry(run, crcs, needed)) {
       this.#lost = unite(this.#lost, moments);
@@ -104,7 +108,7 @@ export class CoverageWalk {
     return left;
   }
 
-  /** Ends the moments that this copy serves, and returns the earlier ones. */
+  /** Ends the walk for the moments at or after this copy's time. Returns the earlier moments, which need an older copy. */
   #end(moments: Spans, { copy, isIntact }: CheckedBase): Spans {
     const served = [{ fromMs: copy.timeMs, untilMs: Number.MAX_SAFE_INTEGER }];
     if (!isIntact) this.#lost = unite(this.#lost, intersect(moments, served));

@@ -10,12 +10,12 @@ export interface SlotEnd {
   readonly baseMs?: number | undefined;
 }
 
-/** All that is needed to find the same chains again. */
+/** Locates a moment in the archive. These fields suffice to find the same chains again. */
 export interface MomentPlace {
   readonly folder: string;
   readonly timeMs: number;
   readonly logKey: string;
-  /** By slot. With these, the log is cut by positions, and `timeMs` only says which keys had expired. */
+  /** Each slot's last entry. If set, the log is cut at these positions, and `timeMs` only decides which keys had expired. */
   readonly ends?: readonly SlotEnd[] | undefined;
 }
 
@@ -26,8 +26,9 @@ export function placeOf({ timeMs }: NamedBackup, { folder, log, ends }: SavedTab
 }
 
 /**
- * The latest time that an entry of the moment may have. A reader follows each slot's chain to its end, and skips later entries.
- * Chains to positions end exactly at the moment, so no clock matters then.
+ * Returns the latest time that an entry of the moment may have. A reader follows each slot's chain to its end, and skips later
+ * entries.
+ * A moment with `ends` has no time limit, because its chains end exactly at the moment.
  */
 export function latestEntryMs({ timeMs, ends }: MomentPlace): number {
   return ends === undefined ? timeMs : Number.POSITIVE_INFINITY;

@@ -1,18 +1,22 @@
 /**
- * What the retention remembers between its runs, to save requests. Pure.
- * Nothing of a table can be deleted until the horizon passes one of its base copies, so most runs skip the table.
+ * The state that retention keeps between its runs, to save requests. Pure.
+ * The horizon is the earliest moment that must stay restorable. No object of a table can be deleted until the horizon passes one
+ * of its base copies, so most runs skip the table.
  *
- * Invariant: this memory only delays a table's pass and caches objects that never change. What a pass deletes follows from
- * the store alone, so a new or outdated memory is always safe.
+ * Invariant: this state only delays the pruning of a table and caches immutable objects.
+ * The store alone determines what is deleted, so empty or outdated state is always safe.
  */
 
 const HOUR_MS = 3_600_000;
-/** A table gets a pass at least this often. It is longer than a day, so that daily base copies cause no second pass. */
+/**
+ * A table is pruned at least this often. The interval exceeds a day, so that a table with daily base copies is pruned only once a
+ * day.
+ */
 const MAX_SKIP_MS = 25 * HOUR_MS;
-/** After a lock has refused a delete, the wait doubles from the first time to the second. */
+/** The backoff after a bucket's lock has refused a delete. It doubles from `initialMs` up to `maxMs`. */
 const LOCKED_WAIT = { initialMs: HOUR_MS, maxMs: 12 * HOUR_MS };
 
-/** What one run knows of a table without a request. */
+/** The facts about a table that a retention run has without a request to the store. */
 export interface TableFacts {
   readonly nowMs: number;
   readonly horizonMs: number;
@@ -34,7 +38,7 @@ export class TableMemory {
   /** For the log object of a named backup, the time of each slot's base copy. */
   readonly baseTimes = new Map<string, readonly number[]>();
   #last: (TableFacts & PassResult) | undefined;
-  /** Consecutive passes that met a lock. */
+  /** The number of consecutive passes in which a bucket's lock refused a delete. */
   #lockedCount = 0;
 
   get isLocked(): boolean {
@@ -45,11 +49,12 @@ export class TableMemory {
     const last = this.#last;
     if (last === undefined || last.isArchived !== isArchived) return true;
     const lockedMs = Math.min(LOCKED_WAIT.maxMs, LOCKED_WAIT.initialMs * 2 ** (this.#lockedCount - 1));
-    // The clock may have been set back.
+    // Use the absolute difference, because the clock may have been set back.
     if (Math.abs(nowMs - last.nowMs) >= (this.isLocked ? lockedMs : MAX_SKIP_MS)) return true;
     if (this.isLocked) return false;
     if (horizonMs > last.horizonMs && horizonMs >= last.horizonMs + last.advanceMs) return true;
-    // A backup inside the windows keeps nothing of its own, so only the end of an older one frees objects.
+    // A pass is due if a named backup from before the horizon is gone.
+    // Removing a later backup frees nothing, because the windows need the same objects.
     const kept = new Set(moments.map(({ logKey }) => logKey));
     return last.moments.some(({ timeMs, logKey }) => timeMs < last.horizonMs && !kept.has(logKey));
   }
@@ -62,7 +67,7 @@ export class TableMemory {
 }
 
 export class PruneMemory {
-  /** By folder. */
+  /** Keyed by the table's folder. */
   readonly tables = new Map<string, TableMemory>();
   /** Whether a lock refused to delete an expired named backup in the last run. */
   isBackupLocked = false;

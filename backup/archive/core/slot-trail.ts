@@ -29,9 +29,9 @@ export interface EntrySpan {
 
 export interface TrailStep {
   readonly rewind?: Rewind;
-  /** Present exactly with `rewind`. */
+  /** The entries that `rewind` voids. Present if and only if `rewind` is. */
   readonly voided?: EntrySpan;
-  /** These were voided, and are valid again, although the object does not have them. */
+  /** Entries that were voided and are valid again. This log object does not contain them. */
   readonly revived?: EntrySpan;
   /** Entries from this time on are missing. */
   readonly gapFromMs?: number;
@@ -40,9 +40,9 @@ export interface TrailStep {
 /** What one run or checkpoint of a log object means for its slot. */
 export interface ObjectStep extends TrailStep {
   readonly slot: number;
-  /** The time of the run's first entry, or else that of the object. */
+  /** The time of the run's first entry. For a checkpoint, the time of the log object. */
   readonly timeMs: number;
-  /** The run's index in the header, and that of its first new entry. Absent for a checkpoint. */
+  /** `at` is the run's index in the header, and `firstIndex` is the log index of its first new entry. Absent for a checkpoint. */
   readonly run?: { readonly at: number; readonly firstIndex: number };
   /** Where the trail begins, if this is its first step. */
   readonly start?: EntryPlace | undefined;
@@ -55,14 +55,15 @@ export function isVoided({ term, index }: EntryPlace, { afterIndex, untilTerm }:
 type TimeOfTerm = { readonly term: number; readonly timeMs: number };
 
 /**
- * Whether a checkpoint was made after what a trail knows. Otherwise its archiver merely lags.
- * An archiver that is in an earlier term has last heard another leader, whose clock may have been ahead.
+ * Whether the checkpoint was made after `entry`. If not, the checkpoint's archiver merely lags.
+ * A checkpoint of an earlier term has its time from another leader, whose clock may have been ahead.
+ * It must therefore be later by more than MAX_CLOCK_OFFSET_MS.
  */
 function isLaterThan(checkpoint: TimeOfTerm, entry: TimeOfTerm): boolean {
   return checkpoint.timeMs > entry.timeMs + (checkpoint.term < entry.term ? MAX_CLOCK_OFFSET_MS : 0);
 }
 
-/** All that a trail knows, so that it can be saved and continued. */
+/** The complete state of a SlotTrail, so that the trail can be saved and resumed. */
 export interface TrailState {
   /** The latest entry that was seen. */
   readonly newest: EntryPlace;
@@ -71,14 +72,17 @@ export interface TrailState {
   /** The time of `newest`, or a later one. */
   readonly newestMs: number;
   readonly completeMs: number;
-  /** The run id of an archiver whose chain has reached `end`, or "". It cannot fall behind `end` without a failover. */
+  /**
+   * The run id of an archiver whose chain has reached `end`, or "". If that archiver later falls behind `end`, there was a
+   * failover.
+   */
   readonly archiver: string;
 }
 
 /**
- * Takes a log object's runs, and then its checkpoints.
- * @param trails by slot. Those that are missing are added.
- * @param object.run the archiver's run id. With "", only times show that a checkpoint has gone back.
+ * Feeds a log object's runs, and then its checkpoints, to the slots' trails. Returns the resulting steps.
+ * @param trails indexed by slot. Missing trails are added.
+ * @param object.run the archiver's run id. If it is "", a rewound checkpoint is detected only by its time.
  */
 export function takeObject(
   trails: SlotTrail[],
@@ -112,8 +116,9 @@ export class SlotTrail {
   }
 
   /**
-   * The entries of the run from `firstIndex` on are new. Undefined if it has no new one.
-   * @param archiver with it, voided entries count as new when they come back, because a later leader still has them.
+   * Advances the trail by a run. Returns a step whose `firstIndex` is the run's first new entry, or undefined if no entry is new.
+   * @param archiver the archiver's run id. If given, voided entries count as new when they reappear, which happens if a later
+   * leader still has them.
    */
   takeRun(run: LogRun, archiver = ""): (TrailStep & { readonly firstIndex: number }) | undefined {
     const { previous, last, lastMs } = run;
@@ -127,7 +132,7 @@ export class SlotTrail {
     }
     const seen = validEnd ?? (state !== undefined && leadsBeyond(run, state.newest) ? state.newest : undefined);
     const step = this.#continueAfter(seen ?? previous);
-    // More entries of the same millisecond may follow.
+    // `completeMs` excludes the last millisecond, because more entries with that time may follow.
     this.state = { newest: end, end, newestMs: lastMs, completeMs: lastMs - 1, archiver };
     return { ...step, firstIndex: (seen ?? previous).index + 1 };
   }
@@ -135,7 +140,7 @@ export class SlotTrail {
   /** Takes the checkpoint of an object after its runs. */
   takeCheckpoint({ position, timeMs }: SlotCheckpoint, archiver = ""): TrailStep {
     const { state } = this;
-    // The archiver has not heard the slot's leader since its chain began or was rewound.
+    // A time of 0 means that the archiver has not heard from the slot's leader since the chain began or was rewound.
     if (timeMs === 0) return {};
     const end = placeOf(position);
     const completeMs = Math.max(state?.completeMs ?? 0, timeMs);
@@ -157,12 +162,16 @@ export class SlotTrail {
     return newest === undefined || term > newest.term || (term === newest.term && index > newest.index);
   }
 
-  /** The log goes on after this entry. If it is new itself, it and maybe earlier ones were never seen. */
+  /**
+   * Returns the step for a log that continues after `previous`. If `previous` itself is new, the trail has missed entries, and
+   * the step reports a gap.
+   */
   #continueAfter(previous: EntryPlace): TrailStep {
     if (this.state === undefined) return {};
     const { newest, end, completeMs } = this.state;
     const isRewound = previous.index < end.index;
-    // The new leader may have another log of an earlier term, which is at least as long.
+    // An earlier term without a rewind also means unseen entries. The new leader may have a different log of that term, which is
+    // at least as long.
     const isUnseen = this.#isNew(previous) || (!isRewound && previous.term < end.term);
     const isRevived = !isUnseen && !isRewound && !isSamePlace(previous, end);
     return {
@@ -176,7 +185,10 @@ export class SlotTrail {
   }
 }
 
-/** Whether the run has this entry or follows it directly, and has a later one. */
+/**
+ * Whether the run continues the log after the given entry. The run must contain the entry or start directly after it, and must
+ * have a later entry.
+ */
 function leadsBeyond({ previous, last }: LogRun, { term, index }: EntryPlace): boolean {
   return previous.index <= index && index < last.index && term === (index === previous.index ? previous : last).term;
 }

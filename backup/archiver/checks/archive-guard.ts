@@ -1,6 +1,7 @@
 /**
- * Notices within minutes that objects have left the archive, at a cost that does not grow with the tables. It probes one table
- * and one named backup at a time. Most causes hit all tables, so the first finding makes it check them all.
+ * Detects within minutes that objects have disappeared from the archive, at a cost that does not grow with the tables.
+ * It probes one table and one named backup at a time. Most causes affect all tables, so the first finding triggers a check of
+ * every table.
  */
 
 import { delay } from "../../../node/base/clock.ts";
@@ -19,10 +20,13 @@ import { CheckRecord, type LostBackup } from "./check-record.ts";
 import { PeriodicCheck } from "./periodic-check.ts";
 import type { GuardContext, TableGuard } from "./table-guard.ts";
 
-/** One GET in this time is 21,600 a day. A cluster with few tables takes fewer. */
+/**
+ * The interval between probes for a previously seen object (a witness).
+ * That makes 21,600 GETs a day, or fewer in a cluster with few tables.
+ */
 const WITNESS_MS = 4000;
 const WITNESS_OF_TABLE_MS = 8000;
-/** A spot check of a table and of a named backup in this time are 4,320 LIST and 14,400 GET a day. */
+/** The interval between spot checks, each of one table and one named backup. That makes 4,320 LISTs and 14,400 GETs a day. */
 const SPOT_CHECK_MS = 60_000;
 const NEW_LOGS_MS = 30_000;
 const POLL_MS = 200;
@@ -37,7 +41,7 @@ export interface ArchiveGuardOptions {
 export interface ArchiveGuardDeps {
   readonly guards: () => readonly TableGuard[];
   readonly backups: () => readonly NamedBackupState[];
-  /** Whether `backups` lists all that the managers have. */
+  /** Whether `backups` lists all named backups that the managers know. */
   readonly hasAllBackups: () => boolean;
 }
 
@@ -51,7 +55,10 @@ export class ArchiveGuard {
   /** The tables and the ids of backups that were checked since the start, or since the last finding. */
   #checked = new WeakSet<TableGuard>();
   #checkedBackups = new Set<string>();
-  /** The lost backups that this process has seen to be lost. It examines the record's others again, as their objects may be back. */
+  /**
+   * The losses of backups that this process has confirmed itself. Other losses in the check record are examined again, because
+   * their objects may be back.
+   */
   readonly #confirmedLosses = new WeakSet<LostBackup>();
   #hasUnsavedLosses = false;
   #turn = 0;
@@ -85,7 +92,7 @@ export class ArchiveGuard {
 
   /** Rejects only with the signal's reason, or for a programmer's error. */
   async run(signal: AbortSignal): Promise<void> {
-    // The first topology names the cluster, and brings the tables.
+    // Wait for the first topology, which provides the cluster id and the tables.
     while (this.#deps.guards().length + this.#deps.backups().length === 0)
       await delay(this.#context.clock, POLL_MS, signal);
     await this.#loading.run(signal, () => this.shared.record.load(signal));
@@ -107,7 +114,7 @@ export class ArchiveGuard {
     return this.#deps.backups().filter(({ state }) => state === "ready");
   }
 
-  /** A store that fails is reported by the uploads, so a probe only logs it. */
+  /** Runs `probe` repeatedly. Store errors are only logged, because the uploads already report a failing store. */
   async #repeat(pauseMs: number, signal: AbortSignal, probe: () => Promise<void>): Promise<void> {
     const { clock, logger } = this.#context;
     for (;;) {
@@ -148,7 +155,7 @@ export class ArchiveGuard {
     }
     const places = Math.max(guards.length, WITNESS_OF_TABLE_MS / WITNESS_MS);
     const place = this.#turn % places;
-    // Neighbouring tables are asked for different kinds of object.
+    // Vary the kind of object that is probed, from table to table and from round to round.
     const kind = place + Math.floor(this.#turn++ / places);
     this.#note((await guards[place]?.checkWitness(kind, signal)) ?? true);
     await this.#saveLosses(signal);
@@ -165,7 +172,7 @@ export class ArchiveGuard {
     this.#note(await this.#checkBackup(backup, { round: Math.floor(round / ready.length), signal }));
   }
 
-  /** Checks the document, and one slot of one table. False if the backup has just been found lost. */
+  /** Checks a named backup's document, and one slot of one of its tables. Returns false if the check has found a new loss. */
   async #checkBackup(
     { id, name }: NamedBackupState,
     { round, signal }: { readonly round: number; readonly signal: AbortSignal },

@@ -1,6 +1,7 @@
 /**
- * What the checks have found and how far they are, kept in the archive so that the next archiver continues them
- * (docs/formats/archive.md). Each save takes a new key, because a locked bucket refuses to overwrite one.
+ * The findings and progress of the archive checks. They are stored in the archive, so that the next archiver can resume
+ * (docs/formats/archive.md).
+ * Each save uses a new key, because a locked bucket refuses overwrites.
  */
 
 import { z } from "zod";
@@ -15,7 +16,7 @@ import { type ArchiverContext, archiveLevel } from "../table-context.ts";
 const tableDamageSchema = z.object({
   foundMs: countSchema,
   message: z.string(),
-  /** The spans that were taken out of the windows. They return if their objects do. */
+  /** The time spans that were removed from the windows. They are added back if their objects reappear. */
   withdrawn: z.array(z.object({ fromMs: countSchema, untilMs: countSchema })),
   /** Objects that exist and fail their check. */
   damagedKeys: z.array(z.string()),
@@ -24,17 +25,20 @@ const tableDamageSchema = z.object({
 });
 export type TableDamage = z.infer<typeof tableDamageSchema>;
 
-/** A named backup whose loss no table's guard has found: its table is no longer archived, or its document is lost. */
+/** A lost named backup that no TableGuard has recorded. Either its table is no longer archived, or its own document is lost. */
 const lostBackupSchema = z.object({
   reason: z.string(),
-  /** The table that has lost objects. */
+  /** The folder of the table that has lost objects. */
   folder: z.string().optional(),
 });
 export type LostBackup = z.infer<typeof lostBackupSchema>;
 
 const passSchema = z.object({
   startedMs: countSchema,
-  /** By folder. `after` is the last key that was checked, and `lastKey` the newest log object when the check began. */
+  /**
+   * The progress of each table, by folder. `after` is the last key that was checked.
+   * `lastKey` was the newest log object when the check began.
+   */
   tables: z.record(
     z.string(),
     z.object({ costBytes: countSchema, lastKey: z.string(), after: z.string(), isDone: z.boolean() }),
@@ -43,7 +47,7 @@ const passSchema = z.object({
 export type CheckPass = z.infer<typeof passSchema>;
 
 const contentSchema = z.object({
-  /** By folder. */
+  /** Keyed by the table's folder. */
   damage: z.record(z.string(), tableDamageSchema),
   lostBackups: z.array(lostBackupSchema.extend({ id: z.string() })).default([]),
   /** Absent while the periodic check is off. */
@@ -90,7 +94,7 @@ export class CheckRecord {
   save(signal: AbortSignal): Promise<void> {
     const { store, topology, run } = this.#context;
     return this.#saves.run(async () => {
-      // The stamp counts the records, so that no wrong clock can reorder them.
+      // Use a sequence number as the stamp's time, so that a wrong clock cannot reorder the records.
       const timeMs = (parseStamp(this.#keys.at(-1) ?? "")?.timeMs ?? 0) + 1;
       const key = checkRecordKey(topology().clusterId, { timeMs, run });
       this.#keys.push(key);
@@ -98,7 +102,7 @@ export class CheckRecord {
       try {
         for (; this.#keys.length > 1; this.#keys.shift()) await store.delete(this.#keys[0] as string, { signal });
       } catch (error) {
-        // A locked bucket keeps them for a while. The next save tries again.
+        // A locked bucket may refuse to delete the old records. The next save tries again.
         if (codeOf(error) === undefined) throw error;
       }
     });

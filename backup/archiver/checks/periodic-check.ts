@@ -1,6 +1,6 @@
 /**
- * Reads the archived tables once in each period (`verifyPeriodHours`), and hands what is wrong to their guards. The reads are
- * spread over half of the period. The position is saved, so a new archiver continues where the last one stopped.
+ * Reads the archived tables once in each period (`verifyPeriodHours`), and reports suspected damage to each table's TableGuard.
+ * The reads are spread over half of the period. The progress is saved, so a new archiver resumes where the last one stopped.
  */
 
 import { delay } from "../../../node/base/clock.ts";
@@ -16,9 +16,12 @@ import type { CheckPass, CheckRecord } from "./check-record.ts";
 import { readBackupsOf, type TableGuard } from "./table-guard.ts";
 import { MAX_BYTES_PER_SECOND, REQUEST_BYTES, ThrottledStore } from "./throttled-store.ts";
 
-/** A small archive is checked in seconds, and not in days. */
+/** The lowest read rate, so that a small archive is checked in seconds instead of days. */
 const MIN_BYTES_PER_SECOND = 2 * 1024 * 1024;
-/** The time between two saves is a share of the process's age, so that frequent restarts repeat little. */
+/**
+ * The interval between saves of the progress, as a fraction of the process's age.
+ * An archiver that restarts often thus repeats little work.
+ */
 const SAVE_SHARE = 0.25;
 const MIN_SAVE_MS = 1000;
 const MAX_SAVE_MS = 300_000;
@@ -36,11 +39,11 @@ export class PeriodicCheck {
   readonly #deps: PeriodicCheckDeps;
   readonly #store: ThrottledStore;
   readonly #retrier: Retrier;
-  /** These two are monotonic. */
+  /** `#createdMs` and `#savedMs` are monotonic times. */
   readonly #createdMs: number;
   #savedMs = 0;
 
-  /** @param periodMs 0 switches it off. */
+  /** @param periodMs 0 disables the periodic check. */
   constructor(periodMs: number, context: ArchiverContext, deps: PeriodicCheckDeps) {
     this.#periodMs = periodMs;
     this.#context = context;
@@ -65,7 +68,7 @@ export class PeriodicCheck {
     };
   }
 
-  /** Needs the loaded record. Rejects only with the signal's reason. */
+  /** Runs the periodic check. The check record must be loaded first. Rejects only with the signal's reason. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#context;
     const { record } = this.#deps;
@@ -84,7 +87,7 @@ export class PeriodicCheck {
     const { record, guards } = this.#deps;
     const { check } = record.content;
     const nowMs = Math.round(clock.wallMs());
-    // A start in the future comes from a clock that was wrong.
+    // Use the absolute difference, because a wrong clock may have put the last start in the future.
     const isDue = Math.abs(nowMs - (check?.last?.startedMs ?? 0)) >= this.#periodMs;
     const isReady = guards().every(({ isStarted }) => isStarted) && guards().some(({ windows }) => windows.length > 0);
     if (check === undefined || !isReady || !(isDue || check.running)) return;
@@ -119,7 +122,7 @@ export class PeriodicCheck {
     const progress = pass.tables[folder];
     if (progress === undefined || progress.isDone) return;
     const pending: Suspicion[] = [];
-    // The position moves only once the guard has dealt with what lies before it.
+    // Advance the scan position only after the guard has examined all suspicions up to that position.
     const advance = async (after: string): Promise<void> => {
       if (pending.length > 0) await guard.examine(pending.splice(0));
       signal.throwIfAborted();

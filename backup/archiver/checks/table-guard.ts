@@ -1,9 +1,10 @@
 /**
- * Keeps one table's windows true when objects disappear or are damaged. It examines each suspicion, takes the moments that are
- * lost out of the windows, and has new base copies made. It deletes nothing.
+ * Keeps one table's windows accurate when objects disappear or are damaged.
+ * It examines each suspicion, removes the lost moments from the windows, and requests new base copies. It deletes nothing.
  *
  * Invariants
- * 1. Only a walk over the log (verify-table.ts) withdraws a moment, so a false suspicion costs requests and at most a round of base copies.
+ * 1. Only a walk over the log (verify-table.ts) withdraws a moment.
+ *    So a false suspicion costs only requests and at most one round of base copies.
  * 2. If the end of the open window is lost, all chains restart. A base copy that was in flight then does not count.
  */
 
@@ -43,7 +44,10 @@ import { Retrier } from "../retrier.ts";
 import { problem, type TableContext } from "../table-context.ts";
 import type { CheckRecord, TableDamage } from "./check-record.ts";
 
-/** A small table is repaired in seconds. It fails for at least this long, so that every reader of the status sees it. */
+/**
+ * Damage is reported as a failure for at least this long. A small table is repaired in seconds, so readers of the status could
+ * otherwise miss the failure.
+ */
 const MIN_FAILING_MS = 60_000;
 const POLL_MS = 200;
 const MAX_DAMAGED_KEYS = 200;
@@ -55,7 +59,7 @@ export interface GuardContext {
   readonly record: CheckRecord;
   /** Bounds the walks over whole logs that run at once. */
   readonly walks: Gate;
-  /** By table, the end of the windows that an earlier archiver has reported. A guard takes its entry when it starts. */
+  /** By table, the end of the windows that an earlier archiver has reported. A guard checks and removes its entry when it starts. */
   readonly reportedMs: Map<TableId, number>;
 }
 
@@ -72,27 +76,33 @@ export async function readBackupsOf(store: ObjectStore, clusterId: string, call:
 }
 
 export class TableGuard {
-  /** Whether it knows what the store held of the table at the start. */
+  /** True once the guard knows the state in which this process found the table's archive. */
   isStarted = false;
   isRunning = false;
   readonly #context: TableContext;
   readonly #parts: GuardParts;
   readonly #retrier: Retrier;
-  /** What waits for the next examination, and the end of that. */
+  /** The suspicions queued for the next examination. `done` resolves when that examination ends. */
   #next: { readonly suspicions: Suspicion[]; readonly done: PromiseWithResolvers<void> } | undefined;
   #isExamining = false;
-  /** In the current examination. */
+  /** Whether the current examination has restarted the chains. */
   #hasRestarted = false;
-  /** Keys of suspicions that were dealt with. The same one can recur for as long as its cause is in the archive. */
+  /**
+   * The keys of the suspicions that were examined. They are ignored from then on, because a suspicion recurs as long as its cause
+   * is in the archive.
+   */
   readonly #examined = new Set<string>();
-  /** While the damage makes the backup fail. `sinceMs` is monotonic. */
+  /** Set while the damage is reported as a failure of the backup. `sinceMs` is a monotonic time. */
   #failure: { readonly cause: ArchiveProblem; readonly sinceMs: number } | undefined;
   #round = 0;
-  /** What the last spot check has seen. */
+  /** The keys of the objects that the last spot check found. */
   #witnesses: readonly string[] = [];
-  /** The `#copiedMs` of that check. */
+  /** The value of `#copiedMs` at the last spot check. */
   #witnessedMs = 0;
-  /** The newest log object with entries that a listing has shown, and those stored since. Deleting the newest objects hits one. */
+  /**
+   * `#listedKey` is the newest log object with entries that a listing has shown.
+   * `#unlistedKeys` are such objects stored since then. Checking them detects a deletion of the newest objects.
+   */
   #listedKey: string | undefined;
   #unlistedKeys: string[] = [];
 
@@ -140,7 +150,7 @@ export class TableGuard {
     try {
       await this.#retrier.run(signal, () => this.#checkReported(signal));
       while (!record.isLoaded) await delay(clock, POLL_MS, signal);
-      // Someone may have put the objects back.
+      // Examine earlier damage again, because someone may have restored the objects.
       if (this.damage?.withdrawn.length || this.damage?.lostBackups.length) this.#enqueue([]);
       for (this.isStarted = true; ; await delay(clock, POLL_MS, signal)) {
         const isRepaired = uploader.stored?.window !== undefined && !this.#isBusy;
@@ -154,7 +164,10 @@ export class TableGuard {
     }
   }
 
-  /** Resolves when the windows and the record show what these mean, or when the table is no longer archived. */
+  /**
+   * Queues the new suspicions for examination. Resolves when the windows and the check record reflect the result, or when the
+   * table is no longer archived.
+   */
   async examine(suspicions: readonly Suspicion[]): Promise<void> {
     const isNew = ({ key }: Suspicion) => !this.#examined.has(key) && !this.damage?.damagedKeys.includes(key);
     if (this.isRunning && suspicions.some(isNew)) await this.#enqueue(suspicions.filter(isNew));
@@ -167,8 +180,8 @@ export class TableGuard {
   }
 
   /**
-   * An object of these chains that has failed its check. Listings and headers do not show such damage.
-   * Waits while a finding is examined, because that examination does not know a backup that is stored after its start.
+   * Returns the key of an object in these chains that has failed its check. Listings and headers do not show such damage.
+   * First waits for any running examination of damage, which would overlook a named backup that is stored after it began.
    */
   async findDamagedKey({ bases, logs }: Chains, signal: AbortSignal): Promise<string | undefined> {
     while (this.isRunning && (!this.isStarted || (this.#isBusy && this.#failure !== undefined)))
@@ -199,7 +212,7 @@ export class TableGuard {
     return this.suspect(check.suspicions);
   }
 
-  /** Asks for one object that was there before. True if nothing is suspicious. */
+  /** Checks that one previously seen object still exists. Returns true if nothing is suspicious. */
   async checkWitness(turn: number, signal: AbortSignal): Promise<boolean> {
     if (this.#isBusy || this.#witnessedMs !== this.#copiedMs) return await this.checkSpots(signal);
     const listedKey = this.#neededListedKey;
@@ -211,7 +224,10 @@ export class TableGuard {
     return this.suspect([{ key, problem: "it is missing", isCertain: true }]);
   }
 
-  /** Lists the log objects with entries since the last call. An idle table needs no request. True if all are there. */
+  /**
+   * Checks that the log objects with entries that were stored since the last call still exist. Returns true if they do.
+   * An idle table needs no request.
+   */
   async checkNewLogs(signal: AbortSignal): Promise<boolean> {
     const { store, folder } = this.#context;
     const unlisted = this.#unlistedKeys;
@@ -225,14 +241,17 @@ export class TableGuard {
       missing.delete(key);
       if (key >= lastKey) break;
     }
-    // An examination has begun meanwhile, and covers these.
+    // An examination began during the listing, and covers these keys.
     if (unlisted !== this.#unlistedKeys) return true;
     unlisted.splice(0, count);
     this.#listedKey = missing.has(lastKey) ? undefined : lastKey;
     return this.suspect([...missing].slice(0, 1).map((key) => ({ key, problem: "it is missing", isCertain: true })));
   }
 
-  /** An archive that lost its end while no archiver ran looks whole, so only the manager's memory shows that. */
+  /**
+   * Checks that the archive reaches the time that the previous archiver reported to the manager.
+   * Nothing else reveals that the newest objects were lost while no archiver ran.
+   */
   async #checkReported(signal: AbortSignal): Promise<void> {
     const { store, folder, table } = this.#context;
     const timeMs = this.#parts.reportedMs.get(table.id) ?? 0;
@@ -255,7 +274,7 @@ export class TableGuard {
     return slots.reduce((least, { base }) => Math.min(least, base.timeMs), slots[0]?.base.timeMs ?? 0);
   }
 
-  /** The retention may delete one that is older than its horizon. */
+  /** `#listedKey`, or undefined if that object is old enough for retention to delete. */
   get #neededListedKey(): string | undefined {
     return (parseStamp(this.#listedKey ?? "")?.timeMs ?? 0) > this.#context.log.horizonMs ? this.#listedKey : undefined;
   }
@@ -315,7 +334,10 @@ export class TableGuard {
     if (this.damage !== undefined) await this.#retrier.run(signal, () => this.#parts.record.save(signal));
   }
 
-  /** Comes before the walk, which takes minutes for a busy table. Returns what the newest moment lacks. */
+  /**
+   * Checks table.json and the newest moment, starts their repair, and returns the problem found.
+   * Runs before the walk over the log, which takes minutes for a busy table.
+   */
   async #repairPresent(suspicions: readonly Suspicion[], signal: AbortSignal): Promise<ArchiveProblem | undefined> {
     const { store, folder } = this.#context;
     const check = new SpotCheck(store, { folder, round: 0, signal });
@@ -324,7 +346,7 @@ export class TableGuard {
     if (description !== undefined) await this.#parts.uploader.describeAgain(signal);
     const { key: logKey, window } = await this.#storeLog(signal);
     if (window === undefined) {
-      // Some slots may have their first copy, and nothing says whether those are left.
+      // Without a window, there is no moment to confirm. Some slots may have lost their first base copy, so restart all chains.
       if (suspicions.length > 0) this.#restartChains();
       return description;
     }
@@ -384,7 +406,7 @@ export class TableGuard {
   ): void {
     const { damage, folder } = this;
     if (this.#examined.size > MAX_EXAMINED_KEYS) this.#examined.clear();
-    // table.json is stored again, so it can be lost again.
+    // Never mark table.json as examined. The repair stores it again, so it can be lost again.
     for (const { key } of suspicions) if (key !== tableKey(folder)) this.#examined.add(key);
     if (damage === undefined) return;
     const read = new Set([
@@ -393,9 +415,10 @@ export class TableGuard {
     ]);
     const damagedKeys = found.verdict.problems.flatMap(({ key }) => (read.has(key) ? key : []));
     damage.damagedKeys = damagedKeys.slice(0, MAX_DAMAGED_KEYS);
-    // A walk that does not read every damaged object would take the withdrawn moments for restorable.
+    // If not all damaged keys can be remembered, forget the withdrawn moments for good.
+    // A later walk would miss some damage, and consider those moments restorable.
     damage.withdrawn = damagedKeys.length > MAX_DAMAGED_KEYS ? [] : [...found.withdrawn];
-    // Likewise, a full list may lack the object that a backup was lost to.
+    // If the list of damaged keys is full, lost backups stay lost. The list may lack the object that caused their loss.
     const unjudged = damagedKeys.length >= MAX_DAMAGED_KEYS ? damage.lostBackups : [];
     damage.lostBackups = [...new Set([...unjudged, ...found.lostBackups.map(({ id }) => id)])];
   }

@@ -1,19 +1,25 @@
-/** The budget of the periodic check: a view of the store whose reads wait for their turn, and give way to the archiving. */
+/**
+ * A rate-limited view of the store for the periodic check. Its reads also pause while the archiver's backlog is at least half
+ * full.
+ */
 
 import { delay } from "../../../node/base/clock.ts";
 import type { ListCall, ListedObject, ObjectStore, StoreCall } from "../../store/object-store.ts";
 import type { ArchiverContext } from "../table-context.ts";
 
-/** A request counts as so many bytes, so that one rate bounds both. */
+/** Each request counts as this many bytes, so that one rate limits both requests and bytes. */
 export const REQUEST_BYTES = 256 * 1024;
-/** At most 128 requests a second. */
+/** This rate allows at most 128 requests a second. */
 export const MAX_BYTES_PER_SECOND = 32 * 1024 * 1024;
-/** S3 lists so many objects in one request. */
+/** S3 lists this many objects in one request. */
 const PAGE_SIZE = 1000;
 const BACKLOG_POLL_MS = 1000;
 
 export class ThrottledStore implements ObjectStore {
-  /** For parts and log objects. Listings, documents and headers go at the maximum, because a restart must repeat some. */
+  /**
+   * The read rate for parts and log objects. Listings, documents and headers use the maximum rate, because some must be read
+   * again after each restart.
+   */
   bytesPerSecond = MAX_BYTES_PER_SECOND;
   readonly label: string;
   readonly #context: Pick<ArchiverContext, "store" | "clock" | "backlog">;

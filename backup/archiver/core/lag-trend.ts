@@ -1,11 +1,11 @@
 /**
  * Distinguishes an archiver that falls behind from one that catches up. Pure.
- * A large lag alone proves nothing: every pause leaves one, and ends with one jump of it.
+ * A large lag alone proves nothing, because the lag jumps once after any pause.
  */
 
 const BEHIND_MS = 30_000;
 const SAMPLE_MS = 10_000;
-/** So many samples in a row must have a large lag that has not shrunk. */
+/** The archiver is falling behind after this many consecutive samples with a large lag that has not shrunk. */
 const GROWING_SAMPLES = 2;
 
 export class LagTrend {

@@ -1,18 +1,19 @@
 /**
- * Decides how far the windows are clipped and how far the retention deletes (docs/decisions/0058-restores-and-clocks.md). Pure.
+ * Decides how far the windows are clipped and how far retention deletes (docs/decisions/0058-restores-and-clocks.md). Pure.
  *
  * Invariants
- * 1. A moment's objects are deleted only GRACE_MS after the windows have stopped naming it, so a restore has that long.
- * 2. A leap of the wall clocks counts only once it has lasted for GRACE_MS. The monotonic clock measures both periods.
+ * 1. A moment's objects are deleted only GRACE_MS after the moment has left the windows.
+ *    A running restore has that long to finish.
+ * 2. A jump of the wall clocks counts only once it has lasted for GRACE_MS. The monotonic clock measures both periods.
  */
 
 export const GRACE_MS = 86_400_000;
 
-/** What the archive shows of the day before this process began. */
+/** The initial state of retention, derived from the log objects of one day before this process began. */
 export interface EarlierRetention {
-  /** A time that has passed, whatever the clocks have done in the last day. */
+  /** A time that has certainly passed, even if the clocks jumped in the last day. */
   readonly trustedMs: number;
-  /** No window has named an earlier moment for a day. */
+  /** Moments before this time have been outside all windows for at least a day. */
   readonly horizonMs: number;
 }
 
@@ -22,9 +23,9 @@ interface Sample {
 }
 
 export class RetentionTime {
-  /** The readings of the last GRACE_MS. */
+  /** The wall clock readings of the last GRACE_MS. */
   #readings: Sample[];
-  /** The horizons whose grace still runs, oldest first. */
+  /** The horizons to which the windows were clipped within the last GRACE_MS, oldest first. */
   #clips: Sample[] = [];
   #deletableMs: number;
 
@@ -33,10 +34,10 @@ export class RetentionTime {
     this.#deletableMs = horizonMs;
   }
 
-  /** The time from which the retention counts back. It is `wallMs`, unless that has leapt ahead within GRACE_MS. */
+  /** Returns the time from which the retention period counts back: `wallMs`, minus any forward jump within the last GRACE_MS. */
   trust(wallMs: number, monotonicMs: number): number {
     const recent = this.#readings.filter((one) => monotonicMs - one.monotonicMs < GRACE_MS);
-    // A process that was frozen for a day has seen nothing since its last reading.
+    // A process that was frozen for a day has no recent reading, so use its last one.
     const earlier = recent.length > 0 ? recent : this.#readings.slice(-1);
     this.#readings = [...recent, { monotonicMs, timeMs: wallMs }];
     return earlier.reduce(
@@ -45,7 +46,7 @@ export class RetentionTime {
     );
   }
 
-  /** Takes the horizon at which all stored windows now begin, and returns the one before which objects may be deleted. */
+  /** Records that all stored windows are now clipped to `horizonMs`. Returns the time before which objects may be deleted. */
   noteClipped(horizonMs: number, monotonicMs: number): number {
     const isOver = (clip: Sample): boolean => monotonicMs - clip.monotonicMs >= GRACE_MS;
     this.#deletableMs = this.#clips.findLast(isOver)?.timeMs ?? this.#deletableMs;

@@ -6,7 +6,10 @@
 import type { LogPosition } from "../../../node/wire/replication/binlog-sync.ts";
 import type { SlotCheckpoint } from "../../archive/objects.ts";
 
-/** Older positions are thinned out so that their ages double. At five fetches a second these reach back several minutes. */
+/**
+ * How many recent positions are kept for a rewind. They are thinned out so that each is about twice as old as the next.
+ * At five fetches a second, they reach back several minutes.
+ */
 const MAX_KNOWN = 12;
 const MAX_TERMS = 8;
 const NO_BASE: SlotCheckpoint["base"] = { timeMs: 0, index: 0, sizeBytes: 0, storedBytes: 0 };
@@ -16,14 +19,17 @@ export class SlotChain {
   timeMs = 0;
   /** The slot's time in its leader's last answer. */
   nowMs = 0;
-  /** See SlotCheckpoint. */
+  /** `sinceMs` and `base` have the same meaning as in SlotCheckpoint. */
   sinceMs = 0;
   base = NO_BASE;
   /** Counts answers that reached the end of the leader's log. */
   caughtUpCount = 0;
   /** Positions on the chain, newest first. */
   #known: LogPosition[];
-  /** Kept among the known positions, so that a rewind passes the base copy only if that is void. */
+  /**
+   * The position of the base copy. It always counts as a known position, so a rewind goes back past the copy only if a failover
+   * has voided the copy.
+   */
   #basePosition: LogPosition | undefined;
   /** The first known index of each recent term, oldest first. */
   #terms: LogPosition[];
@@ -51,7 +57,7 @@ export class SlotChain {
     return this.#known[0] as LogPosition;
   }
 
-  /** Newest first. */
+  /** The positions to which the chain can be rewound, newest first. */
   get known(): LogPosition[] {
     const positions = this.#basePosition === undefined ? this.#known : [...this.#known, this.#basePosition];
     return positions.toSorted((a, b) => b.index - a.index);
@@ -61,7 +67,7 @@ export class SlotChain {
     return { position: this.position, timeMs: this.timeMs, sinceMs: this.sinceMs, base: this.base };
   }
 
-  /** The entries up to `last` follow the position, and all have its term. */
+  /** Extends the chain to `last`. The new entries must directly follow `position`, and all have the term of `last`. */
   advance(last: LogPosition): void {
     const { term, index } = this.position;
     if (last.term !== term) this.#terms = [...this.#terms.slice(1 - MAX_TERMS), { ...last, index: index + 1 }];
@@ -84,12 +90,12 @@ export class SlotChain {
     this.#basePosition = undefined;
   }
 
-  /** A slot never uses one term and index for two entries, so these two identify an entry. */
+  /** Whether the entry is on the chain. Term and index identify an entry, because a slot never uses the same pair twice. */
   contains({ term, index }: LogPosition): boolean {
     return index <= this.position.index && this.#terms.findLast((start) => start.index <= index)?.term === term;
   }
 
-  /** The chain must contain `position`. */
+  /** Records a new base copy. The chain must contain `position`. */
   addBase(position: LogPosition, copy: Omit<SlotCheckpoint["base"], "index">): void {
     const { timeMs, sizeBytes, storedBytes } = copy;
     this.base = { timeMs, index: position.index, sizeBytes, storedBytes };

@@ -34,11 +34,11 @@ export interface SealedLog {
 }
 
 export class TableLog {
-  /** By slot. Undefined until its leader has answered. */
+  /** The chains, indexed by slot. A chain is undefined until the slot's leader has answered. */
   readonly chains: (SlotChain | undefined)[];
   /** Bytes of entries that are not sealed. */
   pendingBytes = 0;
-  /** See LogHeader. */
+  /** The size of the entries archived since the newest round of base copies began. See LogHeader. */
   logBytes = 0;
   /** The latest time of any fetched entry. */
   lastEntryMs = 0;
@@ -47,7 +47,7 @@ export class TableLog {
   /** Windows are clipped to this time when they are sealed. */
   horizonMs = 0;
   #windows: readonly RestorableWindow[] = [];
-  /** The last window may still grow. */
+  /** Whether the last window may still grow. */
   #isOpen = false;
   #runs: PendingRun[] = [];
   readonly #lastRuns = new Map<number, PendingRun>();
@@ -71,7 +71,7 @@ export class TableLog {
     this.#isOpen = sinceMs !== undefined && sinceMs <= (newest.windows.at(-1)?.untilMs ?? 0);
   }
 
-  /** Begins a slot's chain at `start`. What it had before leads nowhere, so the window closes. */
+  /** Begins a new chain for the slot at `start`. This leaves a gap after the old chain, so the window closes. */
   restart(slot: number, start: LogPosition): void {
     this.chains[slot] = new SlotChain(start);
     this.#isOpen = false;
@@ -98,12 +98,15 @@ export class TableLog {
     chain.caughtUpCount++;
   }
 
-  /** What the last log object promised, as revised since. */
+  /** The windows of the last log object, with any later changes by `reviseWindows`. */
   get windows(): Spans {
     return this.#windows;
   }
 
-  /** Changes what the next log object promises about the past. If the open window loses its end, restart the chains too. */
+  /**
+   * Removes `lost` from the windows of the next log object, and adds `regained`.
+   * If the open window loses its end, the caller must also restart the chains.
+   */
   reviseWindows({ lost, regained }: { readonly lost: Spans; readonly regained: Spans }): void {
     this.#windows = unite(subtract(this.#windows, lost), regained);
   }
@@ -115,7 +118,7 @@ export class TableLog {
     return fromMs === undefined || untilMs < fromMs ? undefined : { fromMs, untilMs };
   }
 
-  /** The lowest value among all slots, and 0 while one has no chain. */
+  /** Returns the lowest value among all slots, or 0 if any slot has no chain. */
   least(read: (chain: SlotChain) => number): number {
     let least = Number.POSITIVE_INFINITY;
     for (const chain of this.chains) least = Math.min(least, chain === undefined ? 0 : read(chain));
@@ -129,7 +132,7 @@ export class TableLog {
     return most;
   }
 
-  /** Makes the next log object. These must be stored in order. */
+  /** Builds the next log object from the pending entries. The caller must store the objects in order. */
   seal(): SealedLog {
     const { window } = this;
     if (window !== undefined) this.#extendWindows(window);
@@ -192,7 +195,7 @@ export class TableLog {
     this.logBytes += piece.length;
     this.lastEntryMs = Math.max(this.lastEntryMs, lastMs);
     chain.advance(last);
-    // More entries of the same millisecond may follow.
+    // The chain is complete only up to the previous millisecond, because more entries with the time `lastMs` may follow.
     chain.timeMs = Math.max(chain.timeMs, lastMs - 1);
   }
 }
@@ -204,7 +207,7 @@ function headerOf(entry: Buffer): EntryHeader {
   return header;
 }
 
-/** A copy, so that the frames that brought them can be collected. */
+/** Copies the entries into one buffer, so that their network frames can be garbage-collected. */
 function joinEntries(entries: readonly Buffer[]): Buffer {
   const joined = Buffer.allocUnsafe(entries.reduce((sum, entry) => sum + ENTRY_PREFIX_BYTES + entry.length, 0));
   let at = 0;

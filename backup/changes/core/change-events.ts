@@ -8,7 +8,7 @@ interface CommandEvent {
   readonly slot: number;
   readonly term: number;
   readonly index: number;
-  /** In lower case. */
+  /** The command's name in lower case. */
   readonly command: string;
   /** A failover has undone the command. */
   readonly isVoided: boolean;
@@ -18,13 +18,13 @@ export interface KeysEvent extends CommandEvent {
   readonly type: "change";
   readonly database: number;
   readonly keys: readonly Buffer[];
-  /** Without the command's name. They are views of the log object. */
+  /** The arguments after the command's name, as views into the log object. */
   readonly arguments: readonly Buffer[] | undefined;
 }
 
 export interface TableEvent extends CommandEvent {
   readonly type: "flush" | "swap";
-  /** Empty for all. */
+  /** Empty means all databases. */
   readonly databases: readonly number[];
 }
 

@@ -43,7 +43,7 @@ function* formatList(name: string, list: readonly Buffer[]): Generator<string> {
   for (const [at, bytes] of list.entries()) {
     const comma = at === 0 ? "" : ",";
     const text = bytes.length <= MAX_TEXT_BYTES ? bytes.toString() : undefined;
-    // Decoding replaces each invalid sequence with U+FFFD.
+    // Decoding replaces invalid UTF-8 with U+FFFD, so only text with that character needs the round-trip check.
     if (text !== undefined && (!text.includes("\ufffd") || Buffer.from(text).equals(bytes))) {
       yield comma + toJson(text);
       continue;

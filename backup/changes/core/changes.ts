@@ -1,6 +1,7 @@
 /**
- * What a log entry changes, read from its commands without a replay. A script appears as its writes, and an eviction as a
- * DEL. The log has no results, so a command may name a key that it left as it was. The expiry of a key is not logged.
+ * Derives a log entry's changes from its commands, without replaying them.
+ * A script appears as its writes, and an eviction as a DEL.
+ * The log has no replies, so a command may name a key that it did not change. The expiry of a key is not logged.
  */
 
 import { Argv } from "../../../node/base/argv.ts";
@@ -21,13 +22,16 @@ import { commandRegistry } from "../../restore/core/touched-keys.ts";
 /** A FLUSHALL, FLUSHDB or SWAPDB in one slot. It is logged only in slots that it changes. */
 export interface TableChange {
   readonly effect: "flush" | "swap";
-  /** In lower case. */
+  /** The command's name in lower case. */
   readonly command: string;
   /** Empty for all databases. */
   readonly databases: readonly number[];
 }
 
-/** The keys of one database to which a command does the same. `delete` removes whole keys, and all else is a `write`. */
+/**
+ * The keys of one database on which a command has the same effect. `delete` removes whole keys, and any other effect is a
+ * `write`.
+ */
 export interface KeyChange {
   readonly effect: "write" | "delete";
   readonly command: string;
@@ -38,7 +42,7 @@ export interface KeyChange {
 export type Change = TableChange | KeyChange;
 
 export interface ChangeFilter {
-  /** A glob. Without it, no change of keys is wanted. */
+  /** A glob that selects keys. If it is undefined, only flushes and swaps are reported. */
   readonly match: Buffer | undefined;
   readonly database: number | undefined;
   readonly isDeletesOnly: boolean;
@@ -49,7 +53,10 @@ const DELETING_FIRST = new Set(["getdel", "delex", "delifeq", "delvx", "rename",
 
 const argv = new Argv();
 
-/** In the order of the entry's commands, and undefined if there is none. @throws OperatingError LogEntryUnknown */
+/**
+ * Returns the entry's changes in the order of its commands, or undefined if there are none.
+ * @throws OperatingError LogEntryUnknown
+ */
 export function readChanges(buf: Buffer, header: EntryHeader, filter: ChangeFilter): Change[] | undefined {
   let changes: Change[] | undefined;
   visitCommands({ buf, header }, filter, (found) => {
@@ -100,7 +107,7 @@ function readKeyChanges(
   const { name: command } = row;
   const changes: KeyChange[] = [];
   const pattern = { buf: match as Buffer, start: 0, end: match?.length ?? 0 };
-  // As in Redis, the glob `*` does not match the empty key.
+  // Treat `*` specially, so that it includes the empty key. As in Redis, the glob matcher would not match that key.
   const isAll = matchesAll(pattern);
   const add = (effect: KeyChange["effect"], database: number, position: number) => {
     if ((isDeletesOnly && effect !== "delete") || (wanted !== undefined && database !== wanted)) return;

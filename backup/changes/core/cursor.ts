@@ -24,12 +24,12 @@ export const cursorSchema = z.object({
   table: tableNameSchema,
   folder: z.string(),
   sinceMs: countSchema,
-  /** Whether the archive promised `sinceMs` when the cursor was made. */
+  /** True if `sinceMs` was not before the archive's first window when the cursor was created. */
   isSinceKept: z.boolean(),
   // The fields of LogMark.
   floorMs: countSchema,
   archivers: z.record(z.string().regex(/^[0-9a-f]{16}$/), countSchema),
-  /** Null until a log object has the slot. */
+  /** Indexed by slot. An element is null until a log object has a position for that slot. */
   slots: z.array(slotSchema.nullable()).min(1),
 });
 export type Cursor = z.infer<typeof cursorSchema>;

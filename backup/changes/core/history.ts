@@ -1,9 +1,9 @@
 /**
- * Collects the changes of a table, in the order of their times, into a list of bounded length. It joins the parts that a
- * flush or swap has in each slot, and marks what a failover has voided.
+ * Collects a table's changes in time order, in a list of bounded length. A flush or swap is logged in each slot, and these parts
+ * are merged into one item. Changes that a failover has voided are marked.
  *
- * Of too many changes it keeps the earliest and the latest. Flushes and swaps have a limit of their own, so that writes of
- * keys cannot displace them.
+ * If there are too many changes, the earliest and the latest are kept.
+ * Flushes and swaps have a separate limit, so that key writes cannot displace them.
  */
 
 import { type EntryPlace, isVoided, type Rewind } from "../../archive/core/slot-trail.ts";
@@ -22,7 +22,7 @@ interface Part extends EntryPlace {
 
 export interface HistoryItem {
   readonly change: TableChange | (KeyChange & { readonly keyCount: number });
-  /** One for each slot, and at least one. */
+  /** One part for each slot in which the change was logged. Never empty. */
   readonly parts: Part[];
 }
 
@@ -110,7 +110,7 @@ export class History {
   }
 }
 
-/** Within a millisecond, only the changes of one slot have an order. */
+/** Orders items by time. Within one millisecond, items are ordered only if they share a slot, by their log index. */
 function compareItems(one: HistoryItem, other: HistoryItem): number {
   const indexIn = ({ parts }: HistoryItem, slot: number | undefined) => parts.find((part) => part.slot === slot)?.index;
   const slot = (one.parts.length === 1 ? one : other).parts[0]?.slot;
@@ -118,8 +118,9 @@ function compareItems(one: HistoryItem, other: HistoryItem): number {
 }
 
 /**
- * A slot that comes again reveals a second command, which may have begun in slots that the first one left alone. Returns the
- * position of its first part: the one after the longest pause since that slot's earlier part.
+ * Returns the index in `parts` at which a second flush or swap begins.
+ * A slot that appears twice reveals the second command, but that command may have begun in slots that the first did not change.
+ * So the split is at the longest pause after `repeatedAt`, the slot's earlier part.
  */
 function findSecond(parts: readonly Part[], repeatedAt: number, nextMs: number): number {
   const pauseBefore = (at: number) => (parts[at]?.timeMs ?? nextMs) - (parts[at - 1] as Part).timeMs;

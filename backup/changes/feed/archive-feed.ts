@@ -1,10 +1,11 @@
 /**
- * The feed of `pika import --follow --changes`: it names the changed keys of a table from that table's archive.
+ * The feed of `pika import --follow --changes`. It reads a table's archive and reports the keys that have changed.
  *
  * Invariants
- * 1. The archive is that of the source: the source's node is a member of the managers' cluster, and a new backup of its table
- *    has appeared in the archive.
- * 2. A write that a failover loses is named again: by the reader if it was archived, and otherwise from the recent reads.
+ * 1. The archive belongs to the source. Two checks prove this: the source's node is a member of the managers' cluster, and a new
+ *    backup of its table has appeared in the archive.
+ * 2. If a failover loses a write, its key is reported again. The reader reports it if the write was archived, and RecentReads
+ *    otherwise.
  * 3. The reader is used by one task at a time.
  */
 
@@ -25,9 +26,9 @@ import { findLogEnd, type LogEnd, type LogEndDeps, type SourceTable } from "./lo
 import { RecentReads } from "./recent-reads.ts";
 
 const POLL_MS = 1000;
-/** The least time between two backups that only shorten the list of recent reads. */
+/** The minimum interval between named backups that are taken only to shrink the list of recent reads. */
 const CONFIRM_MS = 10_000;
-/** Refusals of the managers that no retry changes. */
+/** Error codes for which a retry cannot help, such as refusals by the managers. */
 const FINAL_CODES: readonly unknown[] = ["Unfit", "SourceLost", "NotSupported", "ReadOnly"];
 
 type OnWait = (cause: string) => void;
@@ -44,7 +45,7 @@ export interface ArchiveFeedDeps {
   readonly openStore: () => Promise<ObjectStore>;
   readonly managers: LogEndDeps["managers"] & { topology(): Promise<Topology>; close(): void };
   readonly identifySource: () => Promise<SourceIdentity>;
-  /** Gets what the feed waits for, once for each cause. */
+  /** Called with the reason why the feed is waiting, once for each reason. */
   readonly onWait: OnWait;
 }
 
@@ -63,9 +64,9 @@ export class ArchiveFeed implements ChangeFeed {
   readonly #reads = new RecentReads();
   #store: ObjectStore | undefined;
   #started: Started | undefined;
-  /** The terms of all slots, as the managers and as the archive last had them. */
+  /** The latest terms of all slots, according to the managers (`assigned`) and to the archive (`archived`). */
   #terms = { assigned: "", archived: "" };
-  /** The reads of a consistent table see only writes that no failover loses. Once it is true, it stays so. */
+  /** Whether a failover can lose writes that the import has read. False for a consistent table. Once true, it stays true. */
   #canLoseWrites = false;
   #isScanning = false;
   /** What each unfinished call of `#trackWait` waits for. */
@@ -110,7 +111,10 @@ export class ArchiveFeed implements ChangeFeed {
     confirm();
   }
 
-  /** Callers share a request, but only one that begins after their call. */
+  /**
+   * Checks the source table in the managers' topology. Concurrent callers share a request, but never one that began before their
+   * call.
+   */
   confirmSource(): Promise<void> {
     this.#nextCheck ??= this.#checks.run(() => {
       this.#nextCheck = undefined;
@@ -136,7 +140,10 @@ export class ArchiveFeed implements ChangeFeed {
     this.#store?.close();
   }
 
-  /** A wrong URL or wrong credentials fail at once. Only a backup that a failover has spoiled is tried again. */
+  /**
+   * Finds the end of the log at startup. A wrong URL or wrong credentials fail at once.
+   * Only a backup that failed, as after a failover, is retried.
+   */
   async #findFirstEnd(table: SourceTable, store: ObjectStore): Promise<LogEnd> {
     const { signal } = this.#stopping;
     if ((await readTable(store, table.folder, { signal })) === undefined) {
@@ -184,7 +191,10 @@ export class ArchiveFeed implements ChangeFeed {
     }
   }
 
-  /** Watches the terms, and keeps the recent reads few. A full pass is confirmed once it has ended. */
+  /**
+   * Polls the slots' terms, and periodically confirms that the recent reads are archived, so that their list stays short.
+   * A full scan of the source is confirmed after it ends.
+   */
   async #confirmForever(): Promise<void> {
     const { clock } = this.#deps;
     for (let dueMs = 0; ; ) {
@@ -196,7 +206,10 @@ export class ArchiveFeed implements ChangeFeed {
     }
   }
 
-  /** @param goal a log object that exists, and the cursor from before it was asked for. */
+  /**
+   * Reads the new log objects, and reports a reset if they do not lead to `goal`.
+   * @param goal `end` is a log object that is known to exist. `before` is the cursor from before that object was requested.
+   */
   #poll(goal?: { readonly end: LogEnd; readonly before: Cursor }): Promise<void> {
     return this.#polls.run(async () => {
       const started = this.#started as Started;
@@ -210,7 +223,7 @@ export class ArchiveFeed implements ChangeFeed {
   }
 
   async #readNew({ reader, listener }: Started): Promise<void> {
-    // A flush is logged in each slot, and one reset is enough for all that a log object has.
+    // Report at most one reset for each log object, because a flush is logged once in every slot.
     let reason: string | undefined;
     for await (const events of reader.read({ signal: this.#stopping.signal })) {
       for (const event of events) {
@@ -235,7 +248,7 @@ export class ArchiveFeed implements ChangeFeed {
       const fate = table === undefined ? "was deleted" : "is no longer archived";
       throw new OperatingError("SourceLost", `the source's table ${name} ${fate}; the target is left as it is`);
     }
-    // The table may have been asynchronous for some reads already.
+    // The table has become asynchronous, possibly before some reads that were not tracked. Record that their keys are unknown.
     if (table.consistency !== "Consistent" && !this.#canLoseWrites && this.isIntact) this.#reads.noteUnnamed();
     this.#canLoseWrites ||= table.consistency !== "Consistent";
     return (assignments.get(table.id) ?? []).map(({ term }) => term).join();
@@ -251,7 +264,7 @@ export class ArchiveFeed implements ChangeFeed {
     else if (keys.length > 0) listener.onKeys(keys, undefined);
   }
 
-  /** Waits out outages of the store and of the managers. Any other error ends the feed. */
+  /** Runs `work`, and retries it during outages of the store or the managers. Any other error ends the feed. */
   #insist<Result>(work: (onWait: OnWait) => Promise<Result>): Promise<Result> {
     const { signal } = this.#stopping;
     return this.#trackWait(async (onWait) => {
@@ -271,7 +284,7 @@ export class ArchiveFeed implements ChangeFeed {
     });
   }
 
-  /** The last cause that `work` reports is a problem of the feed until `work` ends. */
+  /** Runs `work`. Until it ends, its latest reason for waiting is exposed as the feed's `problem`. */
   async #trackWait<Result>(work: (onWait: OnWait) => Promise<Result>): Promise<Result> {
     const call = Symbol();
     try {
@@ -313,7 +326,10 @@ function listArchivedTerms({ slots }: Cursor): string {
   return slots.map((slot) => slot?.newest.term).join();
 }
 
-/** Whether the reader has seen each slot up to the end, and has noticed it where that end is before its own. */
+/**
+ * Whether the reader has seen each slot up to its position in `end`.
+ * If that position is behind the cursor `before`, the reader must also have noticed the rewind.
+ */
 function hasReached(cursor: Cursor, { end, before }: { readonly end: LogEnd; readonly before: Cursor }): boolean {
   return end.header.slots.every(({ position }, slot) => {
     const [now, earlier] = [cursor.slots[slot], before.slots[slot]];

@@ -29,7 +29,7 @@ export function createArchiveFeed(
 async function identifySource(source: Address, clock: Clock): Promise<SourceIdentity> {
   const server = new Server(source, clock);
   try {
-    // A Standalone table refuses CLUSTER, and releases without such tables lack PKCLUSTER MYID.
+    // Try both commands. A Standalone table refuses CLUSTER, and releases without Standalone tables lack PKCLUSTER MYID.
     const id =
       (await unlessRefused(server.call(["PKCLUSTER", "MYID"]))) ??
       (await unlessRefused(server.call(["CLUSTER", "MYID"])));

@@ -1,4 +1,4 @@
-/** Finds a log object that has every write which a table has acknowledged so far, by a named backup that is deleted again. */
+/** Finds a log object that covers every write that a table has acknowledged so far. It does so by taking a temporary named backup. */
 
 import { randomUUID } from "node:crypto";
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -12,7 +12,7 @@ import type { ObjectStore } from "../../store/object-store.ts";
 
 const POLL_MS = 100;
 const SLOW_POLL_MS = 1000;
-/** A backup that takes longer than this is worth a message. */
+/** The wait for a backup is reported to the user after this time. */
 const SLOW_MS = 10_000;
 
 export interface SourceTable {
@@ -34,7 +34,7 @@ export interface LogEndDeps {
 }
 
 /**
- * It waits while the archiver is down.
+ * Returns a log object that covers all writes acknowledged before this call. Waits while the archiver is down.
  * @throws OperatingError `BackupFailed`, `Unfit` if the cluster archives elsewhere, or an error of the managers or the store.
  */
 export async function findLogEnd(table: SourceTable, deps: LogEndDeps): Promise<LogEnd> {
@@ -54,7 +54,8 @@ export async function findLogEnd(table: SourceTable, deps: LogEndDeps): Promise<
     if (header === undefined) throw missingObject(saved.log);
     return { ...stamp, header };
   } finally {
-    // What an older manager, a lock or read-only credentials leave behind expires with the retention.
+    // The cleanup can fail with an older manager, a bucket's lock or read-only credentials.
+    // Retention then deletes the backup later.
     await managers.deleteBackup(name).catch(() => undefined);
     await store.delete(key).catch(() => undefined);
   }
@@ -65,7 +66,7 @@ async function takeBackup(
   { clock, managers, signal, onWait }: LogEndDeps,
 ): Promise<void> {
   const slowMs = clock.monotonicMs() + SLOW_MS;
-  // A repeated request only returns the backup's state.
+  // Poll by repeating the request, which only returns the existing backup's state.
   for (let backup = await managers.createBackup(request); backup.state !== "ready"; ) {
     const cause = backup.problem?.message ?? "the source's archiver has not stored a backup yet; see `pika status`";
     if (backup.state === "failed") throw new OperatingError("BackupFailed", cause);

@@ -1,6 +1,7 @@
 /**
- * The keys that an import has read from its source, until the archive is known to have what those reads saw. A failover can
- * lose a write that was copied and never archived. No log names that key, so it must be named from here.
+ * Remembers the keys that an import has read from its source, until the values that it read are known to be archived.
+ * A failover can lose a write that was copied but never archived. No log has that key, so this list is the only way to copy it
+ * again.
  */
 
 const KEY_OVERHEAD_BYTES = 64;
@@ -8,12 +9,12 @@ const CONFIRM_BYTES = 8 * 1024 * 1024;
 const MAX_BYTES = 32 * 1024 * 1024;
 
 export class RecentReads {
-  /** By key as latin1, the round in which it was last read. A round ends when a confirmation begins. */
+  /** Maps each key, decoded as latin1, to the round in which it was last read. `beginConfirmation` ends a round. */
   readonly #keys = new Map<string, number>();
   #round = 0;
   #sizeBytes = 0;
   #roundBytes = 0;
-  /** The last round with a read that is not in `#keys`: one of a full pass, or one beyond the limit. */
+  /** The last round with a read whose key is not in `#keys`. That happens during a full scan, and once MAX_BYTES is reached. */
   #unnamedRound: number | undefined;
 
   noteKey(key: Buffer): void {
@@ -44,7 +45,7 @@ export class RecentReads {
     return () => {
       if (this.#unnamedRound !== undefined && this.#unnamedRound <= ended) this.#unnamedRound = undefined;
       for (const [name, round] of this.#keys) {
-        // The reading of a large value may have outlasted the round in which it began.
+        // Keep each key for one more round, because reading a large value may outlast the round in which it began.
         if (round >= ended) continue;
         this.#keys.delete(name);
         this.#sizeBytes -= name.length + KEY_OVERHEAD_BYTES;
@@ -52,7 +53,7 @@ export class RecentReads {
     };
   }
 
-  /** Undefined if not all can be named. */
+  /** Returns the recently read keys, or undefined if some reads were not tracked by key. */
   listKeys(): Buffer[] | undefined {
     if (this.#unnamedRound !== undefined) return undefined;
     return Array.from(this.#keys.keys(), (name) => Buffer.from(name, "latin1"));

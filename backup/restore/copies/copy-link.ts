@@ -1,6 +1,7 @@
 /**
- * The restore's side of PKRESTORE COPY (docs/formats/standby.md, "Copies in a restore"), for one copy at a time.
- * Nothing is sent again here. Every failure of the target is a CopyFailure, after which the slot is restored again.
+ * The restore's side of PKRESTORE COPY (docs/formats/standby.md, "Copies in a restore").
+ * It sends one slot's copy at a time, and never retries.
+ * Every failure of the target becomes a CopyFailure, and the caller then restores the slot again.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -15,7 +16,7 @@ import { KIND_LEVEL_MARK, LEVEL_MARK } from "../../../node/shard/standby/copy-le
 import type { ClusterNode } from "../../../operator/redis/link.ts";
 import type { Lane } from "../../../operator/redis/routed-server.ts";
 
-/** As a standby's chunks. */
+/** The same chunk size as a standby uses. */
 const CHUNK_BYTES = 96 * 1024;
 const WINDOW_CHUNKS = 32;
 
@@ -43,7 +44,7 @@ export class CopyLink {
   #chunk = newChunk();
   #full: Buffer[] = [];
   #isMarked = false;
-  /** Oldest first. */
+  /** The chunks whose replies have not been awaited, oldest first. */
   #inFlight: Promise<unknown>[] = [];
 
   constructor(lane: Lane, { slots, hashSeed }: CopyShape, token: string | undefined) {
@@ -53,7 +54,7 @@ export class CopyLink {
     lane.target.noteFailure();
   }
 
-  /** @param sizeBytes an estimate, for which the leader must have room. */
+  /** @param sizeBytes the copy's estimated size. The leader must have room for it. */
   async begin(slot: number, sizeBytes: number): Promise<void> {
     const lane = this.#lane;
     const request = JSON.stringify({ ...this.#shape, slot, sizeBytes });
@@ -108,12 +109,15 @@ export class CopyLink {
     return place;
   }
 
-  /** Waits for up to a second. Resolves with whether the followers have the copy. It fails if the slot has changed its leader. */
+  /**
+   * Waits up to a second for the followers to get the copy, and resolves with whether they have it.
+   * Fails if the slot's leader has changed.
+   */
   async confirm({ slot, node, term }: CopyPlace): Promise<boolean> {
     return (await this.#call(node, "CONFIRM", JSON.stringify({ slot, term }))) === 0;
   }
 
-  /** The leader drops a copy that was not applied. The next one asks for the leaders again. */
+  /** Closes the connections, which makes the leader drop a copy that was not applied. The next copy looks up the leaders again. */
   disconnect(): void {
     this.#lane.disconnect();
     this.#lane.target.noteFailure();

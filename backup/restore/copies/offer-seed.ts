@@ -9,24 +9,30 @@ import type { RestorePlan } from "../archive-reader.ts";
 import { sizeOf } from "../sort-log.ts";
 
 const MIB = 1024 * 1024;
-/** Below these sizes, a new seed and the syncs of each slot's switch take longer than they save. */
+/**
+ * Below these sizes, writing key by key is faster. Copies have a fixed cost: changing the hash seed, and syncing when each slot
+ * switches to its copy.
+ */
 const MIN_TABLE_BYTES = 16 * MIB;
 const MIN_MEAN_SLOT_BYTES = 2 * MIB;
 
 export interface CopyOptions {
-  /** Absent: keep. */
+  /** Defaults to "keep". */
   readonly expiries?: ExpiryMode | undefined;
   readonly restoreToken?: string | undefined;
 }
 
-/** What the restore knows by itself. The target judges its own settings. */
+/** Whether the plan and the options allow sending whole slots as copies. The target checks its own settings later. */
 export function suitsCopies({ moment, slots }: RestorePlan, { expiries = "keep", restoreToken }: CopyOptions): boolean {
   const sizeBytes = slots.reduce((sum, slot) => sum + sizeOf(slot), 0);
   const isLarge = sizeBytes >= Math.max(MIN_TABLE_BYTES, slots.length * MIN_MEAN_SLOT_BYTES);
   return Boolean(restoreToken) && isLarge && expiries === "keep" && moment.table.distribution === "Hash";
 }
 
-/** It must precede the journal, because a target that takes the seed is emptied. A target that declines gets no copies. */
+/**
+ * Offers the source's hash seed to the target. A target that declines gets no copies.
+ * Call it before writing the journal, because a target that accepts the seed is emptied.
+ */
 export async function offerSeed(
   lane: Lane,
   { moment, token }: Pick<RestorePlan, "moment"> & { readonly token: string | undefined },
@@ -38,11 +44,12 @@ export async function offerSeed(
     await lane.attempt(() =>
       lane.call(lane.target.entry, ["PKRESTORE", "COPY", "SEED", JSON.stringify({ ...source, token })]),
     );
-    // The table has new replicas.
+    // Reconnect and look up the leaders again, because the new seed gives the table new replicas.
     lane.disconnect();
     lane.target.noteFailure();
   };
-  // Nodes close the connections that gave a password for the table's former id, so a first interruption is no news.
+  // The first interruption is expected and not reported. Nodes close the connections that authenticated under the table's former
+  // id.
   await offer()
     .catch((error: unknown) => (codeOf(error) === "Interrupted" ? patience.insist(offer) : Promise.reject(error)))
     .catch((error: unknown) => {

@@ -1,11 +1,14 @@
 /**
- * Restores slots by sending copies to their leaders, for as long as the target takes them. The caller writes the slots that are left.
+ * Restores slots by sending copies to their leaders, for as long as the target accepts them.
+ * The caller writes the remaining slots key by key.
+ * A slot's "rest" is the entries that its copy leaves out (slot-splitter.ts).
  *
  * Invariants
- * 1. A copy replaces all data of its slot. So it carries the journal if that lies there, and the slot's rest is written after it.
- * 2. A slot is finished only after its followers have had time for the copy, under the leader that took it.
- *    They take it while the next copy is sent.
- * 3. Slots are finished in their order. A failed copy leaves nothing that restoring its slot again does not replace.
+ * 1. A copy replaces all data of its slot. So the copy of the journal's slot includes the journal, and a slot's rest is written
+ *    after its copy.
+ * 2. A slot is finished only after its followers have had time to get the copy, under the leader that accepted it.
+ *    They get it while the next copy is sent.
+ * 3. Slots are finished in order. Restoring a slot again replaces anything that a failed copy has left.
  */
 
 import { assert } from "../../../node/base/assert.ts";
@@ -31,11 +34,11 @@ import { CopyFailure, CopyLink, type CopyPlace } from "./copy-link.ts";
 import { SlotRest } from "./slot-rest.ts";
 import { SlotSplitter } from "./slot-splitter.ts";
 
-/** The pauses before the further tries of one slot. They outlast a hand-over, a failover and most restarts. */
+/** The pauses before the retries of one slot. Together they outlast a hand-over, a failover and most restarts. */
 const RETRY_MS = [100, 400, 1500, 3000, 5000];
-/** A larger rest is written before the next copy begins, so that two do not take scratch space at once. */
+/** A SlotRest larger than this is written before the next copy begins, so that two large ones never use scratch space at once. */
 const MAX_WAITING_REST_BYTES = 32 * 1024 * 1024;
-/** Followers get this long for a copy, and a multiple of the time that the leader took. */
+/** How long to wait for the followers to get a copy: `leastMs`, plus `factor` times the time that the leader took. */
 const CONFIRM = { leastMs: 10_000, factor: 4 };
 
 export interface SlotCopierDeps extends ImportDeps {
@@ -47,9 +50,9 @@ export interface SlotCopierDeps extends ImportDeps {
   readonly status: RestoreStatus;
   readonly log: SortedLog;
   readonly writer: Pick<KeySink, "takes">;
-  /** That of the restorer of slots. The copies' keys are added to it. */
+  /** The SlotRestorer's tally. The keys of the copies are added to it. */
   readonly tally: Tally;
-  /** Writes what the job has of a slot, and counts the slot as done. */
+  /** Writes the job's entries key by key, and counts the slot as done. */
   readonly finish: (job: SlotJob) => Promise<void>;
 }
 
@@ -60,17 +63,17 @@ interface AppliedCopy {
   readonly counts: SlotSplitter["counts"];
   readonly rest: SlotRest;
   readonly job: SlotJob;
-  /** Monotonic. */
+  /** The monotonic time until which to wait for the followers. */
   readonly confirmUntilMs: number;
 }
 
 export class SlotCopier {
   readonly #deps: SlotCopierDeps;
   readonly #link: CopyLink;
-  /** Those that may have a file. */
+  /** The SlotRests that may still have a scratch file. */
   readonly #rests = new Set<SlotRest>();
   #hasBegun = false;
-  /** The next slot's log is surveyed while the leader stores the end of this one. */
+  /** The scan of the next slot's log. It runs while the leader stores the end of the current slot's copy. */
   #next: { readonly slot: number; readonly survey: Promise<Overwrites | TouchedKeys> } | undefined;
 
   constructor(deps: SlotCopierDeps) {
@@ -126,7 +129,7 @@ export class SlotCopier {
         for (const due of waiting.splice(0, waiting.length - Number(mayWait))) await this.#finish(due);
       }
     } finally {
-      // It ends with the downloads that are under way. A store that is down must not delay the error.
+      // Do not await this: it waits for the downloads in flight, so a store outage would delay the error.
       void parts.return().catch(() => {});
     }
   }
@@ -143,7 +146,7 @@ export class SlotCopier {
     const base = withDatabases(planned.base);
     const endBytes = status.doneBytes + sizeOf(planned);
     const { counts, isLogLeft } = await this.#split({ slot, base, parts, rest, endBytes }).catch((error: unknown) => {
-      // The rest is not compressed, so writing key by key may still fit.
+      // Fall back to writing key by key, which may still fit into the scratch space. The SlotRest file is not compressed.
       throw codeOf(error) === "ScratchFull" ? new CopyFailure(error) : error;
     });
     this.#next = slot + 1 < plan.slots.length ? { slot: slot + 1, survey: this.#survey(slot + 1) } : undefined;
@@ -166,7 +169,10 @@ export class SlotCopier {
     return surveySlotLog(entries, { spool: log.spool, signal }, hashKeyOf(plan.moment.table));
   }
 
-  /** @param slot.endBytes the progress at the slot's end. */
+  /**
+   * Splits the slot into its copy, which is streamed to the leader, and its SlotRest.
+   * @param slot.endBytes the value of `status.doneBytes` once the slot is done.
+   */
   async #split(
     slot: Pick<SlotJob, "slot" | "base"> & {
       readonly parts: Parts;
@@ -181,7 +187,7 @@ export class SlotCopier {
     const entries = { slot: slot.slot, endIndex: this.#deps.log.cut.endOf(slot.slot) };
     const source = { spool: this.#deps.log.spool, signal };
     const log = await (this.#next?.slot === slot.slot ? this.#next.survey : this.#survey(slot.slot));
-    // A survey is used up by its second pass.
+    // A retry must survey the log again, because the second pass below consumes the survey's counts.
     this.#next = undefined;
     const splitter = new SlotSplitter({
       hashKey,
@@ -214,7 +220,8 @@ export class SlotCopier {
   async #finish({ place, counts, rest, job, confirmUntilMs }: AppliedCopy): Promise<void> {
     const { tally, status, clock, finish } = this.#deps;
     assert(job.slot === tally.doneSlots, "slots are finished in their order");
-    // As with a client's writes, a follower that does not keep up stops no restore.
+    // Wait for the followers only until the deadline. A lagging follower must not block a restore, just as it does not block
+    // clients' writes.
     for (let isDone = false; !isDone; ) {
       isDone = (await this.#link.confirm(place)) || clock.monotonicMs() >= confirmUntilMs;
     }
@@ -227,7 +234,7 @@ export class SlotCopier {
   }
 }
 
-/** A log can write to a database that the base copy has not used. */
+/** Returns the base copy with a key space for every database, because the log can write to a database that the copy has not used. */
 function withDatabases(base: BaseCopy): BaseCopy {
   const { nextKeyspace, states } = base.databases ?? DatabaseMap.first(base).toRecord();
   return { ...base, databases: { nextKeyspace, states: [...states] } };

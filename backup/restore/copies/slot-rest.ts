@@ -31,7 +31,7 @@ export class SlotRest {
     this.sizeBytes += body.length;
   }
 
-  /** The entries in their order, some at a time. It frees the file at the end, before a replay needs the room. */
+  /** Yields the entries in order, in batches. Then deletes the file, to free the space for the replay of the log. */
   async *read(): AsyncGenerator<SnapshotEntry[]> {
     for (const bodies of this.#spool.read(this.#slot)) {
       await nextTurn();
@@ -43,7 +43,7 @@ export class SlotRest {
     this.remove();
   }
 
-  /** It may be repeated. */
+  /** Deletes the scratch file. Idempotent. */
   remove(): void {
     this.#spool.remove(this.#slot);
     if (this.#directory !== undefined) removeScratch(this.#directory);

@@ -1,10 +1,10 @@
 /**
- * Divides an archived slot into its copy and its rest, which slot-restorer.ts writes as a client afterwards.
- * The copy gets the records that are stored in the target as they are in the archive, and the pages of their trees.
+ * Splits an archived slot into a copy and a rest. The copy has the records that the target can store unchanged, and the pages of
+ * their trees. The rest is everything else, which slot-restorer.ts then writes with client commands.
  *
  * Invariants
- * 1. A key is in the copy or in the rest, with all its pages, or the log has overwritten it.
- * 2. Nothing in the copy has expired, and no replay of the log reads or writes it.
+ * 1. Unless the log has overwritten a key, the key is either in the copy or in the rest, with all its pages.
+ * 2. No key in the copy has expired, and no replay of the log reads or writes such a key.
  */
 
 import { assert } from "../../../node/base/assert.ts";
@@ -28,25 +28,25 @@ import { KIND } from "../slot-restorer.ts";
 
 const GENERATION_BYTES = 8;
 const TREE_ID_BYTES = 6;
-/** Bounds the memory for their ids. Further trees go to the rest. */
+/** Bounds the memory for the ids of copied trees. Further trees are left out of the copy and written key by key. */
 const MAX_TREES = 1_000_000;
 
 export interface SlotSplitterDeps {
   readonly hashKey: HashKey;
-  /** By database. */
+  /** The key space of each database. */
   readonly keyspaces: readonly Keyspace[];
   readonly log: Overwrites | TouchedKeys;
-  /** What expires at or before this time is left out of the target. */
+  /** Keys that expire at or before this time are not restored. */
   readonly goneUntilMs: () => number;
-  /** False for a key that needs a decision of the client's path. */
+  /** Returns false for a key that must stay out of the copy, so that the key-by-key writer decides about it. */
   readonly isOrdinary: (database: number, record: StoredRecord) => boolean;
-  /** See restore-copies.ts for the tag. */
+  /** Adds an item to the copy. restore-copies.ts defines `tag`. */
   readonly toCopy: (tag: number, item: SnapshotEntry) => void;
   readonly toRest: (entry: SnapshotEntry) => void;
 }
 
 export class SlotSplitter {
-  /** Of the copy. `lastingCount` counts the keys without an expiry. */
+  /** The numbers of keys in the copy. `lastingCount` counts the keys without an expiry. */
   readonly counts = { keyCount: 0, lastingCount: 0 };
   readonly #deps: SlotSplitterDeps;
   readonly #copiedTrees = new Set<number>();
@@ -70,7 +70,7 @@ export class SlotSplitter {
     } else toRest(entry);
   }
 
-  /** Takes a string that the log's last write of its key has set. */
+  /** Takes a string record that is the log's last write of its key. */
   takeOverwrite(database: number, record: StoredRecord): void {
     const { hashKey, keyspaces, toRest } = this.#deps;
     const { key, value } = record;
@@ -91,7 +91,8 @@ export class SlotSplitter {
     if (log instanceof Overwrites && log.has(database, record.key)) return;
     const isReplayed = !(log instanceof Overwrites) && log.has(key.readUInt32BE(hashAt));
     const isTree = isRecordTree(value, 0);
-    // The records of other key spaces sort behind the pages, which have gone to the rest by then.
+    // Only trees of key space 0 can be copied. Records of other key spaces sort after their pages, which `toRest` has already
+    // taken.
     const lacksPages = isTree && (!isFirstKeyspace || this.#copiedTrees.size >= MAX_TREES);
     if (isReplayed || lacksPages || !this.#tryCopy(database, record)) toRest(entry);
     else if (isTree) {

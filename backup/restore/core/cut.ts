@@ -1,11 +1,12 @@
 /**
- * Decides where a restore ends in each slot's log: after the last entry up to the moment, but before a transaction that the
- * log has only in part. It also checks that each entry follows the one before it. Memory is O(slots), whatever the log's size.
+ * Decides where a restore ends in each slot's log. That is normally after the last entry up to the moment.
+ * If the log has only part of a transaction, the restore ends before that transaction.
+ * It also checks that each entry follows the previous one. Memory is O(slots), whatever the log's size.
  *
  * Invariants, once `lower` has returned false for all links
- * 1. The entries of a transaction are kept or cut together, and a cut takes all later entries of its slot with it.
- * 2. The exception is an entry that the table itself kept without the rest of its transaction. It is recognized by a later
- *    term in its slot. Cutting it would lose every write since that failover.
+ * 1. The entries of a transaction are kept or cut together. Cutting an entry also cuts all later entries of its slot.
+ * 2. The exception is an entry that the table itself kept in a failover, without the rest of its transaction.
+ *    A later term in its slot reveals this case. Cutting the entry would lose every write since that failover.
  */
 
 import { crc32 } from "../../../node/base/bytes/crc32.ts";
@@ -19,26 +20,26 @@ export interface SlotSpan {
   readonly last: LogPosition;
 }
 
-/** `needed`: it lies between the base copy and the moment. `broken`: it does not follow its slot's previous entry. */
+/** `needed`: the entry lies between the base copy and the moment. `broken`: the entry does not follow its slot's previous entry. */
 export type Verdict = "needed" | "skipped" | "broken";
 
 interface SlotLog extends SlotSpan {
   read: LogPosition;
-  /** The last index up to the moment, and the last that is kept. */
+  /** `dueIndex` is the last log index up to the moment. `endIndex` is the last log index that is restored. */
   dueIndex: number;
   endIndex: number;
   /** The first index of each term after the base copy, ascending. */
   readonly termStarts: { readonly term: number; readonly index: number }[];
 }
 
-/** What `lower` needs of an entry that is part of a transaction. Undefined for other entries. */
+/** Returns the header and the group link of a transaction's entry, as input for `Cut.lower`. Returns undefined for other entries. */
 export function linkOf(body: Buffer): Buffer | undefined {
   if (body[0] !== KIND_COMMANDS || !isGrouped(body)) return undefined;
   return Buffer.concat([body.subarray(0, ENTRY_HEADER_BYTES), body.subarray(-GROUP_LINK_BYTES)]);
 }
 
 export class Cut {
-  /** Whether the exception of invariant 2 was met. */
+  /** Whether an entry was kept without the rest of its transaction (invariant 2). */
   hasPartialTransaction = false;
   readonly #timeMs: number;
   readonly #slots: readonly SlotLog[];
@@ -70,14 +71,15 @@ export class Cut {
     return "needed";
   }
 
-  /** A slot whose entries have not led to its `last`, or -1. */
+  /** Returns a slot whose entries do not end at its `last` position, or -1. */
   findIncomplete(): number {
     return this.#slots.findIndex(({ read, last }) => read.index !== last.index || read.crc !== last.crc);
   }
 
   /**
-   * Cuts before a transaction's entry if the next entry of its ring is not kept, and returns whether it did.
-   * Call it after the last `take`, for the `linkOf` of all needed entries, and repeat that until nothing is cut.
+   * Cuts the log before a transaction's entry if the entry that it links to is not kept, and returns whether it did.
+   * The entries of a transaction link to each other in a ring.
+   * After the last `take`, call it with the `linkOf` of every needed entry. Repeat until nothing is cut.
    */
   lower(link: Buffer): boolean {
     readHeaderOf(link, this.#header);
@@ -104,7 +106,7 @@ export class Cut {
     return (this.#slots[slot] as SlotLog).read;
   }
 
-  /** Entries up to the moment that are left out. */
+  /** The number of entries up to the moment that are cut. */
   get droppedCount(): number {
     return this.#slots.reduce((sum, { dueIndex, endIndex }) => sum + dueIndex - endIndex, 0);
   }

@@ -1,15 +1,15 @@
 /**
- * What a restore does with the expiries of keys and hash fields (`--expiries`). Times are in ms since 1970. In every mode, what
- * had expired at the restored moment stays gone.
+ * Decides how a restore treats the expiries of keys and hash fields (`--expiries`). Times are in ms since 1970.
+ * No mode restores a key or field that had already expired at the restored moment.
  */
 
 import { type ExpiryMode, formatExpired } from "../../../node/meta/tables/expiry-modes.ts";
 import { formatNumber } from "../../../operator/redis/writer/progress.ts";
 
 export interface Retiming {
-  /** What expires at or before this time is left out. */
+  /** Keys and fields that expire at or before this time are not restored. */
   readonly goneUntilMs: number;
-  /** The expiry in the target, or 0 for never, of something that is not left out. */
+  /** Maps an archived expiry to the expiry in the target. 0 means never. */
   readonly retime: (expireAtMs: number) => number;
 }
 
@@ -23,7 +23,7 @@ export interface RestoreTimes {
 
 /** A resumed restore writes its finished slots again if their shifted expiries have been running for longer than this. */
 export const MAX_SHIFT_LOSS_MS = 60_000;
-/** The rate that is assumed at first. It weighs as much as one second of the measured rate. */
+/** The assumed restore rate before any is measured. In the average, it counts as one second of measurement. */
 const ASSUMED_BYTES_PER_SECOND = 10_000_000;
 
 export function retimingOf(mode: ExpiryMode, { momentMs, nowMs, opensMs }: RestoreTimes): Retiming {
@@ -42,7 +42,7 @@ export function estimateLeftMs(run: {
   return (Math.max(0, run.leftBytes) * (run.elapsedMs + 1000)) / (run.doneBytes + ASSUMED_BYTES_PER_SECOND);
 }
 
-/** Undefined unless shifted expiries have been running for longer than MAX_SHIFT_LOSS_MS when the table opens. */
+/** Returns a warning if shifted expiries have been running for longer than MAX_SHIFT_LOSS_MS when the table opens. */
 export function describeLateOpening(earliestShiftMs: number | undefined, opensMs: number): string | undefined {
   const lateMs = opensMs - (earliestShiftMs ?? opensMs);
   if (lateMs <= MAX_SHIFT_LOSS_MS) return undefined;
@@ -50,7 +50,7 @@ export function describeLateOpening(earliestShiftMs: number | undefined, opensMs
   return `warning: ${problem}, so shifted expiries have lost up to that much time, and keys that had less are gone`;
 }
 
-/** Undefined if nothing was left out. */
+/** Returns a message about the keys and fields that were left out as expired, or undefined if there are none. */
 export function describeExpired(counts: {
   readonly expiredCount: number;
   readonly expiredFieldCount?: number | undefined;

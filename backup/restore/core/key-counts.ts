@@ -11,13 +11,13 @@ import { type HashKey, hash32 } from "../../../node/base/bytes/hash.ts";
 const DATABASE_AT = 6;
 const LENGTH_AT = 7;
 const KEY_AT = 11;
-/** What an entry of the map takes. */
+/** The memory that one entry of `#offsets` takes. */
 const PLACE_BYTES = 56;
 
 export class KeyCounts {
   readonly #hashKey: HashKey;
   readonly #entries = new ByteWriter();
-  /** The offset of each entry, under the first free number from its key's hash on. */
+  /** Maps a key's hash to the offset of its entry. A collision takes the next free number (linear probing). */
   readonly #offsets = new Map<number, number>();
 
   constructor(hashKey: HashKey) {
@@ -33,7 +33,7 @@ export class KeyCounts {
     return this.#offsets.size > 0 && this.#offsets.has(this.#findPlace(database, key));
   }
 
-  /** Returns the count before the change. It does not fall below 0. */
+  /** Adds `change` to the key's count, which never falls below 0. Returns the previous count. */
   add(database: number, key: BufferRange, change: number): number {
     const entries = this.#entries;
     const place = this.#findPlace(database, key);
@@ -52,7 +52,7 @@ export class KeyCounts {
 
   #findPlace(database: number, { buf, start, end }: BufferRange): number {
     const stored = this.#entries.buf;
-    // V8 keeps numbers of 30 bits without an object.
+    // Shorten the hash to 30 bits, which V8 stores without allocating an object.
     for (let place = hash32(this.#hashKey, buf, start, end) >>> 2; ; place++) {
       const offset = this.#offsets.get(place);
       if (offset === undefined) return place;

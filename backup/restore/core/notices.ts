@@ -1,4 +1,4 @@
-/** What a restore says about things that the archive cannot put right. Pure. */
+/** The restore's notices about missing users and wrong clocks. Pure. */
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { MAX_CLOCK_OFFSET_MS } from "../../../node/meta/reports/clock-report.ts";

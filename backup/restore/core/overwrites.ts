@@ -1,7 +1,8 @@
 /**
- * The result of a slot's log that only sets and deletes strings, whatever they held before. The last write of each key is
- * then its state, so the log needs no replay. The log is read twice, and only its keys are kept in memory.
- * It declines a log with any other command, with a large value, or with too many keys.
+ * A shortcut for a slot's log that only sets and deletes strings unconditionally.
+ * Each key's last write is then its final state, so the log needs no replay.
+ * The log is read twice, and only its keys are kept in memory. The shortcut does not apply to a log with any other command, a
+ * large value, or too many keys.
  */
 
 import { Argv } from "../../../node/base/argv.ts";
@@ -24,11 +25,11 @@ import { KeyCounts } from "./key-counts.ts";
 
 export interface OverwriteLimits {
   readonly valueBytes: number;
-  /** For all keys together. */
+  /** The memory limit for all keys together. */
   readonly memoryBytes: number;
 }
 
-/** Positions in the command. A deletion has no value. `expireAtMs` is 0 for never. */
+/** `key` and `value` are argument positions in the command. A deletion has no value. `expireAtMs` is 0 for never. */
 interface Write {
   readonly key: number;
   readonly value: number | undefined;
@@ -40,7 +41,7 @@ const options = new SetOptions();
 export class Overwrites {
   readonly #limits: OverwriteLimits;
   readonly #scratch = { header: new EntryHeader(), argv: new Argv() };
-  /** By database and key: its writes that were noted and not taken yet. */
+  /** For each database and key, the number of writes that `noteEntry` has seen and `takeEntry` has not. */
   readonly #counts: KeyCounts;
 
   constructor(limits: OverwriteLimits, hashKey: HashKey) {
@@ -48,7 +49,10 @@ export class Overwrites {
     this.#counts = new KeyCounts(hashKey);
   }
 
-  /** The first pass. False means that the log must be replayed, and that this object is of no more use. */
+  /**
+   * The first pass: counts the entry's writes. Returns false if the log needs a replay, in which case this object must be
+   * discarded.
+   */
   noteEntry(body: Buffer): boolean {
     return this.#visit(body, ({ key, value }, argv) => {
       const valueBytes = value === undefined ? 0 : argv.lengthOf(value);
@@ -99,7 +103,10 @@ function recordOf(text: Buffer, expireAtMs: number): Buffer {
   return record;
 }
 
-/** Undefined if the command's effect may depend on the data, or if it fails, as it can in a transaction. */
+/**
+ * Returns the command's unconditional writes. Returns undefined if its effect may depend on the data, or if the command fails.
+ * A transaction can log a failing command.
+ */
 function writesOf(argv: Argv, nowMs: number): Write[] | undefined {
   const { count } = argv;
   const name = argv.text(0).toLowerCase();
@@ -110,7 +117,7 @@ function writesOf(argv: Argv, nowMs: number): Write[] | undefined {
   switch (name) {
     case "set": {
       if (count === 3) return [{ key: 1, value: 2, expireAtMs: 0 }];
-      // An expiry takes two arguments, which leaves none for a condition.
+      // With exactly five words, an expiry option leaves no room for a condition such as NX.
       const unit = count === 5 && options.readForSet(argv) ? options.unit : undefined;
       return unit === undefined ? undefined : setUntil(2, 4, unit);
     }

@@ -1,6 +1,7 @@
 /**
- * The keys that a slot's log may read or write. All other keys of the base copy are the same after the replay, so they need
- * not pass through the scratch database. It is a bit set of key hashes: it may report a key too many, and never misses one.
+ * The keys that a slot's log may read or write. The replay leaves all other keys of the base copy unchanged, so they can bypass
+ * the scratch database.
+ * This is a bit set of key hashes. It can have false positives, but no false negatives.
  */
 
 import { Argv } from "../../../node/base/argv.ts";
@@ -17,12 +18,15 @@ import { CommandRegistry, loggedCommands } from "../../../node/commands/registry
 import { findKeyPositions } from "../../../node/commands/table/keys.ts";
 
 const MAX_BYTES = 16 * 1024 * 1024;
-/** Gives a small SET about 20 bits. */
+/** The bit set gets one byte for this many bytes of log, which is about 20 bits for each small SET. */
 const LOG_BYTES_PER_BYTE = 32;
 
 export const commandRegistry = new CommandRegistry<never>(loggedCommands);
 
-/** The positions of a logged command's keys. Undefined if they are not all named: FLUSHALL, SWAPDB, or the patterns of SORT. */
+/**
+ * Returns the positions of a logged command's keys. Returns undefined if the command can touch keys that it does not name, as
+ * FLUSHALL, SWAPDB and SORT with patterns do.
+ */
 export function findNamedKeys(argv: Argv): readonly number[] | undefined {
   const command = commandRegistry.resolve(argv);
   if (typeof command === "string") return undefined;
@@ -53,7 +57,10 @@ export class TouchedKeys {
     }
   }
 
-  /** @param hash the one in the key of a record. Databases are not told apart, because MOVE and COPY cross them. */
+  /**
+   * Whether the log may touch a key. The database is ignored, because MOVE and COPY cross databases.
+   * @param hash the key's hash, as stored in its record's key.
+   */
   has(hash: number): boolean {
     return this.#isAll || ((this.#bits[(hash >>> 3) % this.#bits.length] as number) & (1 << (hash & 7))) !== 0;
   }

@@ -21,7 +21,7 @@ export class BaseSearch {
   readonly #base: BaseCopy;
   readonly #readPart: (part: number) => Promise<Iterable<SnapshotEntry>>;
   readonly #cache = new Map<number, Promise<SnapshotEntry[]>>();
-  /** By part. */
+  /** The last key of each part that the search has read, by part number. */
   readonly #lastKeys = new Map<number, Buffer>();
 
   constructor(base: BaseCopy, readPart: (part: number) => Promise<Iterable<SnapshotEntry>>) {
@@ -66,14 +66,17 @@ export class BaseSearch {
         if (next === prefixes.length) break;
         if (compareStart(entry.key, prefixes[next] as Buffer) === 0) found.push(entry);
       }
-      // A range that fills a part probably goes on.
+      // If every entry of this part matched, the next parts probably match too, so prefetch them.
       const aheadCount = found.length === entries.length ? Math.min(PARTS_AHEAD, partCount - part - 1) : 0;
       for (let ahead = 1; ahead <= aheadCount; ahead++) this.#read(part + ahead).catch(() => {});
       yield found;
     }
   }
 
-  /** The first part from `from` on whose last key is not below the prefix, or the number of parts. It tries `from` first. */
+  /**
+   * Returns the first part at or after `from` whose last key is not below the prefix, or `partCount` if there is none.
+   * The binary search probes `from` first.
+   */
   async #findPart(prefix: Buffer, from: number): Promise<number> {
     let [low, high] = [from, this.#base.partCount];
     for (let part = low; low < high; part = (low + high) >>> 1) {

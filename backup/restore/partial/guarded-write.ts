@@ -1,13 +1,14 @@
 /**
- * Writes keys of one slot to a live table in one transaction, at most once, and learns what it did even if its reply is lost.
+ * Writes keys of one slot to a live table in one transaction, at most once.
+ * A work key, the receipt, reveals the outcome even if the reply is lost.
  *
  *   WATCH receipt keys… · EXISTS key… · MULTI · SET receipt 1 · the writes · EXEC · WAIT
  *
  * Invariants
- * 1. Which keys the transaction writes is known before EXEC, because WATCH cancels it if a client creates one of them.
- * 2. The receipt exists exactly if the transaction took effect. A failover keeps or loses both together.
- * 3. After an EXEC that no follower has confirmed, `SET receipt 0 NX` settles the question: it finds the receipt, or it
- *    cancels an EXEC that is still on its way. The keys themselves are never read back, because a client may have changed them.
+ * 1. The keys that the transaction writes are known before EXEC, because WATCH cancels it if a client creates one of them.
+ * 2. The receipt exists if and only if the transaction took effect. A failover keeps or loses both together.
+ * 3. After an EXEC that no follower has confirmed, `SET receipt 0 NX` decides the outcome. It either finds the receipt, or
+ *    cancels an EXEC that is still in flight. The keys themselves are never read back, because a client may have changed them.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -19,7 +20,7 @@ import { itemsOf } from "../../../operator/redis/server.ts";
 
 export interface KeyWrite {
   readonly key: Buffer;
-  /** The last one gives the key its value. */
+  /** The commands that write the key. The last command gives the key its value. */
   readonly commands: readonly Command[];
 }
 
@@ -27,14 +28,23 @@ export interface GuardedRequest<Write extends KeyWrite> {
   readonly database: number;
   readonly writes: readonly Write[];
   readonly isReplacing: boolean;
-  /** Undefined if the user may write no work key. The outcome may then stay unknown. */
+  /**
+   * The work key that proves that the transaction ran. Undefined if the user may not write work keys, in which case the outcome
+   * may stay unknown.
+   */
   readonly receipt: { readonly name: Buffer; readonly seconds: number } | undefined;
-  /** Runs after WATCH, so that a failover after its checks cancels the transaction. It must send no WAIT. */
+  /**
+   * Extra checks before the transaction. They run after WATCH, so that a later failover cancels the transaction.
+   * They must not send WAIT.
+   */
   readonly verify?: () => Promise<void>;
 }
 
 export type GuardedOutcome<Write> =
-  /** The other keys exist, and were kept. An error is `Refused` or `Interrupted`. `results` is undefined if the reply was lost. */
+  /**
+   * Keys that are not in `written` already existed and were kept. Errors in `results` are `Refused` or `Interrupted`.
+   * `results` is undefined if the reply was lost.
+   */
   | { readonly kind: "done"; readonly written: readonly Write[]; readonly results: readonly Result[] | undefined }
   /** Nothing was written, and another try may succeed. */
   | { readonly kind: "cancelled" }
@@ -58,7 +68,7 @@ export class GuardedWrite<Write extends KeyWrite> {
     return (this.#sent === undefined ? await this.#execute() : undefined) ?? (await this.#settle());
   }
 
-  /** Undefined if the outcome is not certain. */
+  /** Runs the transaction. Returns undefined if its outcome is uncertain. */
   async #execute(): Promise<GuardedOutcome<Write> | undefined> {
     const lane = this.#lane;
     const { database, writes, isReplacing, receipt, verify } = this.#request;
@@ -98,7 +108,7 @@ export class GuardedWrite<Write extends KeyWrite> {
     const { database, receipt } = this.#request;
     if (receipt === undefined || this.#sent === undefined) return { kind: "unknown" };
     const { name, seconds } = receipt;
-    // EXPIRE always writes, so WAIT covers the transaction before it.
+    // EXPIRE writes even if SET NX does not. The WAIT that follows therefore also covers the earlier transaction.
     const writes = [
       ["SET", name, 0, "NX", "EX", seconds],
       ["EXPIRE", name, seconds],
@@ -110,7 +120,7 @@ export class GuardedWrite<Write extends KeyWrite> {
   }
 }
 
-/** The replies within that of EXEC, with an OperatingError for each error. */
+/** Returns the elements of an EXEC reply, with each error reply converted to an OperatingError. */
 export function toResults({ target }: Lane, reply: Reply): Result[] {
   return itemsOf(reply).map((item) => (item instanceof ErrorReply ? toError(target.address, item) : item));
 }

@@ -1,6 +1,7 @@
 /**
- * Writes a large value of a partial restore into a live table. It grows under a work key, and one transaction
- * (guarded-write.ts) then gives it its expiry and its name. A value that the target refuses is noted, and stops no other.
+ * Writes a large value of a partial restore into a live table. The value is built under a work key.
+ * One transaction (guarded-write.ts) then sets its expiry and renames it.
+ * If the target refuses a value, that is recorded and the restore continues.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -49,7 +50,8 @@ export class LargeValueWriter {
         if (codeOf(error) === "NoRoom") return outcomes.noteRefused(database, value.key, error);
         if (codeOf(error) !== "Refused") throw error;
         cause = error;
-        // Another refusal may come from a piece that a failover has lost.
+        // If the work key's name was refused, try its next form. Retry other refusals too, because a failover may have lost an
+        // earlier piece.
         if (WRONG_WORK_KEY.test(errorReplyOf(error))) formIndex++;
         else refusalCount++;
       } finally {
@@ -77,7 +79,7 @@ export class LargeValueWriter {
       const built = await keys.build(key, value);
       return (await built.isGone()) ? undefined : built;
     };
-    // To wait for room would fill the table again and again, and its clients would get OOM each time.
+    // Do not retry after OOM. Each retry would fill the table again, and its clients would get OOM each time.
     const writer = await this.#table.insist(() =>
       build().catch((error: unknown) => {
         if (!errorReplyOf(error).startsWith("OOM")) throw error;
@@ -101,7 +103,7 @@ export class LargeValueWriter {
     throw result;
   }
 
-  /** Sends each batch of pieces as a transaction that ends with the work key's expiry, so no failure leaves it without one. */
+  /** Sends each batch of pieces as a transaction that ends with EXPIRE, so that no failure leaves the work key without an expiry. */
   #openPieceChannel(database: number): Channel {
     const { lane, workKeys } = this.#table;
     return {

@@ -1,4 +1,7 @@
-/** A table that clients use, as a partial restore sees it: on one connection to each node, with the steps that its writers share. */
+/**
+ * The target of a partial restore: a table that clients are using. It has one connection to each node, and the operations that
+ * the writers of small and large values share.
+ */
 
 import type { Patience } from "../../../operator/redis/patience.ts";
 import type { Lane, Result } from "../../../operator/redis/routed-server.ts";
@@ -49,7 +52,10 @@ export class LiveTable {
     }
   }
 
-  /** Notes the keys that are refused or kept, and returns the others. Watching a key that clients write would cancel every try. */
+  /**
+   * Records the keys that are refused or kept, and returns the values that must still be written.
+   * Kept keys are removed this early because a WATCH on a key that clients write would cancel every transaction.
+   */
   async dropSettled<Value extends { readonly key: Buffer }>(
     database: number,
     values: readonly Value[],
@@ -65,7 +71,7 @@ export class LiveTable {
     });
   }
 
-  /** The result of EXISTS for each key. If the target refuses the database, that is the result of all. */
+  /** Returns the result of EXISTS for each key. If the target refuses the database, every result is that error. */
   #lookUp(database: number, values: readonly { readonly key: Buffer }[]): Promise<Result[]> {
     const { lane } = this;
     const lookUp = async () => {
@@ -102,7 +108,7 @@ export class LiveTable {
     return await this.insist(() => write.advance());
   }
 
-  /** What a failure leaves here is deleted the next time, or at the end. */
+  /** Deletes the work keys. If that fails, they are deleted by the next call or at the end of the restore. */
   async clearWorkKeys(): Promise<void> {
     const { lane, workKeys } = this;
     if (!workKeys.isEmpty) await lane.attempt(() => workKeys.clear()).catch(() => {});
@@ -119,7 +125,7 @@ export class LiveTable {
   }
 }
 
-/** 0 for never. An archive has only times since 1970. */
+/** Returns the expiry in ms since 1970, or 0 for never. An archive has no relative expiries. */
 export function wallMsOf(expiry: Expiry): number {
   return expiry !== undefined && "wallMs" in expiry ? Math.min(expiry.wallMs, Number.MAX_SAFE_INTEGER) : 0;
 }

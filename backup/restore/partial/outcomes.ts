@@ -1,4 +1,4 @@
-/** What became of the keys of a partial restore, and the lines that say so. */
+/** Counts the outcomes of the keys of a partial restore, and formats the summary. */
 
 import { andMore } from "../../../node/base/text/list-some.ts";
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";

@@ -1,6 +1,7 @@
 /**
- * `pika restore --match` and `--database`: restores some keys into a table that may have others, and that stays open.
- * It keeps no journal and restores no functions. A second run keeps what the first has written, like any key that exists.
+ * `pika restore --match` and `--database`: restores selected keys into a table that may have other keys and stays open to
+ * clients.
+ * It keeps no journal and restores no functions. A second run treats the keys of the first run like any other existing keys.
  */
 
 import { randomBytes } from "node:crypto";
@@ -197,7 +198,10 @@ class PartialRestore {
     return { ...selecting, write: preview, writeLarge: (database, value) => preview(database, [value]) };
   }
 
-  /** @throws OperatingError unless the target has a key for everything that was asked for and has not expired. */
+  /**
+   * @throws OperatingError if a selected key was refused or may have been evicted, or if a pattern matched no key.
+   * Expired keys are not an error.
+   */
   async #judge(timeMs: number): Promise<void> {
     const { match = [], database, dryRun } = this.#request;
     const { missing } = this.#outcomes;
@@ -225,7 +229,10 @@ class PartialRestore {
   }
 }
 
-/** Changes nothing. If the target refused MULTI later, the commands after it would run without a transaction. */
+/**
+ * Checks that the target is open and allows the needed commands, without changing anything.
+ * MULTI must be checked in advance: if it were refused later, the pipelined commands after it would run outside a transaction.
+ */
 async function inspect({ lane, room }: LiveTarget): Promise<void> {
   const { target } = lane;
   const probes = [["TIME"], ["MULTI"], ["EXEC"], ["UNWATCH"], ["WAIT", 0, 1]];

@@ -37,7 +37,10 @@ export class Selection {
   readonly #header = new EntryHeader();
   readonly #argv = new Argv();
 
-  /** @param patterns none selects every key. @param database undefined selects all. */
+  /**
+   * @param patterns an empty list selects every key.
+   * @param database undefined selects all databases.
+   */
   constructor(patterns: readonly string[], database: number | undefined) {
     this.databases = database === undefined ? Array.from({ length: INTERNAL_DATABASE }, (_, one) => one) : [database];
     this.#patterns = (patterns.length === 0 ? ["*"] : patterns).map((text) => {
@@ -54,7 +57,7 @@ export class Selection {
     return isLiteral ? this.#patterns.map(({ prefix }) => prefix) : undefined;
   }
 
-  /** The patterns that no key of `take` has matched. */
+  /** The patterns that have not matched any key passed to `take`. */
   get unmatched(): string[] {
     return [...this.#unmatched].map(({ text }) => text);
   }
@@ -64,7 +67,7 @@ export class Selection {
     return this.#patterns.some((pattern) => isMatch(pattern, key));
   }
 
-  /** Whether a key that existed at the moment is selected. */
+  /** Returns whether a key that existed at the moment is selected, and marks the patterns that it matches. */
   take(database: number, key: Buffer): boolean {
     if (!this.databases.includes(database) || !this.matches(key)) return false;
     for (const pattern of this.#unmatched) if (isMatch(pattern, key)) this.#unmatched.delete(pattern);

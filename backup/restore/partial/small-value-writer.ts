@@ -1,6 +1,6 @@
 /**
  * Writes the small values of a partial restore into a live table, in transactions of one slot each (guarded-write.ts).
- * A group that the target refuses or cancels is divided, so that one key stops no other.
+ * If the target refuses or cancels a group of keys, the group is split, so that one bad key does not block the others.
  */
 
 import type { OperatingError } from "../../../node/base/errors.ts";
@@ -13,20 +13,23 @@ import { isError } from "./guarded-write.ts";
 import { type LiveTable, MAX_TRIES, UNKNOWN, UNSTEADY, WRONG_WORK_KEY, wallMsOf } from "./live-table.ts";
 import type { WorkKeyForm } from "./work-key-set.ts";
 
-/** How a group of keys is being tried. `formIndex` beyond the last form means without a receipt. */
+/**
+ * The state of the attempts to write a group of keys. `formIndex` selects the receipt's WorkKeyForm.
+ * Past the last form, no receipt is written.
+ */
 interface Try {
   readonly database: number;
   readonly formIndex: number;
   readonly cancelCount: number;
 }
 
-/** A transaction holds up the clients of its table, and is slow under `maxOpsPerSecond`. */
+/** Transactions are kept small, because they block the table's clients and are slow under `maxOpsPerSecond`. */
 const TRANSACTION_KEYS = 100;
 const REDIS_SLOT_BITS = 14;
 
 export class SmallValueWriter {
   readonly #table: LiveTable;
-  /** Keys share a transaction if so many leading bits of their Redis slots agree. It grows with each CROSSSLOT. */
+  /** Keys share a transaction if their Redis hash slots agree in this many leading bits. CROSSSLOT errors raise the number. */
   #slotBits = 0;
 
   constructor(table: LiveTable) {
@@ -42,7 +45,7 @@ export class SmallValueWriter {
     }
   }
 
-  /** The groups that probably lie in one slot each. */
+  /** Splits the values into groups that probably lie in one slot each. */
   #group(values: readonly WholeValue[]): WholeValue[][] {
     const { target } = this.#table.lane;
     const slotOf = ({ key }: WholeValue) =>
@@ -114,7 +117,10 @@ export class SmallValueWriter {
     await this.#writeGroup([value], { ...attempt, cancelCount });
   }
 
-  /** A RESTORE can fail inside a transaction that succeeds. After a lost reply, the same RESTORE of a work key shows whether it did. */
+  /**
+   * Finds out whether a RESTORE succeeded whose reply was lost, by repeating it on a work key.
+   * The receipt cannot show that, because a RESTORE can fail inside a successful transaction.
+   */
   async #rehearse({ key, data }: WholeValue, { database, formIndex }: Try): Promise<Result> {
     const { lane, workKeys } = this.#table;
     const name = workKeys.createName(key, workKeys.forms[formIndex] as WorkKeyForm);

@@ -8,16 +8,19 @@ import { randomUUID } from "node:crypto";
 import type { Lane } from "../../../operator/redis/routed-server.ts";
 import { workKeyBeside, workKeyOf } from "../../../operator/redis/writer/work-keys.ts";
 
-/** `own` begins with `pika-import:`. `beside` begins with the key, so that the key patterns of a user usually allow it. */
+/**
+ * How a work key is named. An `own` name begins with `pika-import:`.
+ * A `beside` name begins with the restored key, so that a user's ACL key patterns usually allow it.
+ */
 export type WorkKeyForm = "own" | "beside";
 
-/** How long a work key outlives its last write, in addition to the restore's patience. */
+/** A work key's TTL is the restore's retry period (`patienceSeconds`) plus this time. */
 const SPARE_SECONDS = 600;
 
 export class WorkKeySet {
   readonly seconds: number;
   readonly #lane: Lane;
-  /** The database of each key that may exist. */
+  /** Maps each work key that may exist to its database. */
   readonly #open = new Map<Buffer, number>();
 
   constructor(lane: Lane, patienceSeconds: number) {
@@ -25,7 +28,10 @@ export class WorkKeySet {
     this.#lane = lane;
   }
 
-  /** The forms to try, in this order. A user who may not read every key is not given a table's ranges. */
+  /**
+   * The name forms to try, in order. `beside` comes first if the table hides its ranges, which it does from users who may not
+   * read every key.
+   */
   get forms(): readonly WorkKeyForm[] {
     return this.#lane.target.hidesRanges ? ["beside", "own"] : ["own", "beside"];
   }
@@ -34,18 +40,18 @@ export class WorkKeySet {
     return this.#open.size === 0;
   }
 
-  /** A new name in the slot of `key`, as far as that can be known. */
+  /** Returns a new work key name. It is in the same slot as `key`, as far as the client can determine that. */
   createName(key: Buffer, form: WorkKeyForm): Buffer {
     const salt = randomUUID();
     return form === "own" ? workKeyOf(key, this.#lane.target.ranges, salt).name : workKeyBeside(key, salt);
   }
 
-  /** Must precede the first write of a work key. */
+  /** Registers a work key for `clear`. Call it before the key's first write. */
   add(database: number, name: Buffer): void {
     this.#open.set(name, database);
   }
 
-  /** Deletes all work keys. One that the target refuses to delete was never written, or expires. */
+  /** Deletes all work keys. A refused delete is ignored, because that key was never written or will expire. */
   async clear(lane: Lane = this.#lane): Promise<void> {
     for (const [name, database] of this.#open) {
       await lane.send(lane.target.leaderOf(name), [["DEL", name]], database);

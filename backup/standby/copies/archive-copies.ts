@@ -1,6 +1,7 @@
 /**
  * Reads whole slots from the source's archive (the port SourceCopies).
- * At most one replayed copy is open, which bounds memory and scratch space. The next one waits until that is closed.
+ * At most one replayed copy is open at a time, which bounds memory and scratch space.
+ * The next replay waits until the open copy is closed.
  */
 
 import { join } from "node:path";
@@ -21,7 +22,7 @@ export interface ArchiveCopiesDeps {
   readonly store: ObjectStore;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** It belongs to this process. Replays use a subdirectory of it. */
+  /** A directory that only this process uses. Replays use a subdirectory of it. */
   readonly scratchDirectory: string;
 }
 
@@ -59,7 +60,7 @@ export class ArchiveCopies implements SourceCopies {
       logger.debug({ slot: step.slot, sizeBytes: base.copy.sizeBytes, entryCount }, "replaying a base copy");
       const directory = join(scratchDirectory, "replayed-slot");
       const copy = await replaySlot({ table, base, step, directory }, this.#deps, signal);
-      // A second call must not delete the files of the next copy.
+      // Close only once. The next copy reuses the directory, so a second close would delete its files.
       let closing: Promise<void> | undefined;
       const close = (): Promise<void> => {
         closing ??= copy.close().finally(leave);
@@ -72,7 +73,7 @@ export class ArchiveCopies implements SourceCopies {
     }
   }
 
-  /** The log replays only with the source's table id and hash seed. */
+  /** Returns the source table's description. Replaying the log requires its table id and hash seed. */
   async #describe(base: StoredBase, signal: AbortSignal): Promise<ArchivedTable> {
     const folder = base.folder.slice(0, base.folder.lastIndexOf(basesFolder("")));
     if (this.#described?.folder === folder) return this.#described.table;

@@ -1,4 +1,4 @@
-/** Streams a base copy from the store, a few parts ahead. It ends without an error only if it gave all entries. */
+/** Streams a base copy from the store, reading a few parts ahead. It throws if any entry is missing. */
 
 import { readEntry, sizeOfEntry } from "../../../node/base/bytes/entry-view.ts";
 import type { SnapshotEntry } from "../../../node/wire/replication/snapshot.ts";
@@ -12,7 +12,7 @@ import type { ObjectStore } from "../../store/object-store.ts";
 
 /** Before compression a part has about 4 MiB. */
 const PARTS_AHEAD = 4;
-/** A batch is garbage before the next collection of young objects. A whole part would survive it. */
+/** A batch is small enough to become garbage before the next young-generation GC. A whole part would survive that GC. */
 export const BATCH_BYTES = 384 * 1024;
 
 /** The entries are views of their part. @throws OperatingError ArchiveDamaged, the store's errors, and the signal's reason. */

@@ -20,7 +20,7 @@ export interface Replay {
   readonly table: ArchivedTable;
   readonly base: StoredBase;
   readonly step: SlotStep;
-  /** It is created, and deleted when the copy is closed or cannot be made. */
+  /** The replay creates this directory. It is deleted when the copy is closed or the replay fails. */
   readonly directory: string;
 }
 
@@ -39,7 +39,7 @@ export async function replaySlot(
   };
   prepareDirectory(directory);
   try {
-    // No database compresses the copy as well as the archive does, so it cannot fit into less than its stored size.
+    // The copy needs at least its size in the archive, because the scratch database compresses less well.
     const freeBytes = measureFreeBytes(directory);
     if (freeBytes < base.copy.storedBytes)
       throw new OperatingError("ScratchFull", `${formatBytes(freeBytes)} are free`);
@@ -65,7 +65,7 @@ export async function replaySlot(
   }
 }
 
-/** A failed cleanup may have left an earlier database there. */
+/** Creates an empty directory. It first deletes any database that a failed cleanup has left there. */
 function prepareDirectory(directory: string): void {
   try {
     removeScratch(directory);

@@ -1,17 +1,18 @@
 /**
- * When a promotion stops waiting for the archive. A call may take long for a good reason, so its duration says nothing.
- * The archive counts as lost if the store answers no probe, or if it answers and reading fails again and again.
+ * Decides when a promotion stops waiting for the archive. The archive counts as lost if the store answers no probe, or if reads
+ * keep failing.
+ * The duration of a read is not considered, because a read can be slow for good reasons.
  */
 
 const LOST_AFTER_MS = 15_000;
 const MIN_FAILURES = 3;
-/** Concurrent calls fail together, and count once. */
+/** Failures within this time count as one, because concurrent calls fail together. */
 const SAME_FAILURE_MS = 250;
-/** A failure after this long without one begins a new streak. */
+/** A pause of this length between two failures begins a new streak. */
 const STREAK_GAP_MS = 60_000;
-/** After this long, the archive is read again before a failure is held against it. */
+/** A failed read counts only for this long. After that, a read must fail again before the archive counts as lost. */
 const FAILURE_VALID_MS = 10_000;
-/** A store that has been silent for long gets this much time after the request for a promotion. */
+/** After a promotion is requested, even a store that has long been silent gets this much time to answer. */
 const LAST_CHANCE_MS = 2000;
 
 /** Failures without a success between them. Times are monotonic. */
@@ -39,7 +40,7 @@ export function extendStreak(
 }
 
 /**
- * Why the archive counts as lost, or undefined if it does not.
+ * Returns the reason why the archive counts as lost, or undefined if it does not.
  * @param requestedMs when the promotion was requested.
  */
 export function findArchiveLoss(

@@ -1,23 +1,29 @@
 /**
- * Which of several replicators changes a table. A new process takes over at once, because it usually replaces one that has
- * died. The one that it displaces stands back while the manager hears from the other, or the slots change. Its patience
- * doubles with each takeover, so two processes that cannot see each other's progress do not interrupt each other for ever.
+ * Decides which of several replicators may change a table. A new process takes over at once, because it usually replaces a dead
+ * one.
+ * The displaced process waits as long as its rival reports to the manager or the slots keep changing.
+ * It takes over again after a quiet period.
+ * That period doubles with each takeover, so two processes that cannot see each other's progress do not interrupt each other
+ * forever.
  */
 
 import type { StandbySlotStatus } from "../../../node/meta/tables/standby.ts";
 
-/** The low part of a claim comes from the process, so that two processes that claim at once draw different numbers. */
+/** A claim's low byte comes from the process's random id, so that two processes that claim at once get different numbers. */
 const TAG_COUNT = 256;
 const PATIENCE_MS = 5000;
-/** Without a manager, a process that copies a slot looks like one that has died. */
+/** The longer wait before a takeover while no manager answers. A rival that is copying a slot then looks the same as a dead one. */
 const UNINFORMED_PATIENCE_MS = 30_000;
 const MAX_DOUBLINGS = 12;
 
 export interface ClaimState {
-  /** 0 before the first one. */
+  /** This process's claim, or 0 before its first claim. */
   readonly claim: number;
   readonly takeoverCount: number;
-  /** Present while this process stands back: the slots' state, and since when the other has shown no sign of life. */
+  /**
+   * Present while another replicator has the higher claim. `progress` summarizes the slots' state.
+   * `quietSinceMs` is the time of the rival's last sign of life.
+   */
   readonly rival?: { readonly progress: string; readonly quietSinceMs: number } | undefined;
 }
 
@@ -25,14 +31,14 @@ export interface ClaimObservation {
   /** The process's random id, in hex. */
   readonly run: string;
   readonly statuses: readonly StandbySlotStatus[];
-  /** The highest claim that has recently reported to the manager. Undefined if no manager says. */
+  /** The highest claim of any replicator that has recently reported to the manager. Undefined if no manager provides it. */
   readonly activeClaim: number | undefined;
   readonly nowMs: number;
 }
 
 export const UNCLAIMED: ClaimState = { claim: 0, takeoverCount: 0 };
 
-/** Unless the result has a `rival`, store its claim in every slot that has a lower one. */
+/** Returns the next claim state. Unless it has a `rival`, the caller must store its claim in every slot that has a lower one. */
 export function decideClaim(state: ClaimState, { run, statuses, activeClaim, nowMs }: ClaimObservation): ClaimState {
   const highest = statuses.reduce((most, { claim }) => Math.max(most, claim), 0);
   const next = (Math.floor(highest / TAG_COUNT) + 1) * TAG_COUNT + (Number.parseInt(run.slice(-4), 16) % TAG_COUNT);

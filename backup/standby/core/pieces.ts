@@ -6,7 +6,7 @@ const LENGTH_BYTES = 4;
 const EMPTY = Buffer.alloc(0);
 
 export class PieceCutter {
-  /** It grows as needed, because most slots have few entries in a cut. */
+  /** The buffer of the current piece. It grows on demand, because most slots have few entries in a cut. */
   #piece: Buffer = EMPTY;
   #sizeBytes = 0;
 
@@ -25,7 +25,7 @@ export class PieceCutter {
     }
   }
 
-  /** What has not been yielded yet. The cutter does not touch these bytes again. */
+  /** Returns the bytes that have not been yielded yet. The cutter does not touch them again. */
   take(): Buffer {
     const piece = this.#piece.subarray(0, this.#sizeBytes);
     this.#piece = EMPTY;

@@ -1,10 +1,10 @@
-/** Why a replicator does not advance, and what a promotion lacks: each with its cause and its remedy. */
+/** The messages for a replicator that does not advance, and for a promotion's shortfall. Each gives the cause and the remedy. */
 
 import { formatTime } from "../../../node/base/text/format-time.ts";
 import { MAX_PROBLEM_LENGTH } from "../../../node/meta/api/backup-api.ts";
 import type { StandbyProblem } from "../../../node/meta/api/standby-api.ts";
 
-/** By reason. The archive's own message has the remedy for `WaitingForArchive`. */
+/** The remedy for each reason. `WaitingForArchive` has none here, because its cause already includes the remedy. */
 const REMEDIES = {
   ArchiveUnreadable: "Check the store, its credentials and the source in replicaOf.",
   WaitingForArchive: "",
@@ -20,7 +20,7 @@ const REMEDIES = {
   FollowersBehind: "The promotion waits for them. If one cannot catch up, stop its node, or set acceptLoss in promote.",
 };
 
-/** These may keep a promotion from its goal for good, although the table could be opened where it is. */
+/** These problems can block a promotion forever, although the table could be opened at the moment that it has reached. */
 const BLOCKING_REASONS: ReadonlySet<string> = new Set(["NoRoom", "EntryTooNew", "BadEntries", "ArchiveUnreadable"]);
 const WAY_OUT = "To open the table at the moment that it has reached, promote with acceptLoss and no backup or time.";
 const OPENS_ANYWAY =
@@ -31,7 +31,7 @@ export function describeProblem(reason: keyof typeof REMEDIES, cause: string): S
   return { reason, message: joinSentences(cause, REMEDIES[reason]) };
 }
 
-/** The problem as it is reported during a promotion. */
+/** Adds the remedy that applies during a promotion to the problem's message. */
 export function addRemedy(problem: StandbyProblem, canDoWithoutArchive: boolean): StandbyProblem {
   const { reason, message } = problem;
   if (reason === "ArchiveUnreadable" && canDoWithoutArchive)
@@ -45,7 +45,7 @@ export function describeRefusal(slot: number, { code, message }: { code: string;
   return describeProblem(reason, `Slot ${slot} of the standby: ${message}`);
 }
 
-/** @param cause why the archive could not be read. A process that finishes another's promotion does not know it. */
+/** @param cause why the archive could not be read. Undefined if this process finishes a promotion that another process began. */
 export function describeUnreadRest(reachedMs: number, cause: string | undefined): StandbyProblem {
   return {
     reason: "ArchiveUnreadable",

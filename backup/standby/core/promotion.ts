@@ -1,7 +1,7 @@
 /**
- * Whether a standby may be opened, and at which mark its slots are sealed.
- * A successor must report the same shortfall as the process that began to seal, so the seal's number holds the outcome and
- * the request (docs/formats/standby.md).
+ * Decides whether a standby may be opened, and with which mark its slots are sealed.
+ * The seal's number encodes the outcome and the request (docs/formats/standby.md).
+ * A replicator that takes over can therefore report the same shortfall as the process that began to seal.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -13,20 +13,26 @@ import type { Goal } from "../ports.ts";
 import { describeAcceptedLoss, describeLeftOut, describeProblem, describeUnreadRest } from "./problems.ts";
 import type { TableView } from "./survey.ts";
 
-/** By the remainder of a seal's number. */
+/** Indexed by the seal's number modulo 4. */
 const OUTCOMES = ["complete", "unread", "apart", "short"] as const;
 type Outcome = (typeof OUTCOMES)[number];
 
-/** A seal's number has the request's tag above this. No table makes so many cuts. */
+/** A seal's number divided by this is the tag of the promotion request. No table makes this many cuts. */
 const TAG_UNIT = 2 ** 36;
 
-/** A backup appears in the archive some time after the writes that follow it. */
+/**
+ * How far a standby stays behind while it waits for its promotion's backup.
+ * The backup may appear in the archive later than the writes that follow it.
+ */
 const BACKUP_GRACE_MS = 60_000;
 
-/** A backup that is younger belongs to a planned switch, whose pause a count of expired keys would prolong. */
+/**
+ * A promotion to a backup younger than this counts as a planned switchover.
+ * Expired keys are then not counted, because that would prolong the downtime.
+ */
 const SWITCH_MS = 60_000;
 
-/** The hash in a mark that stands for no cut. */
+/** The digest of a mark that does not represent a cut. */
 export const NO_DIGEST = Buffer.alloc(16);
 
 export type SealDecision = { readonly seal: CutMark } | { readonly problem: StandbyProblem };
@@ -38,7 +44,7 @@ export interface Loss {
 }
 
 export interface SealOptions {
-  /** Undefined at the goal. */
+  /** Undefined if the promotion has reached its goal. */
   readonly loss: Loss | undefined;
   readonly promotion: Promotion;
   /** The highest number of any mark in the slots. */
@@ -51,8 +57,9 @@ export function goalOf({ promote, delaySeconds }: StandbySpec): Goal {
 }
 
 /**
- * How far a standby follows while the archive lacks the backup or the time of its promotion, or it has passed that moment.
- * @param reachedMs the time of its last cut.
+ * Returns the goal to follow while the promotion's backup or time cannot be reached.
+ * Either the archive lacks that moment, or the standby has passed it.
+ * @param reachedMs the time of the standby's last cut.
  */
 export function findInterimGoal({ promote, delaySeconds }: StandbySpec, reachedMs: number): Goal {
   const delayMs = Math.max(delaySeconds * 1000, promote?.backup === undefined ? 0 : BACKUP_GRACE_MS);
@@ -60,17 +67,23 @@ export function findInterimGoal({ promote, delaySeconds }: StandbySpec, reachedM
   return { kind: "follow", delayMs, untilMs: isAhead ? promote.timeMs : undefined };
 }
 
-/** Only a promotion with neither a backup nor a time does without the archive. */
+/** Whether the promotion may finish without the archive. That requires a promotion that names neither a backup nor a time. */
 export function canDoWithoutArchive({ promote }: StandbySpec): boolean {
   return promote !== undefined && promote.backup === undefined && promote.timeMs === undefined;
 }
 
-/** The latest time of a cut that is certain not to pass the promotion's goal. Only the archive knows a backup's time. */
+/**
+ * Returns the latest time of a cut that certainly does not pass the promotion's goal.
+ * For a backup it returns 0, because only the archive knows the backup's time.
+ */
 export function findPromotionLimitMs({ promote }: StandbySpec): number {
   return promote?.backup === undefined ? (promote?.timeMs ?? Number.POSITIVE_INFINITY) : 0;
 }
 
-/** What to do with the expiries after the seal, or undefined for nothing. @param ageMs of the seal's moment. */
+/**
+ * Returns how to treat the expiries after the seal, or undefined to skip that step.
+ * @param ageMs the age of the moment at which the table is sealed.
+ */
 export function chooseRetiming({ backup, timeMs, expiries }: Promotion, ageMs: number): ExpiryMode | undefined {
   const goesBack = timeMs !== undefined || (backup !== undefined && ageMs >= SWITCH_MS);
   return expiries ?? (goesBack ? "keep" : undefined);
@@ -106,7 +119,7 @@ export function describePromotion(seal: CutMark, cause: string | undefined): Non
   }
 }
 
-/** Undefined for a seal of 0.4.0. */
+/** Returns the tag of the promotion request in a seal. Undefined for a seal of version 0.4.0. */
 export function tagOfSeal(seal: CutMark): number | undefined {
   return Math.floor(seal.number / TAG_UNIT) || undefined;
 }

@@ -1,11 +1,11 @@
 /**
- * What the statuses of a standby's slots say about the whole table (docs/decisions/0071-standby-tables.md).
- * Only hashes decide: the slots are at a cut exactly if their positions give the hash in that cut's mark.
+ * Derives the state of a standby table from the statuses of its slots (docs/decisions/0071-standby-tables.md).
+ * The slots are at a cut if and only if the hash of their positions equals the digest in that cut's mark.
  */
 
 import type { CutMark, SourcePosition, StandbySlotStatus } from "../../../node/meta/tables/standby.ts";
 
-/** By slot. Undefined for a slot that has no data. */
+/** Each slot's position in the source's log. Undefined for a slot that has no data. */
 export type Positions = readonly (SourcePosition | undefined)[];
 
 /** A slot's part of a cut. */
@@ -19,7 +19,7 @@ export interface TableView {
   readonly positions: Positions;
   /** The cut at which all slots are, if there is one. */
   readonly reached: CutMark | undefined;
-  /** The time of `reached`, or else of the latest cut that any slot has applied, or 0. */
+  /** The time of `reached`. Without `reached`, the time of the latest cut that any slot has applied. 0 if there is none. */
   readonly timeMs: number;
   /** The slots that have applied no cut: they are empty, or have only a base copy. */
   readonly unfilledSlots: ReadonlySet<number>;
@@ -30,7 +30,7 @@ export interface TableView {
 export type Verdict =
   /** These parts complete a cut. Apply them, and survey again. */
   | { readonly kind: "finish"; readonly parts: readonly Part[] }
-  /** The `leftovers` complete no cut. */
+  /** Nothing is left to apply. `leftovers` are the staged parts that complete no cut. */
   | { readonly kind: "settled"; readonly view: TableView; readonly leftovers: readonly Part[] };
 
 export interface SurveyOptions {
@@ -39,7 +39,7 @@ export interface SurveyOptions {
   readonly limitMs: number;
 }
 
-/** Parts of several cuts are staged only after failovers, so few are combined. */
+/** How many staged cuts `combineParts` considers. A few suffice, because only failovers leave parts of several cuts staged. */
 const MAX_STAGED_CUTS = 8;
 
 export function isSamePosition(a: SourcePosition | undefined, b: SourcePosition | undefined): boolean {
@@ -97,8 +97,9 @@ export function surveySlots(statuses: readonly StandbySlotStatus[], { digestOf, 
 }
 
 /**
- * The parts of each run of consecutive staged cuts. A slot that lost an `apply` in a failover still has its part of an
- * earlier cut, and one that lost a `discard` has a part that belongs to none.
+ * Yields the sets of parts that might complete a cut: one set for each range of consecutive staged cuts.
+ * Failovers make this necessary. A slot that lost an `apply` still has its part of an earlier cut.
+ * A slot that lost a `discard` has an obsolete part.
  */
 function* combineParts(staged: readonly Part[]): Generator<readonly Part[]> {
   const byMark = Map.groupBy(

@@ -1,6 +1,6 @@
 /**
  * Sends a slot's copy to its leader in chunks, with a window of them in flight.
- * `write` does not wait for the node's disk, so a later `write` or `finish` throws its failure.
+ * `write` does not wait for the node's disk. If a chunk fails, a later `write` or `finish` throws the error.
  */
 
 import { sizeOfEntry } from "../../../node/base/bytes/entry-view.ts";
@@ -11,7 +11,7 @@ import type { MessageOf } from "../../../node/wire/messages.ts";
 import type { SnapshotEntry } from "../../../node/wire/replication/snapshot.ts";
 import type { NodeLink } from "./node-link.ts";
 
-/** As in a snapshot: a chunk is one frame, and stays below the size from which each buffer is mapped on its own. */
+/** The same size as a snapshot's chunks. A chunk is one frame, and is too small for the allocator to map it separately. */
 const CHUNK_BYTES = 96 * 1024;
 /** The node writes one half of the window while the other half arrives. */
 const WINDOW_CHUNKS = 32;
@@ -28,7 +28,7 @@ export class CopySender implements CopyStager {
   #isMarked = false;
   #failure: { readonly error: unknown } | undefined;
 
-  /** @param copy the id of the call that began it. */
+  /** @param copy the id of the `standbyCopyBegin` call, which identifies the copy. */
   private constructor(link: NodeLink, copy: number, onEnd: () => void) {
     this.#link = link;
     this.#copy = copy;

@@ -22,18 +22,21 @@ export type Reply = { [Kind in keyof Results]: { readonly kind: Kind; readonly v
 
 interface CallOptions<Kind> {
   readonly reply: Kind;
-  /** The data that the node holds until it replies. */
+  /** The size of the data that the node holds in memory until it replies. */
   readonly sizeBytes?: number;
   /** See `Replies.next`. */
   readonly silenceMs?: number;
 }
 
 export class NodeLink extends RequestLink<Reply> {
-  /** One at a time, so that the node's database gets its keys in order. That takes a sixth less time than four at once. */
+  /**
+   * Allows one copy at a time, so that the node's database gets the keys in order.
+   * That takes a sixth less time than four copies at once.
+   */
   readonly copies = new Gate(1);
   readonly #clock: Clock;
   readonly #name: () => string;
-  /** The callers bound it: each slot makes one call at a time, or has one window of chunks. */
+  /** The calls that wait to be sent. The queue is bounded, because each slot has only one call or one window of chunks at a time. */
   readonly #waiting: { readonly sizeBytes: number; readonly admit: () => void }[] = [];
   #callCount = 0;
   #sizeBytes = 0;

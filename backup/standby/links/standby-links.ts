@@ -1,8 +1,9 @@
 /**
- * The standby's slots, over the links that the replicator dials. Each call goes to the leader that the last topology names.
+ * Calls the standby's slots over the links that the replicator dials. Each call goes to the leader in the latest topology.
  *
- * No call waits for a leader or a link. Those in flight fail when their link closes, which a dead node's does within seconds.
- * A call that a live node never answers fails after two minutes, except `apply` and the end of a copy, which may take longer.
+ * A call fails at once if there is no leader or link. Calls in flight fail when their link closes, which takes seconds if the
+ * node is dead.
+ * A call that a live node never answers fails after two minutes. `apply` and the end of a copy have no such timeout.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";

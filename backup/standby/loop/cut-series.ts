@@ -1,4 +1,7 @@
-/** Writes a replicator's cuts one after the other, and keeps what outlasts a cut: the progress of a copy, and the pace of idle cuts. */
+/**
+ * Writes a replicator's cuts one after the other. It keeps the state that spans several cuts: the progress of a copy, and the
+ * rate limit of idle cuts.
+ */
 
 import { assert } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
@@ -11,10 +14,10 @@ import { CutWriter } from "./cut-writer.ts";
 import type { GuardedArchive } from "./guarded-archive.ts";
 import type { StandbyTable } from "./standby-table.ts";
 
-/** The least time between a cut and one that only advances the time. */
+/** The minimum pause before an idle cut, which has no entries and only advances the time. */
 const IDLE_CUT_MS = 1000;
 
-/** What one round works with. `spec` is replaced only when it changes, so it can be compared by identity. */
+/** The inputs of one round of the replicator. `spec` is replaced only when it changes, so it can be compared by identity. */
 export interface Round {
   readonly table: StandbyTable;
   readonly spec: StandbySpec;
@@ -47,14 +50,20 @@ export class CutSeries {
     this.#copy = undefined;
   }
 
-  /** A cut may hold hours of copying, so it goes on if the new desired state allows its time. */
+  /**
+   * Whether the cut in progress may continue under the new spec, which must allow the cut's time.
+   * Aborting the cut could waste hours of copying.
+   */
   canKeepWriting(spec: StandbySpec): boolean {
     if (this.#writingTimeMs === undefined) return false;
     if (spec.promote !== undefined) return this.#writingTimeMs <= findPromotionLimitMs(spec);
     return this.#writingTimeMs <= this.#deps.clock.wallMs() - spec.delaySeconds * 1000;
   }
 
-  /** Closes the plan. Returns the table after the cut, or undefined if it is too soon for a cut that only advances the time. */
+  /**
+   * Writes the cut, closes the plan, and returns the table's new view.
+   * Returns undefined without writing if an idle cut comes too soon.
+   */
   async write({ table, spec, signal }: Round, view: TableView, plan: CutPlan): Promise<TableView | undefined> {
     const { clock, logger, archive } = this.#deps;
     assert(this.#writingTimeMs === undefined, "one cut is written at a time");
@@ -65,7 +74,7 @@ export class CutSeries {
       const writer = new CutWriter({ plan, view, signal }, { ...this.#deps, table });
       const { progress } = writer;
       if (progress !== undefined && this.#copy === undefined) logger.info({ ...progress }, "copying slots");
-      // A fill takes several plans.
+      // Carry the byte count over, because the first fill takes several plans.
       if (progress?.cause === "Fill") progress.copiedBytes = this.#copy?.copiedBytes ?? 0;
       this.#copy = progress;
       this.#writingTimeMs = plan.timeMs;

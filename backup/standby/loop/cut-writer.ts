@@ -1,6 +1,6 @@
 /**
- * Carries out one plan. A slot that has applied no cut takes its base copy at once, while the table serves no reads.
- * All other changes are staged as parts of the cut, and none is applied until all are staged.
+ * Writes one planned cut to the standby. Changes are staged as parts of the cut, and none is applied until all are staged.
+ * The exception is a slot that has applied no cut yet. It applies its base copy at once, while the table serves no reads.
  */
 
 import { assert, present } from "../../../node/base/assert.ts";
@@ -21,12 +21,15 @@ import type { GuardedArchive } from "./guarded-archive.ts";
 import { Setback } from "./setback.ts";
 import { lostPart, type StandbyTable } from "./standby-table.ts";
 
-/** Each holds one piece in memory. */
+/** Each slot that stages entries holds one piece in memory. */
 const CONCURRENT_STAGES = 16;
 const CONCURRENT_BASES = 4;
-/** Each has a scratch database. */
+/** Each replay has a scratch database. */
 const CONCURRENT_REPLAYS = 2;
-/** A repair keeps its staged copies through this many failures in a row, which is about half a minute. */
+/**
+ * A repair, which copies slots again, is retried this many times in a row before its staged copies are given up.
+ * That takes about half a minute.
+ */
 const MAX_REPAIR_RETRIES = 8;
 const REPAIR_BACKOFF = { initialMs: 500, maxMs: 5000 };
 
@@ -93,7 +96,7 @@ export class CutWriter {
     assert(!positions.includes(undefined), "a cut has a position for every slot");
     const cut = { number: table.drawNumber(), timeMs: this.#plan.timeMs, digest: digestOf(positions) };
     const steps = new Map(this.#plan.steps.map((step) => [step.slot, step]));
-    // A successor sees by its mark whether a slot is filled, so an unfilled one takes part even if it does not change.
+    // Include unfilled slots even if they do not change. The next replicator recognizes a filled slot only by the cut's mark.
     const slots = new Set([...steps.keys(), ...this.#view.unfilledSlots]);
     if (slots.size === 0) slots.add(0);
     const parts = [...slots].map((slot) => ({
@@ -105,7 +108,8 @@ export class CutWriter {
 
     await this.#stageAll(parts);
     this.#signal.throwIfAborted();
-    // A copy is lost with its leader, so it goes first: if that fails, the table may still be at its last cut.
+    // Apply the copies first, because a staged copy is lost if its leader changes.
+    // If they fail, the table may still be at its last cut.
     await table.apply(parts.filter((part) => this.#isReplayed(part)));
     await table.apply(parts.filter((part) => !this.#isReplayed(part)));
     return { positions, reached: cut, timeMs: cut.timeMs, unfilledSlots: new Set(), seal: undefined };
@@ -152,8 +156,8 @@ export class CutWriter {
   /** Returns the parts that are still to be staged. */
   async #resumeRepair(parts: readonly PlannedPart[]): Promise<readonly PlannedPart[]> {
     const { table } = this.#deps;
-    // Unlike entries, a copy is staged without a check of the slot's position. It also erases the part before,
-    // so the followers must have applied that.
+    // Confirm the slots first, for two reasons. The node does not check the slot's position when it stages a copy.
+    // Staging a copy also erases the previous part, which the followers must have applied by then.
     const unstaged = await table.confirmParts(parts);
     if (table.hasLostTrack) throw lostPart();
     const progress = present(this.progress, "a repair's progress");
@@ -200,9 +204,10 @@ export class CutWriter {
         }
         await table.call(slot, () => stager.finish(cut));
       } catch (error) {
-        // If this fails too, the slot's next part ends the copy.
+        // If the abort fails too, staging the slot's next part ends the copy.
         await stager.abort().catch(() => {});
-        // A leader forgets a copy when its leadership ends, which is no reason to give up the other slots' copies.
+        // A leader forgets a copy when its leadership ends. Treat that as transient, so that the other slots keep their staged
+        // copies.
         const isForgotten = error instanceof Setback && codeOf(error.cause) === "OutOfStep";
         throw isForgotten ? lostPart({ isTransient: true }) : error;
       }

@@ -16,10 +16,13 @@ import { pause, runWithin, untilAborted } from "./waits.ts";
 
 /** The store is probed only when no other call has succeeded for this long. */
 const QUIET_MS = 2000;
-/** A probe has failed after this long, or after twice the duration of the last one. Its answer still counts until the second limit. */
+/**
+ * A probe times out after PROBE_TIMEOUT_MS or twice the last probe's duration, whichever is longer.
+ * A late answer still counts as a success until LATE_PROBE_MS.
+ */
 const PROBE_TIMEOUT_MS = 5000;
 const LATE_PROBE_MS = 120_000;
-/** A probe that has outlasted an outage says nothing about the store's speed, and must not hide the next outage. */
+/** Caps the probe timeout. Otherwise a probe that lasted through an outage would raise the timeout enough to hide the next outage. */
 const MAX_PROBE_TIMEOUT_MS = 20_000;
 const PROBE_PAUSE_MS = 500;
 const SETTINGS_PAUSE_MS = 60_000;
@@ -35,7 +38,7 @@ interface Closable {
 }
 
 export class GuardedArchive {
-  /** As `watchSettings` has last read it. */
+  /** Whether the source table is read-only, as last read by `watchSettings`. */
   isSourceReadOnly = false;
   readonly #deps: GuardedArchiveDeps;
   #answeredMs: number;
@@ -77,7 +80,7 @@ export class GuardedArchive {
     }
   }
 
-  /** Reads the source's description until the signal aborts. The other calls report a store that fails. */
+  /** Polls the source's description until the signal aborts. Errors are ignored, because the other calls report a failing store. */
   async watchSettings(signal: AbortSignal): Promise<void> {
     const { clock, archive } = this.#deps;
     const limit = { timeoutMs: LATE_PROBE_MS, subject: "The store", signal };
@@ -93,7 +96,7 @@ export class GuardedArchive {
   }
 
   async plan(standing: Standing, goal: Goal, signal: AbortSignal): Promise<Plan> {
-    // Only one plan may be open.
+    // Wait until any abandoned plan is closed, because only one plan may be open.
     await untilAborted(this.#cleanup, signal);
     const closeLate = (plan: Plan): Promise<void> | undefined => (plan.kind === "cut" ? plan.close() : undefined);
     return this.#call(signal, () => this.#deps.archive.plan(standing, goal, signal), closeLate);
@@ -103,7 +106,7 @@ export class GuardedArchive {
     return this.#call(signal, open, (copy) => copy.close());
   }
 
-  /** The entries of a step, or the batches of a copy. */
+  /** Iterates over the entries of a step or the batches of a copy, and stops as soon as the signal aborts. */
   async *read<T>(items: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T> {
     const iterator = items[Symbol.asyncIterator]();
     // One listener serves all items, since there may be millions.
@@ -127,12 +130,12 @@ export class GuardedArchive {
     }
   }
 
-  /** Never fails. It waits only until the signal aborts. */
+  /** Closes a plan or a copy. It never fails, and stops waiting when the signal aborts. */
   async close(opened: Closable, signal: AbortSignal): Promise<void> {
     await untilAborted(this.#cleanUp(opened.close()), signal).catch(() => {});
   }
 
-  /** A whole cut or copy has been read, or there is nothing to read. */
+  /** Ends the streak of failed reads. Call it when a whole cut or copy has been read, or there is nothing to read. */
   noteProgress(): void {
     this.#reads = undefined;
   }
@@ -142,7 +145,10 @@ export class GuardedArchive {
     this.#reads = extendStreak(this.#reads, { startMs: nowMs, nowMs, cause });
   }
 
-  /** It goes on when its caller stops waiting, because a store that answers late is not lost. */
+  /**
+   * Probes the store. The probe continues after the caller's timeout, because a late answer still proves that the store is not
+   * lost.
+   */
   async #probe(signal: AbortSignal): Promise<void> {
     const { clock, archive } = this.#deps;
     const startMs = clock.monotonicMs();

@@ -1,7 +1,7 @@
 /**
- * Decides when a promotion stops waiting for its goal, and opens the table where it is.
- * Invariant: only a promotion with neither a backup nor a time gives up. It does so if the archive is lost, or with `acceptsLoss`
- * if the standby does not advance.
+ * Decides when a promotion gives up its goal, and opens the table at the moment that it has reached.
+ * Invariant: only a promotion with neither a backup nor a time gives up. It does so if the archive is lost.
+ * With `acceptsLoss`, it also does so if the standby does not advance.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -27,16 +27,16 @@ export class LossJudge {
   readonly #deps: LossJudgeDeps;
   #spec: StandbySpec | undefined;
   #specChangedMs = 0;
-  /** When the goal last changed, which `acceptsLoss` does not do. */
+  /** The time at which the goal last changed. Setting `acceptsLoss` does not change the goal. */
   #goalChangedMs = 0;
-  /** Since when the slots have answered and no cut has brought them nearer to the goal. */
+  /** The start of the current stall, in which the slots answer but no cut brings them nearer to the goal. */
   #stalledSinceMs = 0;
 
   constructor(deps: LossJudgeDeps) {
     this.#deps = deps;
   }
 
-  /** Whether followers have had their time since the goal was set. */
+  /** Whether the followers have had PATIENCE_MS to catch up since the goal was set. */
   get hasWaited(): boolean {
     return this.#deps.clock.monotonicMs() - this.#goalChangedMs >= PATIENCE_MS;
   }
@@ -48,18 +48,24 @@ export class LossJudge {
     this.#spec = spec;
   }
 
-  /** The standby has advanced, or this replicator cannot use its slots. Neither is a stall. */
+  /** Restarts the stall timer. Call it when the standby has advanced, or when this replicator cannot use the slots. */
   resetStall(): void {
     this.#stalledSinceMs = this.#deps.clock.monotonicMs();
   }
 
-  /** The loss with which to open the table now. A table that cannot be opened without the archive keeps trying to read it. */
+  /**
+   * Returns the loss if the promotion should give up and open the table now.
+   * Returns undefined if the table cannot be opened as it is, so the replicator keeps trying the archive.
+   */
   findLoss(table: StandbyTable | undefined): Loss | undefined {
     const judged = this.#judge(table);
     return judged !== undefined && "seal" in judged.decision ? judged.loss : undefined;
   }
 
-  /** What keeps the standby from its goal, with the remedy for a promotion. */
+  /**
+   * Returns the problem that keeps the standby from its goal. During a promotion, the message includes how to open the table
+   * anyway.
+   */
   findProblem(table: StandbyTable | undefined): StandbyProblem | undefined {
     const decision = this.#judge(table)?.decision;
     if (decision !== undefined && "problem" in decision) return decision.problem;
@@ -72,7 +78,10 @@ export class LossJudge {
     return problem && canOpen ? addRemedy(problem, canDoWithoutArchive(spec)) : problem;
   }
 
-  /** Why the promotion gives its goal up, and whether the table can be opened where it is. */
+  /**
+   * Returns why the promotion gives up its goal, and whether the table can be opened as it is.
+   * Undefined while the promotion keeps trying.
+   */
   #judge(table: StandbyTable | undefined): { readonly loss: Loss; readonly decision: SealDecision } | undefined {
     const spec = this.#spec;
     if (table?.view === undefined || spec === undefined || !canDoWithoutArchive(spec)) return undefined;
@@ -83,10 +92,14 @@ export class LossJudge {
     return loss && { loss, decision: decideSeal(table.view, options) };
   }
 
-  /** A refusal or a long repair ends a promotion only with `acceptsLoss`. */
+  /**
+   * Returns a loss if `acceptsLoss` is set and the standby has stalled for PATIENCE_MS, for example on a refusal or a long
+   * repair.
+   */
   #findStall({ reached, timeMs }: TableView, { promote }: StandbySpec): Loss | undefined {
     if (!promote?.acceptsLoss || this.#deps.clock.monotonicMs() - this.#stalledSinceMs < PATIENCE_MS) return undefined;
-    // Slots that are apart lose much more, so their repair goes on unless it fails.
+    // If the slots are not at one cut, opening the table would lose much more.
+    // So let the repair continue unless it keeps failing.
     if (reached === undefined && (timeMs === 0 || !this.#deps.problems.isLasting)) return undefined;
     const reason = this.#deps.problems.problem?.reason;
     const cause = `acceptLoss was set, and the standby did not advance for ${PATIENCE_MS / 1000} s`;

@@ -1,4 +1,4 @@
-/** Answers the question of `pika promote` whether a backup or a time can be reached. It plans as the promotion would. */
+/** Checks for `pika promote` whether the standby can reach a backup or a time. It makes the same plan as the promotion would. */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
@@ -7,11 +7,11 @@ import type { PromotionMoment, StandbyReport } from "../../../node/meta/api/stan
 import type { Standing } from "../ports.ts";
 import type { GuardedArchive } from "./guarded-archive.ts";
 
-/** A plan may read a cut's entries, so an answer holds this long. */
+/** An answer is cached for this long, because planning may read all entries of a cut. */
 const ANSWER_MS = 1000;
 
 export class MomentChecker {
-  /** What the manager asks now. */
+  /** The moment that the manager currently asks about. */
   moment: PromotionMoment | undefined;
   answer: StandbyReport["checked"];
   readonly #clock: Clock;
@@ -29,7 +29,10 @@ export class MomentChecker {
     this.answer = undefined;
   }
 
-  /** No other plan may be open. @throws Setback */
+  /**
+   * Updates `answer`. Call it only while no other plan is open.
+   * @throws Setback
+   */
   async check(standing: Standing, signal: AbortSignal): Promise<void> {
     const { moment } = this;
     if (moment === undefined || (this.answer && this.#clock.monotonicMs() - this.#answeredMs < ANSWER_MS)) return;

@@ -5,14 +5,14 @@ import type { Clock } from "../../../node/base/clock.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import type { StandbyProblem } from "../../../node/meta/api/standby-api.ts";
 
-/** An ordinary failover is over before it is reported. */
+/** `SlotUnavailable` is reported only after this long, so that an ordinary failover raises no problem. */
 const FAILOVER_MS = 5000;
-/** An attempt that has run this long without failing, such as a long copy, is taken to work. */
+/** A problem is no longer reported once the next attempt has run this long without failing, as during a long copy. */
 const STALE_MS = 30_000;
 const FIRST_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 2000;
 const MAX_PROMOTION_PAUSE_MS = 1000;
-/** These last until somebody acts, and each attempt sends a whole cut. */
+/** These problems get a longer backoff. They last until a person acts, and each attempt sends a whole cut. */
 const COSTLY_REASONS: ReadonlySet<string> = new Set(["NoRoom", "EntryTooNew", "BadEntries"]);
 const MAX_COSTLY_PAUSE_MS = 15_000;
 

@@ -17,9 +17,9 @@ import { digestOf } from "./cut-digest.ts";
 import { Setback } from "./setback.ts";
 
 const CONCURRENT_CALLS = 32;
-/** For all slots together, so that a follower that lags delays a cut only this long. */
+/** How long to wait for the followers of all slots together. A lagging follower delays a cut by at most this time. */
 const CONFIRM_TIMEOUT_MS = 2000;
-/** So many calls of `audit` cover all slots. */
+/** It takes this many calls of `audit` to cover all slots. */
 const AUDIT_SHARES = 4;
 const LASTING_REFUSALS: ReadonlySet<string> = new Set(["Unclaimed", "OutOfStep", "EntryTooNew", "BadEntries"]);
 
@@ -34,7 +34,7 @@ export class StandbyTable {
   #isViewCurrent = false;
   #hasLostTrack = false;
   #lastNumber = 0;
-  /** Where each slot must be. A slot is absent while it applies. */
+  /** The source position that each slot is expected to have. A slot has no entry while it applies a part. */
   #expected = new Map<number, SourcePosition | undefined>();
   #auditCount = 0;
 
@@ -48,17 +48,17 @@ export class StandbyTable {
     this.#slots = slots;
   }
 
-  /** The last that is known, for reports. */
+  /** The last known view of the table, for reports. It may be outdated. */
   get view(): TableView | undefined {
     return this.#view;
   }
 
-  /** Undefined if a survey must come before the next change. */
+  /** The view if it is up to date. Undefined if `survey` must run before the next change. */
   get currentView(): TableView | undefined {
     return this.#isViewCurrent && !this.#hasLostTrack ? this.#view : undefined;
   }
 
-  /** Whether a slot has changed by itself since the last survey. */
+  /** Whether a slot has changed unexpectedly since the last survey, as after a failover or another replicator's claim. */
   get hasLostTrack(): boolean {
     return this.#hasLostTrack;
   }
@@ -82,7 +82,7 @@ export class StandbyTable {
     this.#isViewCurrent = true;
   }
 
-  /** Another process changes the table. */
+  /** Drops the view. Call it when another replicator has taken over the table. */
   forget(): void {
     this.#view = undefined;
     this.#expected.clear();
@@ -124,7 +124,8 @@ export class StandbyTable {
       verdict = surveySlots(statuses, { digestOf, limitMs });
     }
     const { view, leftovers } = verdict;
-    // A follower that lags may still need the part before, which a discard would erase if that follower took over.
+    // Wait for the followers before discarding. A lagging follower may still need the previous part, and if it became leader, the
+    // discard would erase that part.
     if ((await this.confirmParts(leftovers)).length > 0) throw lostPart();
     this.#view = view;
     await runLimited(leftovers, CONCURRENT_CALLS, ({ slot }) =>
@@ -139,7 +140,7 @@ export class StandbyTable {
   /** Waits a limited time for the followers, and returns the parts that a failover has lost. */
   async confirmParts<P extends Part>(parts: readonly P[]): Promise<P[]> {
     await this.#confirm(parts.map(({ slot }) => slot));
-    // The leader that has confirmed may not be the one that staged.
+    // Check that the parts are still staged, because the leader may have changed since they were sent.
     return this.#findUnstaged(parts);
   }
 
@@ -152,7 +153,7 @@ export class StandbyTable {
     return unstaged;
   }
 
-  /** It cannot be interrupted, because the table is at no cut until it ends. */
+  /** Applies staged parts. It cannot be interrupted, because the slots are not at a common cut until all parts are applied. */
   apply(parts: readonly Part[], onApplied?: (slot: number, status: StandbySlotStatus) => void): Promise<void> {
     return runLimited(parts, CONCURRENT_CALLS, async ({ slot, cut, last }) => {
       this.#expected.delete(slot);
@@ -173,7 +174,8 @@ export class StandbyTable {
     { acceptsLag, signal }: { readonly acceptsLag: boolean; readonly signal: AbortSignal },
   ): Promise<void> {
     this.beginChange();
-    // A seal erases the staged part with which a slot could repeat an `apply` that a failover has lost.
+    // Wait for the followers before sealing. A seal erases the staged part, which a slot needs to repeat an `apply` that a
+    // failover has lost.
     const statuses = await this.#confirmView(view, acceptsLag);
     signal.throwIfAborted();
     const unsealed = this.#allSlots.filter((slot) => statuses[slot]?.sealed === undefined);
@@ -182,8 +184,8 @@ export class StandbyTable {
   }
 
   /**
-   * Counts, shifts or drops the expiries of the sealed slots. When it resolves, the followers have that as they have the seal.
-   * Undefined if the nodes are too old to count.
+   * Counts, shifts or drops the expiries of the sealed slots. It then waits for the followers in the same way as `seal`.
+   * Returns the counts of expired keys and fields, or undefined if the nodes are too old to count.
    */
   async retime(
     view: TableView,
@@ -201,7 +203,7 @@ export class StandbyTable {
     }
     await this.#confirmView(view, acceptsLag);
     const sum = { keyCount: 0, fieldCount: 0 };
-    // The leader that has confirmed may not be the one that did the work.
+    // Ask each slot again, because its leader may have changed since the expiries were processed.
     await runLimited(this.#allSlots, CONCURRENT_CALLS, async (slot) => {
       const { wasDone, keyCount, fieldCount } = await advance(slot);
       if (!wasDone) throw lostPart();
@@ -211,7 +213,7 @@ export class StandbyTable {
     return sum;
   }
 
-  /** Checks the next share of the slots. Returns true when it first finds that one has changed by itself. */
+  /** Checks the next share of the slots. Returns true if this call is the first to find an unexpected change. */
   async audit(): Promise<boolean> {
     const share = this.#auditCount++ % AUDIT_SHARES;
     const slots = this.#allSlots.filter((slot) => slot % AUDIT_SHARES === share && this.#expected.has(slot));
@@ -226,7 +228,7 @@ export class StandbyTable {
     return isNews;
   }
 
-  /** Also notices a slot that has a higher claim, or is not where it must be. */
+  /** Reads a slot's status. Sets `hasLostTrack` if the slot has a higher claim or an unexpected position. */
   async #readStatus(slot: number): Promise<StandbySlotStatus> {
     const expected = this.#expected;
     const position = expected.get(slot);
@@ -253,7 +255,8 @@ export class StandbyTable {
       if (present(statuses[slot], "a slot's status").claim < this.claim)
         statuses[slot] = await this.call(slot, (leader) => leader.claim(this.claim));
     };
-    // Of two processes that start together, the one with the lower claim often fails here and changes nothing.
+    // Claim slot 0 first. If two processes start together, the one with the lower claim then often fails before it has changed
+    // anything.
     await store(0);
     await runLimited(this.#allSlots.slice(1), CONCURRENT_CALLS, store);
   }

@@ -1,4 +1,4 @@
-/** The replicator's ways to wait: for a limited time, and until it is interrupted. */
+/** The replicator's helpers for waiting with a timeout or an abort signal. */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -15,7 +15,7 @@ export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<
 
 export interface TimeLimit {
   readonly timeoutMs: number;
-  /** Who is asked, for the error's message. */
+  /** The name of the called party in the timeout message, such as "The store". */
   readonly subject: string;
   readonly signal: AbortSignal;
 }

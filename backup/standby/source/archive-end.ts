@@ -1,6 +1,7 @@
 /**
- * The newest log object of the source, and the present time as far as it proves it. A delay counts from the earliest of this
- * machine's clock, the source's and the store's (docs/decisions/0058-restores-and-clocks.md), so no clock that is ahead shortens it.
+ * Tracks the source's newest log object, and derives the current time from it.
+ * A standby's delay counts from the earliest of three clocks: this machine's, the source's and the store's.
+ * So a clock that is ahead cannot shorten the delay (docs/decisions/0058-restores-and-clocks.md).
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -25,7 +26,7 @@ export class ArchiveEnd {
   readonly #clock: Clock;
   #newest: TimedLog | undefined;
   #read: NewestLog | undefined;
-  /** Monotonic: when `#newest` was first listed, and when a listing last reached the end. */
+  /** Monotonic times. `#seenMs` is when `#newest` was first listed. `#askedMs` is when a listing last reached the end of the log. */
   #seenMs: number;
   #askedMs = Number.NEGATIVE_INFINITY;
 
@@ -41,7 +42,7 @@ export class ArchiveEnd {
     return this.#clock.monotonicMs() - this.#seenMs;
   }
 
-  /** A listing has reached the end, and this was its last object. */
+  /** Records that a listing has reached the end of the log, with `log` as its last object. */
   note(log: TimedLog | undefined): void {
     this.#askedMs = this.#clock.monotonicMs();
     if (log === undefined || log.key <= (this.#newest?.key ?? "")) return;
@@ -55,7 +56,7 @@ export class ArchiveEnd {
     return Math.floor(Math.min(this.#clock.wallMs(), earliestTimeOf(this.#newest) + this.quietMs));
   }
 
-  /** Asks the store, with one request if nothing is new. */
+  /** Returns the newest log object in the store. Takes one request if there is no new object. */
   async read(call: StoreCall): Promise<NewestLog> {
     const newest = await this.#list(call);
     if (newest === undefined) return { log: undefined, damage: [] };

@@ -1,4 +1,7 @@
-/** Turns a moment into the steps of a cut, and decides which slots are copied. A copy is expensive, so a gap must last before it causes one. */
+/**
+ * Turns a moment into the steps of a cut, and decides which slots are copied.
+ * Copies are expensive, so a gap in the log causes one only after GAP_GRACE_MS.
+ */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -30,7 +33,10 @@ const GAP_GRACE_MS = 10_000;
 export interface CutRequest {
   readonly place: MomentPlace;
   readonly positions: Standing["positions"];
-  /** For a cut of a backlog: the last moment that the goal allows, if the slots can go there. A repair may go there at once. */
+  /**
+   * Set if more cuts follow this one. Finds the last moment that the goal allows, if the slots can reach it.
+   * A cut that must copy slots may jump straight to that moment.
+   */
   readonly findLast?: ((breaks: Breaks) => Promise<MomentPlace | undefined>) | undefined;
 }
 
@@ -63,7 +69,7 @@ export class CutMaker {
     return this.#gapMs !== undefined;
   }
 
-  /** The standby's positions have changed. */
+  /** Resets the gap's grace period. Call it when the standby's positions have changed. */
   forgetGap(): void {
     this.#gapMs = undefined;
   }
@@ -87,7 +93,7 @@ export class CutMaker {
   async make(request: CutRequest, signal: AbortSignal): Promise<MadeCut | Waiting> {
     const { positions } = request;
     let query: RouteQuery = { place: request.place, positions, breaks: new Map() };
-    // Each round adds a slot to the breaks.
+    // The loop ends, because each repetition adds at least one slot to `breaks`.
     for (;;) {
       const route = await findRoute(this.#log, query, { signal });
       query = { ...query, breaks: route.breaks };
@@ -118,7 +124,10 @@ export class CutMaker {
     );
   }
 
-  /** Stays at the moment if that spares other slots a large cut, and the archive promises to restore it. */
+  /**
+   * Plans the copies of the slots that have a break. It keeps the requested moment if that is restorable and some slots need no
+   * copy, which spares them a large cut. Otherwise it jumps to the moment from `findLast`.
+   */
   async #repair(query: RouteQuery, { findLast }: CutRequest, signal: AbortSignal): Promise<Repair> {
     const [log, call] = [this.#log, { signal }];
     const last = await findLast?.(query.breaks);
@@ -129,7 +138,8 @@ export class CutMaker {
       const chains = await orDamage(findRepair(log, query, call));
       if (!(chains instanceof OperatingError)) return { ...query, chains };
     }
-    // A second archiver's chain may have begun before a gap of the first one. Other breaks spare their slots a long walk.
+    // Recheck a gap if the later moment's chain begins earlier, as a second archiver's chain may.
+    // Keep the other breaks, which spares their slots a long walk.
     const [here, there] = await Promise.all([query.place, last].map(({ logKey }) => log.cache.header(logKey, call)));
     const sinceOf = (header: LogHeader | undefined, slot: number) => header?.slots[slot]?.sinceMs ?? 0;
     const lasting = [...query.breaks].filter(

@@ -2,9 +2,10 @@
  * Plans a standby's next cut in the archive of one source table.
  *
  * Invariants
- * 1. A cut has the entries that a restore of its moment has, and is not before the standby's time.
- * 2. No slot goes back on its chain. It is copied only if it has no position, or the archive does not lead on from it.
- * 3. Its state is only a cache. A standing that is not the result of the last plan makes it read the archive again.
+ * 1. A cut has the same entries as a restore of its moment, and is not before the standby's time.
+ * 2. No slot goes back on its chain. A slot is copied only if it has no position, or the archived log does not continue from its
+ *    position.
+ * 3. The planner's state is only a cache. If the standby is not where the last plan led, the planner reads the archive again.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -27,14 +28,17 @@ import { describeBehind, type Poll, REACHED, toPlan } from "./poll.ts";
 import type { Breaks } from "./routes.ts";
 import { SourceLog } from "./source-log.ts";
 
-/** A plan begins again without an object whose entries are damaged, so many times. */
+/**
+ * The limit on planning attempts. Planning restarts whenever it finds a log object with damaged entries, and then skips that
+ * object.
+ */
 const MAX_ATTEMPTS = 8;
 
 export interface FollowerDeps {
   readonly store: ObjectStore;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Large cuts are spooled below it. "" means the system's temporary directory. */
+  /** The parent directory for the spool files of large cuts. "" means the system's temporary directory. */
   readonly scratchDirectory: string;
 }
 
@@ -68,7 +72,7 @@ export class CutPlanner {
     if (this.#cache.moveTo(standing)) this.#maker.forgetGap();
     if (goal.kind === "follow" || goal.backup !== undefined || goal.timeMs !== undefined)
       return this.#planPastDamage(standing, goal, signal);
-    // It is read first, so that what a running source adds meanwhile does not count as left out.
+    // Read the newest object before planning, so that entries archived during the planning do not count as left out.
     const newest = (await this.#log.end.read({ signal })).log;
     const replaced = await this.#watch.findReplacement({ signal });
     const plan = await this.#planPastDamage(standing, goal, signal);
@@ -83,12 +87,12 @@ export class CutPlanner {
     }
   }
 
-  /** Begins again if it meets an object whose entries are damaged, or a new gap. */
+  /** Makes a plan, and starts over if it finds a log object with damaged entries or a new gap. */
   async #planPastDamage(standing: Standing, goal: Goal, signal: AbortSignal): Promise<Plan> {
     const { cache } = this.#log;
     for (let attempt = 1; ; attempt++) {
       const [{ badBodyCount }, hadGap] = [cache, this.#maker.hasGap];
-      // The object that closes a gap may have a key that no listing has repeated.
+      // Drop the finder to list the log again. The object that closes a gap may have a key that the listing has already passed.
       if (hadGap || attempt > 1) this.#cache.finder = undefined;
       try {
         const plan = await this.#planOnce(standing, goal, signal);
@@ -139,7 +143,10 @@ export class CutPlanner {
     return goal.timeMs === undefined ? undefined : this.#places.findTime(goal.timeMs, { signal });
   }
 
-  /** Takes the finder's moments until one changes something, or only the last cut of a promotion is left. */
+  /**
+   * Steps through the finder's moments, and plans the first cut that changes something.
+   * If only a promotion's last cut is left, plans that cut.
+   */
   async #advance(poll: Poll): Promise<Plan> {
     const { standing, finder, signal, limitMs, end } = poll;
     for (let floorMs = Math.max(standing.timeMs, finder.startMs); ; ) {
@@ -154,7 +161,7 @@ export class CutPlanner {
     }
   }
 
-  /** Undefined if the cut changes nothing. The finder has then moved past the choice. */
+  /** Plans the cut to `choice`. If the cut would change nothing, moves the finder past `choice` and returns undefined. */
   async #planChoice(poll: Poll, choice: Choice | undefined): Promise<Plan | undefined> {
     const { standing, finder, signal } = poll;
     const { positions } = standing;
@@ -179,7 +186,7 @@ export class CutPlanner {
     return plan;
   }
 
-  /** There is no cut to make. */
+  /** Returns the plan when there is no cut to make: `reached`, or the reason for waiting. */
   async #explainRest(poll: Poll): Promise<Plan> {
     const { finder, signal, isPromotion } = poll;
     const problem =
@@ -189,8 +196,8 @@ export class CutPlanner {
 }
 
 /**
- * After a failover in the standby, a slot may be ahead of the choice. The others then follow it, whatever the delay says.
- * Returns the time of that slot's last entry, or 0.
+ * Returns the time of the last entry that any slot has applied beyond `choice`, or 0.
+ * A slot can be ahead after a failover in the standby. The other slots then catch up with it, regardless of the delay.
  */
 async function findAheadMs(
   { log, standing, finder, signal }: Poll,

@@ -11,7 +11,7 @@ import { sortNamesakes } from "../../changes/select-table.ts";
 import type { ObjectStore, StoreCall } from "../../store/object-store.ts";
 import type { Waiting } from "./goal-places.ts";
 
-/** A running archiver stores an object in this time, also for an idle table. */
+/** A running archiver stores at least one log object in this time, even for an idle table. */
 const QUIET_MS = IDLE_SEAL_MS + 10_000;
 const CHECK_MS = 10_000;
 const START_OVER = "delete the standby and create it again";
@@ -65,7 +65,10 @@ export async function findSource(
   throw new OperatingError("AmbiguousTable", `several clusters have a table ${name}: ${clusterIds}; ${remedy}`);
 }
 
-/** A cluster whose table has expired from the archive is no choice, as in a restore. */
+/**
+ * Returns the tables that have a restorable moment, or all tables if none has.
+ * A restore also ignores tables that have expired from the archive.
+ */
 async function preferRestorable(
   store: ObjectStore,
   tables: readonly CatalogTable[],
@@ -76,7 +79,11 @@ async function preferRestorable(
   return restorable.length > 0 ? restorable : tables;
 }
 
-/** Asks the store only while the source's log is quiet and at a promotion. It reads descriptions only if the archive's folders have changed. */
+/**
+ * Detects that the source table was replaced or has left the archive.
+ * It asks the store only at a promotion and while the source's log is quiet.
+ * It reads table descriptions only if the archive's folders have changed.
+ */
 export class SourceWatch {
   readonly #source: CatalogTable;
   readonly #store: ObjectStore;
@@ -93,7 +100,10 @@ export class SourceWatch {
     this.#clock = clock;
   }
 
-  /** Says why no more log will come, if the archive shows that. @param quietMs how long no log object has come. */
+  /**
+   * Returns the reason why no more log objects will come, if the archive shows one.
+   * @param quietMs the time since the last new log object.
+   */
   async findProblem(quietMs: number, call: StoreCall): Promise<Waiting | undefined> {
     if (quietMs < QUIET_MS) return undefined;
     if (this.#clock.monotonicMs() - this.#checkedMs >= CHECK_MS) await this.#check(call);
@@ -107,7 +117,7 @@ export class SourceWatch {
     return { kind: "waiting", reason: "SourceReplaced", message };
   }
 
-  /** Says which table has taken the source's place, if one has. */
+  /** Returns a message that says which table has replaced the source, or undefined. */
   async findReplacement(call: StoreCall): Promise<string | undefined> {
     await this.#check(call);
     return this.#replacement;
@@ -120,7 +130,8 @@ export class SourceWatch {
     if (folders.join() !== this.#folders) {
       const { tables } = await readCatalog(store, call);
       this.#namesakes = tables.filter((one) => one.table.name === table.name);
-      // A folder without a description is read again, since the archiver may be about to store one.
+      // Remember only the folders with a description. The others are read again next time, because the archiver may be about to
+      // store one.
       this.#folders = tables.map((one) => one.folder).join();
     }
     this.#isMissing = !folders.includes(folder);
@@ -128,7 +139,10 @@ export class SourceWatch {
     this.#checkedMs = this.#clock.monotonicMs();
   }
 
-  /** A cluster that merely shares the archive had its table before the source's log ended. */
+  /**
+   * Describes the table that has replaced the source, if any. Another cluster's table counts only if it began after the source's
+   * log ended. Otherwise that cluster merely shares the archive.
+   */
   async #describeReplacement(call: StoreCall): Promise<string | undefined> {
     const [store, { folder, table }] = [this.#store, this.#source];
     const isOwn = (one: CatalogTable) => one.table.clusterId === table.clusterId;

@@ -13,7 +13,7 @@ export class FinderCache {
   #standing: Standing | undefined;
   #expected: { readonly standing: Standing; readonly moment: CutMoment } | undefined;
 
-  /** A plan leads to the finder's choice. */
+  /** Records that the current plan takes the standby to `standing`, at the finder's `moment`. */
   expect(standing: Standing, moment: CutMoment): void {
     this.#expected = { standing, moment };
   }

@@ -25,7 +25,7 @@ export function waiting(reason: string, message: string): Waiting {
 export class GoalPlaces {
   readonly #source: CatalogTable;
   readonly #log: SourceLog;
-  /** Checking a time against the clocks takes many requests, and a promotion may take many cuts. */
+  /** Caches the result of `findTime`. Checking a time against the clocks takes many requests, and a promotion may take many cuts. */
   #checked: MomentPlace | undefined;
 
   constructor(source: CatalogTable, log: SourceLog) {
@@ -48,7 +48,10 @@ export class GoalPlaces {
     );
   }
 
-  /** What a restore of the latest moment takes. @throws OperatingError NothingRestorable, ArchiveDamaged or ClockWrong */
+  /**
+   * Returns the place at which a restore of the latest moment would end.
+   * @throws OperatingError NothingRestorable, ArchiveDamaged or ClockWrong
+   */
   async findLatest(call: StoreCall): Promise<MomentPlace> {
     const { folder, table } = this.#source;
     const { log: newest, damage } = await this.#log.end.read(call);
@@ -64,7 +67,7 @@ export class GoalPlaces {
       const problem = `a clock at the source was ahead, and the log of table ${table.name} has a gap since then`;
       throw new OperatingError("ClockWrong", `${problem}, so its last writes cannot be applied`, { cause });
     });
-    // The cache also knows the objects whose entries are damaged.
+    // This throws if the cache knows that the object's entries are damaged.
     await this.#log.cache.header(place.logKey, call);
     return place;
   }
@@ -137,7 +140,7 @@ export class GoalPlaces {
     );
   }
 
-  /** The time of the newest base copy among those with which the standby was filled, as far as its positions show that. */
+  /** Estimates from the standby's positions the time of the newest base copy that it was filled with. */
   async findFillMs(place: MomentPlace, positions: Standing["positions"], call: StoreCall): Promise<number> {
     const { store, folder, cache } = this.#log;
     let header: LogHeader = await cache.header(place.logKey, call);

@@ -1,4 +1,7 @@
-/** The last cut of a promotion. It goes to the place that a restore would take, which need not be one of the finder's moments. */
+/**
+ * Plans the last cut of a promotion. The cut ends exactly where a restore would, which need not be one of the MomentFinder's
+ * moments.
+ */
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";
@@ -13,10 +16,10 @@ import type { CutRequest } from "./cut-maker.ts";
 import { findLaterEntries, hasCommands, isNoExpiry } from "./later-entries.ts";
 import { describeBehind, type Poll, toPlan } from "./poll.ts";
 
-/** The standby takes all other moments before one of these ends a promotion. */
+/** These errors about the latest moment are deferred until the standby has applied all other moments. */
 const LATEST_PROBLEMS = ["ArchiveDamaged", "ClockWrong", "NothingRestorable"];
 
-/** Whether the choice is a cut of the backlog on the way to the end. */
+/** Whether `choice` is an intermediate cut, before the promotion's last one. */
 export async function isBeforeEnd(
   { log, signal }: Poll,
   choice: Choice | undefined,
@@ -28,7 +31,10 @@ export async function isBeforeEnd(
   return ends.every(({ position }, slot) => comparePositions(slots[slot]?.position ?? position, position) <= 0);
 }
 
-/** The place of a restore of the latest moment, if that has more than the choice. A problem of the archive is a value. */
+/**
+ * Returns the place at which a restore of the latest moment would end, if that is beyond `choice`.
+ * Problems of the archive are returned instead of thrown.
+ */
 export async function findLatest(
   poll: Poll,
   choice: Choice | undefined,
@@ -45,7 +51,8 @@ export async function findLatest(
         return place;
     }
     if (choice !== undefined) return undefined;
-    // A slot is beyond the last moment that all slots have, as after a cut by positions. Only such a cut can include it.
+    // A slot is past the last moment that all slots have, as can happen after a cut by positions.
+    // No cut by time can include that slot, so cut at the newest checkpoint's positions.
     const newest = (await log.end.read(call)).log;
     if (newest === undefined || !isComplete(newest.header) || finder.voids.isBehind(newest.header, positions)) {
       return finder.done === undefined ? new OperatingError("ArchiveBehind", describeBehind(poll)) : undefined;
@@ -57,19 +64,24 @@ export async function findLatest(
   }
 }
 
-/** The last cut of a promotion to a time or a backup. A slot may stay beyond it by entries that no client has written. */
+/**
+ * Plans the last cut of a promotion to a time or a backup. A slot may stay ahead of that moment, if none of its later entries is
+ * a client's write.
+ */
 export async function planEnd(poll: Poll, end: MomentPlace): Promise<Plan> {
   const { log, standing, finder, signal } = poll;
   const { ends } = end;
   const call = { signal };
-  // A position that is void, or on an older branch than the backup, is not beyond it. That slot is copied.
+  // Find the slots that may be past the end. A position that is voided, or on an older branch of the log than the backup, does
+  // not count. Such a slot is copied instead.
   const suspects = standing.positions.map((own, slot) => {
     const last = ends?.[slot]?.position;
     const isOther = own && last && (comparePositions(own, last) <= 0 || finder.voids.isVoid(slot, own));
     return isOther ? undefined : own;
   });
   const from = finder.firstKey ?? (await log.end.read(call)).log?.key ?? end.logKey;
-  // A time is meant to stop before a mistake, and that may have been an HDEL.
+  // For a promotion to a time, even an HDEL that looks like a field expiry counts as a write.
+  // It may be the mistake that the user wants to exclude.
   const isWanted = ends === undefined ? hasCommands : isNoExpiry;
   const later = await findLaterEntries(log, { positions: suspects, moment: end, from, isWanted }, call);
   if (later.wanted !== undefined)

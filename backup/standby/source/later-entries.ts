@@ -25,14 +25,14 @@ export interface LaterQuery {
   readonly moment: Pick<MomentPlace, "timeMs" | "ends">;
   /** The key of an object whose checkpoint is not before the positions. */
   readonly from: string;
-  /** Ends the search at the first such entry. */
+  /** The search ends at the first entry for which this returns true. */
   readonly isWanted?: (body: Buffer, header: EntryHeader) => boolean;
 }
 
 export interface LaterEntries {
-  /** Each slot's position without them. A slot that has none keeps its object. */
+  /** Each slot's position before its later entries. A slot without later entries keeps the identical position object. */
   readonly positions: Standing["positions"];
-  /** The latest time among them, or 0. */
+  /** The latest time of any later entry, or 0 if there is none. */
   readonly lastMs: number;
   readonly wanted?: { readonly slot: number; readonly timeMs: number };
 }
@@ -42,7 +42,11 @@ export function hasCommands(_: Buffer, { kind }: EntryHeader): boolean {
   return kind === KIND_COMMANDS;
 }
 
-/** A leader logs the expiry of a hash's fields as one HDEL, also in a read-only table. Below level 5 it has no mark. */
+/**
+ * Whether the entry has commands other than the expiry of hash fields.
+ * A leader logs such an expiry as one HDEL, even in a read-only table.
+ * Below feature level 5 the entry has no EXPIRY_MARK, so every lone HDEL counts as an expiry.
+ */
 export function isNoExpiry(buf: Buffer, header: EntryHeader): boolean {
   if (!hasCommands(buf, header)) return false;
   if (header.count !== 1 || isGrouped(buf)) return true;

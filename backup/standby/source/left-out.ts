@@ -1,4 +1,7 @@
-/** Finds the archived writes that a promotion to the latest moment lacks. A cut cannot pass a slot whose log ends early. */
+/**
+ * Finds the archived writes that a promotion to the latest moment leaves out.
+ * Such writes exist if one slot's log ends early, because no cut can go past that end.
+ */
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";
@@ -19,7 +22,7 @@ export interface LeftOutQuery {
   readonly newest: { readonly key: string; readonly header: LogHeader };
 }
 
-/** Says what is left out, and why. Undefined if the later entries are known to have no client's write. */
+/** Returns a message that says what is left out and why. Undefined if the later entries are known to have no client write. */
 export async function findLeftOut(log: SourceLog, query: LeftOutQuery, call: StoreCall): Promise<string | undefined> {
   const { reached, newest } = query;
   const { slots } = newest.header;

@@ -1,6 +1,7 @@
 /**
- * The log objects that a standby is about to use, as they are stored. An object is fetched whole while there is room, so its
- * header and its entries cost one request together. It remembers for a while which objects are damaged or missing.
+ * Caches the log objects that a standby is about to use, in their stored form.
+ * While there is room, an object is fetched whole, so that one request gets both its header and its entries.
+ * The cache also remembers for a while which objects are damaged or missing.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -12,10 +13,10 @@ import { parseStamp } from "../../archive/names.ts";
 import { type LogHeader, unpackLog, unpackLogHeader } from "../../archive/objects.ts";
 import type { ListedObject, ObjectStore, StoreCall } from "../../store/object-store.ts";
 
-/** Above the first size only headers are read ahead. Above the second the oldest objects are dropped. */
+/** Once the cache exceeds AHEAD_BYTES, only headers are read ahead. Above MAX_BYTES, the oldest objects are dropped. */
 const AHEAD_BYTES = 32 * 1024 * 1024;
 const MAX_BYTES = 64 * 1024 * 1024;
-/** What an object counts for beside its bytes. */
+/** The memory that is counted for each cached object in addition to its bytes. */
 const OVERHEAD_BYTES = 1024;
 const DAMAGE_MS = 60_000;
 const MAX_DAMAGED = 1024;
@@ -33,7 +34,7 @@ export class LogCache {
   readonly #slotCount: number;
   readonly #objects = new Map<string, Cached>();
   readonly #damaged = new Map<string, { readonly error: OperatingError; readonly untilMs: number }>();
-  /** It includes the objects that are being read ahead. */
+  /** The cache's size, including the objects that are being read ahead. */
   #sizeBytes = 0;
 
   constructor(slotCount: number, { store, clock }: { readonly store: ObjectStore; readonly clock: Clock }) {
@@ -67,7 +68,10 @@ export class LogCache {
     return header instanceof OperatingError ? undefined : header;
   }
 
-  /** @param keepsAfterMs an object with a later key stays, for the next cut. @throws OperatingError ArchiveDamaged */
+  /**
+   * @param keepsAfterMs the object is cached for the next cut if the time in its key is later than this.
+   * @throws OperatingError ArchiveDamaged
+   */
   async unpack(
     key: string,
     { keepsAfterMs, signal }: StoreCall & { readonly keepsAfterMs: number },
@@ -85,13 +89,13 @@ export class LogCache {
     throw unpacked;
   }
 
-  /** For an object whose checksums are right and whose entries are not. Returns the error to throw. */
+  /** Marks an object as damaged because its entries are invalid, although its checksums are right. Returns the error to throw. */
   reject(key: string, problem: string): OperatingError {
     this.badBodyCount++;
     return this.#markDamaged(key, damagedObject(key, problem));
   }
 
-  /** No entry is later than its object, so a standby at this time has all entries of the objects before it. */
+  /** Drops the objects before `timeMs`. A standby at that time has all their entries, because no entry is later than its object. */
   forgetBefore(timeMs: number): void {
     for (const key of this.#objects.keys()) if (timeOf(key) < timeMs) this.#drop(key);
   }

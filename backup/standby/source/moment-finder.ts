@@ -15,7 +15,7 @@ import { VoidRanges } from "./core/void-ranges.ts";
 import type { SourceLog } from "./source-log.ts";
 
 export class MomentFinder {
-  /** No earlier moment is found. */
+  /** The finder returns no moment before this time. */
   readonly startMs: number;
   voids: VoidRanges;
   /** The moment at which the standby is known to be, with all its slots. */
@@ -38,7 +38,7 @@ export class MomentFinder {
     log.restartAt(timeMs);
   }
 
-  /** The first object whose checkpoint is not before the standby. */
+  /** The key of the first log object whose checkpoint is not behind the standby. */
   get firstKey(): string | undefined {
     return this.#queue.firstKey;
   }
@@ -61,7 +61,7 @@ export class MomentFinder {
     this.#log.forgetBefore(moment.timeMs);
   }
 
-  /** Undefined if the range has no moment that the standby can go to or stay at. */
+  /** Chooses the moment of the next cut. Returns undefined if the range has no moment that the standby can go to or stay at. */
   async choose(range: Omit<MomentRange, "done">, call: StoreCall): Promise<Choice | undefined> {
     for (;;) {
       const choice = this.#queue.choose({ ...range, done: this.done });
@@ -81,7 +81,7 @@ export class MomentFinder {
     return isFull || (firstKey !== undefined && coveredMs >= timeMs && this.#readMs >= timeMs + LOG_MARGIN_MS);
   }
 
-  /** False at the end of the archive. */
+  /** Reads the next headers. Returns false at the end of the archive. */
   async #readMore(call: StoreCall): Promise<boolean> {
     if (this.#unread.length === 0) {
       if (this.#isAtEnd) return this.#readAgain();
@@ -100,7 +100,10 @@ export class MomentFinder {
     return true;
   }
 
-  /** A position that no object reaches, up to the newest, was archived before `startMs` and has been voided since. */
+  /**
+   * Restarts the reading once if no log object, up to the newest, reaches some slot's position.
+   * That position was archived before `startMs` and has been voided since. Returns whether it restarted.
+   */
   #readAgain(): boolean {
     const slots = this.voids.unreachedSlots;
     if (this.#hasReadAgain || slots.length === 0 || this.#queue.coveredMs < this.startMs) return false;

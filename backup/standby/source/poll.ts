@@ -1,4 +1,4 @@
-/** What one attempt at a plan works with, and the step that ends it: the cut to a place of the archive. */
+/** The inputs of one planning attempt, and the helpers that turn its cut into a Plan. */
 
 import type { MomentPlace } from "../../archive/core/named-place.ts";
 import type { Plan, Standing } from "../ports.ts";
@@ -17,13 +17,13 @@ export interface Poll {
   readonly signal: AbortSignal;
   readonly isPromotion: boolean;
   readonly limitMs: number;
-  /** The time or the backup of a promotion. */
+  /** Where a promotion to a time or a backup ends. Undefined for other goals. */
   readonly end: MomentPlace | undefined;
 }
 
 export const REACHED: Plan = { kind: "reached" };
 
-/** A cut that changes nothing is closed, and gives `reached`. */
+/** Converts a cut to a Plan. A cut that changes nothing is closed, and becomes `reached`. */
 export async function toPlan(made: MadeCut | Waiting, standing: Standing, isFinal: boolean): Promise<Plan> {
   if (made.kind === "waiting") return made;
   const { place, steps, close } = made;

@@ -15,7 +15,10 @@ import type { CutPlan, SlotStep } from "../ports.ts";
 import type { LogCache } from "./log-cache.ts";
 import type { Breaks, RouteStart } from "./routes.ts";
 
-/** A cut of a backlog, with the object by which it may exceed its limit. */
+/**
+ * A cut up to this size stays in memory. That suffices for a cut of CUT_BYTES, plus the one log object by which it may exceed
+ * that limit.
+ */
 const MEMORY_BYTES = 48 * 1024 * 1024;
 /** Before compression, a log object has up to about 8 MiB. */
 const LOGS_AHEAD = 4;
@@ -30,7 +33,7 @@ export interface CutJob {
 
 export type CutEntries = Pick<CutPlan, "steps" | "close">;
 
-/** These slots have the term and index of an entry on their chain, but another CRC. */
+/** The slots whose position has the term and index of an archived entry, but a different CRC. */
 export interface ForeignPositions {
   readonly foreignSlots: readonly number[];
 }

@@ -14,17 +14,17 @@ import type { StoreCall } from "../../store/object-store.ts";
 import type { SlotStep, Standing } from "../ports.ts";
 import type { SourceLog } from "./source-log.ts";
 
-/** Why the archive does not lead on from a slot's position. */
+/** The reason why the archived log does not continue from a slot's position. */
 export interface Break {
   readonly cause: NonNullable<SlotStep["copy"]>["cause"];
   /** For a gap, the last entry that is missing. */
   readonly missing?: LogPosition;
 }
 
-/** By slot. */
+/** Keyed by slot. */
 export type Breaks = ReadonlyMap<number, Break>;
 
-/** A slot's position in the standby has no `base`. */
+/** Where a slot's chain starts: at the base copy `base`, or without it at the slot's position in the standby. */
 export interface RouteStart extends ChainStart {
   readonly base?: StoredBase;
 }
@@ -77,14 +77,14 @@ async function walk(
   return { chains: chains && { ...chains, logs: chains.logs.filter(({ key }) => !laterKeys.has(key)) }, breaks };
 }
 
-/** The chains from the positions to the moment, or else all slots that need a copy. */
+/** Returns the chains from the standby's positions to the moment. If any slots need a copy, returns only their breaks. */
 export async function findRoute(
   log: SourceLog,
   { place, positions, breaks: known }: RouteQuery,
   call: StoreCall,
 ): Promise<Route> {
   const header = await log.cache.header(place.logKey, call);
-  // This spares a long walk while the source has not made the copy that a gap needs.
+  // Fail early if the source has not yet made a base copy after a known gap. That avoids a long walk.
   requireCopiesAfterGaps(place, header, known);
   const ends = endsOf(place, header);
   const breaks = new Map(known);
@@ -97,7 +97,7 @@ export async function findRoute(
 function requireCopiesAfterGaps(place: MomentPlace, { slots }: LogHeader, breaks: Breaks): void {
   const bare = [...breaks].filter(([slot, { missing }]) => {
     const { position, base } = slots[slot] as SlotCheckpoint;
-    // After a failover the chain may no longer lead through the missing entry.
+    // Require the same term, because after a failover the chain may no longer contain the missing entry.
     return missing?.term === position.term && base.index < missing.index && missing.index <= position.index;
   });
   if (bare.length > 0)

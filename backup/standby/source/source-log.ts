@@ -1,4 +1,4 @@
-/** The source's log objects: a listing that moves forwards with the standby, and is kept so that a walk back needs no request. */
+/** Lists the source's log objects as the standby advances. The listing is cached, so that walking backwards needs no request. */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import type { LogObjects } from "../../archive/backward-log.ts";
@@ -9,7 +9,10 @@ import type { ObjectStore, StoreCall } from "../../store/object-store.ts";
 import { ArchiveEnd } from "./archive-end.ts";
 import { LogCache } from "./log-cache.ts";
 
-/** With the objects that a listing repeats, this usually fits one page of S3. */
+/**
+ * The limit on new objects in one listing. Together with the already known objects that are listed again, they usually fit one
+ * page of S3.
+ */
 const NEW_OBJECTS = 600;
 const MAX_LISTED = 8192;
 
@@ -40,7 +43,7 @@ export class SourceLog implements LogObjects {
     this.#mark = { floorMs: timeMs, archivers: {} };
   }
 
-  /** Lists objects that it has not given before. */
+  /** Lists the next log objects that have not been returned before. */
   async listMore(call: StoreCall): Promise<{ readonly logs: ListedLog[]; readonly isAtEnd: boolean }> {
     const logs: ListedLog[] = [];
     for await (const log of this.#forward.listUnread(this.#mark, call)) if (logs.push(log) === NEW_OBJECTS) break;
@@ -52,7 +55,7 @@ export class SourceLog implements LogObjects {
     return { logs, isAtEnd };
   }
 
-  /** The standby has reached this time. */
+  /** Drops the cached objects and listings that a standby at this time no longer needs. */
   forgetBefore(timeMs: number): void {
     this.cache.forgetBefore(timeMs);
     const oldCount = this.#listed.findIndex((log) => log.timeMs >= timeMs - LOG_MARGIN_MS);

@@ -1,6 +1,7 @@
 /**
- * The moments ahead of a standby, each with the log object from which a restore of it starts, and the choice of the next one.
- * That object is the first whose windows have the moment, or a later one with entries up to it (docs/decisions/0058-restores-and-clocks.md).
+ * Queues the moments ahead of a standby, and chooses the moment of the next cut.
+ * Each moment comes with the log object from which its restore would start. That is normally the first object whose windows cover
+ * the moment. It is a later object if that one still has entries up to the moment (docs/decisions/0058-restores-and-clocks.md).
  */
 
 import { momentsOf } from "../../../archive/core/chain.ts";
@@ -8,10 +9,10 @@ import type { LogHeader } from "../../../archive/objects.ts";
 import type { ObjectNews } from "./void-ranges.ts";
 
 const CUT_BYTES = 32 * 1024 * 1024;
-/** What an object counts for beside its entries, so that a cut has at most 1,024 objects. */
+/** Each log object counts as this size in addition to its entries, so that a cut has at most 1,024 objects. */
 const OBJECT_BYTES = 32 * 1024;
 const MAX_MARKS = 4096;
-/** A cut inside an object's moments unpacks that object again, so it must advance at least this far. */
+/** The minimum advance of a cut that ends in the middle of a log object. Each such cut unpacks the object again. */
 const LEAST_STEP_MS = 1000;
 
 /** The moments that one log object adds. */
@@ -19,10 +20,10 @@ interface Mark {
   readonly logKey: string;
   readonly fromMs: number;
   readonly untilMs: number;
-  /** These two cover the objects since the mark before. */
+  /** `sizeBytes` and `followsBreak` cover all log objects since the previous mark. */
   readonly sizeBytes: number;
   readonly followsBreak: boolean;
-  /** It ends in entries that are known to be void, so the standby does not advance into it. */
+  /** True if the log object ends in entries that a failover has voided. The standby does not advance into its moments. */
   isVoid: boolean;
 }
 
@@ -37,7 +38,7 @@ export interface Choice extends CutMoment {
 }
 
 export interface MomentRange {
-  /** No earlier moment is chosen, whatever the limit. */
+  /** No moment before `floorMs` is chosen, even if `limitMs` is lower. */
   readonly floorMs: number;
   readonly limitMs: number;
   /** The moment at which the standby is known to be. */
@@ -49,7 +50,7 @@ export function isSameMoment(a: CutMoment, b: CutMoment | undefined): boolean {
 }
 
 export class MomentQueue {
-  /** The objects so far cover no later moment. */
+  /** The latest moment that the log objects taken so far cover. */
   coveredMs: number;
   #marks: Mark[] = [];
   #unmarked = { sizeBytes: 0, followsBreak: false };
@@ -66,13 +67,16 @@ export class MomentQueue {
     return this.#marks.length >= MAX_MARKS && this.#marks.filter(({ isVoid }) => !isVoid).length >= MAX_MARKS;
   }
 
-  /** @param news with `isBehind` if the standby is beyond the object's checkpoint. */
+  /**
+   * Queues the moments that a log object adds.
+   * @param news its `isBehind` is true if the standby is already past the object's checkpoint.
+   */
   take(logKey: string, header: LogHeader, news: ObjectNews & { readonly isBehind: boolean }): void {
     const unmarked = this.#unmarked;
     unmarked.sizeBytes += header.runs.reduce((sum, { sizeBytes }) => sum + sizeBytes, OBJECT_BYTES);
     unmarked.followsBreak ||= news.followsBreak;
     const window = header.windows.at(-1);
-    // A lagging archiver may bring earlier entries too, but those are void.
+    // Ignore an object of a lagging archiver. Any earlier entries that it adds were voided by a failover.
     if (window === undefined || window.untilMs < this.coveredMs) return;
     if (header.slots.some(({ sinceMs }) => sinceMs === 0)) return;
     const chainsMs = header.slots.reduce((most, { sinceMs }) => Math.max(most, sinceMs), window.fromMs);
@@ -85,7 +89,7 @@ export class MomentQueue {
     this.#unmarked = { sizeBytes: 0, followsBreak: false };
   }
 
-  /** The latest moment of the range, but one before a break in the log or the size limit of a cut. */
+  /** Returns the latest moment in the range. It stops earlier at a break in the log, or when the cut would exceed CUT_BYTES. */
   choose({ floorMs, limitMs, done }: MomentRange): Choice | undefined {
     let best: CutMoment | undefined;
     let sizeBytes = 0;
@@ -105,7 +109,7 @@ export class MomentQueue {
     return best && { ...best, hasMore: false };
   }
 
-  /** Returns whether that is news. */
+  /** Marks a log object as ending in voided entries. Returns false if it was already marked or is not queued. */
   markVoid(logKey: string): boolean {
     const mark = this.#marks.find((one) => one.logKey === logKey && !one.isVoid);
     if (mark !== undefined) mark.isVoid = true;
@@ -116,7 +120,7 @@ export class MomentQueue {
     this.#marks = this.#marks.filter((mark) => mark.logKey !== logKey);
   }
 
-  /** The standby has reached a moment of this object. */
+  /** Drops the marks before this log object. Call it when the standby has reached one of the object's moments. */
   forgetBefore(logKey: string): void {
     const at = this.#marks.findIndex((mark) => mark.logKey === logKey);
     if (at > 0) this.#marks.splice(0, at);

@@ -1,6 +1,7 @@
 /**
- * Remembers which positions the slots' trails have shown to be void, and judges the checkpoints of log objects by that.
- * The trails get no archiver's id, so only times make an entry void. A mistake would cost the standby a copy of the slot.
+ * Remembers which log positions a failover has voided, and checks the checkpoints of log objects against them.
+ * The SlotTrails get no archiver id, so they detect a rewind only by its time.
+ * This is cautious, because a false detection would make the standby copy the slot again.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -13,19 +14,22 @@ import type { Standing } from "../../ports.ts";
 
 const MAX_LOSSES_OF_SLOT = 64;
 
-/** The positions after `kept`, up to and with `last`, are void. */
+/** A failover has voided the positions after `kept`, up to and including `last`. */
 interface Loss {
   readonly kept: SlotPosition;
   readonly last: SlotPosition;
-  /** The new leader's time when the archive first showed that. */
+  /** The new leader's time when the archive first showed the failover. */
   readonly foundMs: number;
-  /** A checkpoint that has them is complete only up to an earlier time, unless they have come back. */
+  /**
+   * A checkpoint at one of these positions is void if its time is before `staleMs`.
+   * With a later time, the positions have become valid again.
+   */
   readonly staleMs: number;
 }
 
 /** What a log object adds to those before it. */
 export interface ObjectNews {
-  /** Entries before its runs were not seen. */
+  /** True if entries that precede the object's runs were never seen. */
   readonly followsBreak: boolean;
   /** The earliest time of its new entries, or Infinity. */
   readonly firstMs: number;
@@ -37,10 +41,10 @@ function includes({ kept, last }: Loss, position: SlotPosition): boolean {
 
 export class VoidRanges {
   readonly #trails: SlotTrail[];
-  /** By slot. */
+  /** The voided ranges, indexed by slot. */
   #losses: Loss[][];
 
-  /** @param knownMs for a slot, a time up to which its position is known to have been archived. */
+  /** @param knownMs by slot, a time by which the slot's position is known to have been archived. */
   constructor(positions: Standing["positions"], knownMs: ReadonlyMap<number, number>) {
     this.#trails = positions.map((end = { term: 0, index: 0, crc: 0 }, slot) => {
       const newestMs = knownMs.get(slot) ?? Number.POSITIVE_INFINITY;
@@ -64,7 +68,8 @@ export class VoidRanges {
       if (isNew && !this.#hasVoidEnd(slot, header.slots[slot] as SlotCheckpoint))
         firstMs = Math.min(firstMs, run.firstMs);
       if (previous.term === last.term) continue;
-      // A lagging archiver may still bring more of the old leader's entries, whose clock may have been ahead of the new one's.
+      // Add a margin to `staleMs`. A lagging archiver may still store entries of the old leader, whose clock may have been ahead
+      // of the new leader's.
       const times = { foundMs: run.firstMs, staleMs: run.firstMs + MAX_ARCHIVE_LEAD_MS };
       this.#add(slot, { kept: previous, last: { term: last.term - 1, index: Number.MAX_SAFE_INTEGER }, ...times });
     }
@@ -85,8 +90,9 @@ export class VoidRanges {
   }
 
   /**
-   * Whether the checkpoint is before a position. If it has lost that position in a failover, all its slots must be complete up to
-   * that failover. Otherwise one slot could still have its part of a transaction that another has lost.
+   * Whether the header's checkpoint is behind any of `positions`.
+   * If a failover has voided a position, the checkpoint counts as behind until all its slots are complete up to that failover.
+   * Otherwise one slot could still have its part of a transaction that another slot has lost.
    */
   isBehind({ slots }: LogHeader, positions: Standing["positions"]): boolean {
     const leastMs = slots.reduce((least, { timeMs }) => Math.min(least, timeMs), Number.POSITIVE_INFINITY);
@@ -98,7 +104,7 @@ export class VoidRanges {
     });
   }
 
-  /** The standby has reached a cut of this time. */
+  /** Drops the voided ranges that no longer matter once the standby has reached a cut of this time. */
   forgetBefore(timeMs: number): void {
     this.#losses = this.#losses.map((losses) => losses.filter(({ staleMs }) => staleMs >= timeMs));
   }
