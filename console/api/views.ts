@@ -44,24 +44,24 @@ export interface Health {
   readonly sentence: string;
 }
 
-/** What every view has. */
+/** The fields that all views have. */
 export interface Frame {
   readonly nowMs: number;
   readonly cluster: ClusterInfo;
-  /** Set while the managers do not answer. The rest of the view is then what they said last, or empty. */
+  /** Set while the managers do not answer. The rest of the view then shows their last answer, or is empty. */
   readonly outage: Outage | null;
-  /** What this cluster cannot show and why, such as latency before version 0.3.0. */
+  /** Notes that explain missing figures. For example, a cluster before version 0.3.0 reports no latency. */
   readonly limitations: readonly string[];
 }
 
 export interface ClusterInfo {
   readonly name: string;
-  /** For people: `local`, or the context and the namespace. */
+  /** Where the cluster runs, for display: `local`, or the Kubernetes context and namespace. */
   readonly place: string;
   readonly program: "pika" | "kubectl pika";
   readonly consoleVersion: string;
   readonly isReadOnly: boolean;
-  /** It is read-only because its user has only the read-only token. */
+  /** True if the console is read-only because its user has only the read-only token. */
   readonly hasReadOnlyToken?: boolean;
 }
 
@@ -76,14 +76,17 @@ export interface Problem {
   readonly severity: Severity;
   readonly title: string;
   readonly remedy: string;
-  /** The tables and nodes that cause it or suffer from it, at most 20 of each. */
+  /** The tables and nodes that cause the problem or are affected by it, at most 20 of each. */
   readonly tables: readonly string[];
   readonly nodes: readonly string[];
-  /** An action of the console that helps. */
+  /** A console action that helps to fix the problem. */
   readonly action?: Action;
 }
 
-/** Columns of equal length, oldest first, about one sample a second. A row of nulls marks a gap. */
+/**
+ * The time series for the charts: arrays of equal length, oldest first, with about one sample a second.
+ * A sample whose figures are all null marks a gap.
+ */
 export interface History {
   readonly timesMs: readonly number[];
   readonly opsPerSecond: readonly (number | null)[];
@@ -94,13 +97,13 @@ export interface History {
   readonly memoryBytes: readonly (number | null)[];
   /** For a table, this is its size. */
   readonly diskBytes: readonly (number | null)[];
-  /** Only tables have these three. `hitShare` is null while no key is read. */
+  /** Only tables have `clients`, `hitShare` and `evictionsPerSecond`. `hitShare` is null while no key is read. */
   readonly clients: readonly (number | null)[];
   readonly hitShare: readonly (number | null)[];
   readonly evictionsPerSecond: readonly (number | null)[];
 }
 
-/** `busy`: its main thread is blocked. `down`: most of its peers have lost it, or it sends no heartbeats. */
+/** `busy`: the node's main thread is blocked. `down`: most peers cannot reach the node, or it sends no heartbeats. */
 export type NodeCondition = "ready" | "starting" | "busy" | "down" | "unknown";
 
 export interface NodeView {
@@ -111,16 +114,16 @@ export interface NodeView {
   readonly machine: string | null;
   readonly zone: string | null;
   readonly condition: NodeCondition;
-  /** For a busy node, such as `blocked for 4 s by LTRIM on table orders`. */
+  /** Why the node is busy, such as `blocked for 4 s by LTRIM on table orders`. */
   readonly blockage: string | null;
   readonly isDraining: boolean;
-  /** It has handed over what it led, and leads nothing until that is undone or it restarts. */
+  /** True if the node has handed over its slots. It leads nothing until the hand-over is undone or the node restarts. */
   readonly areLeadersEvicted: boolean;
   readonly version: string;
   readonly engine: string | null;
   readonly leads: number;
   readonly replicas: number;
-  /** The commands that it executes. A node before 0.4.0 reports those of its own clients instead. */
+  /** The rate of commands that the node executes. Before 0.4.0, a node reports the commands of its own clients instead. */
   readonly opsPerSecond: number | null;
   readonly p99Ms: number | null;
   readonly clients: number | null;
@@ -128,7 +131,7 @@ export interface NodeView {
   /** A node before 0.4.0 includes mapped files, and reports no limit. */
   readonly memoryBytes: number | null;
   readonly memoryLimitBytes: number | null;
-  /** What its data take, and that plus what it may still write. */
+  /** `diskBytes` is the size of the node's data. `diskLimitBytes` adds the space that the node may still fill. */
   readonly diskBytes: number | null;
   readonly diskLimitBytes: number | null;
   /** Such as `full in 12 days`. Null if the disk is not filling, or if too little is known. */
@@ -140,7 +143,7 @@ export interface TableRow {
   readonly level: HealthLevel;
   /** A word or two: `ready`, `degraded`, `unavailable`, `full`, `throttled`, `restoring`, `waiting`, `filling`, `lagging`, `stalled`, `unknown`. */
   readonly state: string;
-  /** `asynchronous`, `consistent`, or `becoming` one of them. */
+  /** The replication mode: `asynchronous` or `consistent`. It has the prefix `becoming` while the mode changes. */
   readonly mode: string;
   /** False: anybody who reaches a node can log in as the table. */
   readonly hasPassword: boolean;
@@ -155,16 +158,16 @@ export interface TableRow {
   readonly lagEntries: number | null;
   /** `bytes` over `quota.maxBytes`; null without that limit. */
   readonly quotaShare: number | null;
-  /** How alarming `quotaShare` is. A cache is meant to stay at its limit. */
+  /** The severity with which `quotaShare` is shown. It is normal for a cache table to stay at its limit. */
   readonly quotaLevel: Severity;
-  /** Its share of the thread on the node where that is highest, from 0 to 1. null: not reported. */
+  /** The table's highest share of the command thread on any node, from 0 to 1. null: not reported. */
   readonly threadShare: number | null;
   readonly priority: "Low" | "Normal" | "High";
-  /** The modules that it names to clients. */
+  /** The Redis modules that the table advertises to clients. */
   readonly modules: readonly string[];
   /** Null for a table that takes writes. */
   readonly writes: "read-only" | "becoming read-only" | "becoming writable" | "standby" | null;
-  /** Null for a table that is no standby, and for a promoted one whose `replicaOf` was removed. */
+  /** Null if the table is not a standby. After a promotion, it becomes null once `replicaOf` is removed. */
   readonly standby: StandbyView | null;
   readonly movingSlots: number;
 }
@@ -174,9 +177,9 @@ export interface StandbyView {
   readonly state: string;
   /** The source's table and archive. Null if the managers do not know them. */
   readonly source: string | null;
-  /** The source's moment that the table has. Null while there is none. */
+  /** The point in time up to which the standby has the source's data. Null until it has reached one. */
   readonly reachedMs: number | null;
-  /** It includes the delay. */
+  /** How far the standby is behind its source, including `delaySeconds`. */
   readonly lagSeconds: number | null;
   readonly delaySeconds: number;
   readonly promotedMs: number | null;
@@ -196,7 +199,7 @@ export interface MoveView {
 
 export interface MovesView {
   readonly sentence: string;
-  /** These four are of the whole cluster. `percent` is 100 at rest. */
+  /** This field and the next three cover the whole cluster. `percent` is 100 when no move is running or pending. */
   readonly running: number;
   readonly pending: number;
   readonly percent: number;
@@ -211,9 +214,9 @@ export interface BackupView {
   /** The times that can be restored, oldest first. */
   readonly windows: readonly { readonly fromMs: number; readonly untilMs: number }[];
   readonly lastBaseCopyMs: number | null;
-  /** The last periodic check of the archive: `pending` before the first has finished, and null if they are off. */
+  /** The last periodic check of the archive. It is `pending` until the first check has finished, and null if checks are off. */
   readonly check: { readonly timeMs: number; readonly result: "Passed" | "Failed" } | "pending" | null;
-  /** While a table's base copy is being made. */
+  /** The progress of the table's base copy. Null unless one is being made. */
   readonly copy: { readonly doneSlots: number; readonly totalSlots: number } | null;
   /** The newest 20, newest first. */
   readonly named: readonly NamedBackupView[];
@@ -233,7 +236,7 @@ export interface Overview extends Frame {
   readonly problems: readonly Problem[];
   readonly epoch: number | null;
   readonly managers: readonly { readonly url: string; readonly isLeader: boolean }[];
-  /** Without retired ones, in the order of zone, machine and name. */
+  /** The nodes that are not retired, sorted by zone, machine and name. */
   readonly nodes: readonly NodeView[];
   readonly desiredNodes: number | null;
   /** In the order of their names. */
@@ -245,17 +248,17 @@ export interface Overview extends Frame {
   readonly history: History;
 }
 
-/** `degraded`: it has too few replicas in sync. `offline`: no leader serves it. */
+/** `degraded`: the slot has too few replicas in sync. `offline`: no leader serves the slot. */
 export type SlotState = "ok" | "moving" | "degraded" | "offline";
 
-/** Columns, indexed by slot. Nodes are indexes into `nodes`. */
+/** A table's slots, as arrays indexed by slot number. `leader` and `followers` hold indexes into `nodes`. */
 export interface SlotMap {
   readonly nodes: readonly string[];
-  /** -1: none. */
+  /** -1 if the slot has no leader. */
   readonly leader: readonly number[];
   readonly followers: readonly (readonly number[])[];
   readonly state: readonly SlotState[];
-  /** Each is null where the cluster does not report it. */
+  /** Each of these three arrays is null if the cluster does not report that figure. */
   readonly bytes: readonly number[] | null;
   readonly opsPerSecond: readonly number[] | null;
   readonly lagEntries: readonly number[] | null;
@@ -271,12 +274,12 @@ export interface ThreadShareView {
 export interface QuotaView {
   readonly maxBytes: number | null;
   readonly maxOpsPerSecond: number | null;
-  /** At each node. */
+  /** The limit applies to each node separately. */
   readonly maxConnections: number | null;
   readonly evictionPolicy: string;
   readonly usedBytes: number;
   readonly opsPerSecond: number | null;
-  /** Since each node started. */
+  /** The total of evicted keys. Each node counts from its last start. */
   readonly evictedKeys: number | null;
   readonly isFull: boolean;
   readonly isThrottled: boolean;
@@ -285,11 +288,11 @@ export interface QuotaView {
 export interface UserView {
   /** The name that AUTH takes. */
   readonly login: string;
-  /** False: ACL SETUSER created it. */
+  /** False if ACL SETUSER created the user. */
   readonly isDeclared: boolean;
-  /** As ACL LIST shows them, without passwords, and escaped like keys. null: not reported. */
+  /** The user's rules as ACL LIST shows them, without passwords. They are escaped like keys. null: not reported. */
   readonly rules: string | null;
-  /** It is switched on, and accepts any password. */
+  /** True if the user is enabled and accepts any password. */
   readonly isOpen: boolean;
 }
 
@@ -303,7 +306,7 @@ export interface SlowCommandView {
 }
 
 export interface KeyView {
-  /** Its first 256 bytes. `isCut` says that it has more. */
+  /** The first 256 bytes of the key. `isCut` is true if the key is longer. */
   readonly key: string;
   readonly isCut: boolean;
   readonly database: number;
@@ -311,7 +314,7 @@ export interface KeyView {
 }
 
 export interface HotKeyView extends KeyView {
-  /** Estimates from samples. `share` is of all uses of the table's keys, from 0 to 1. */
+  /** Both figures are estimated from samples. `share` is this key's fraction of the table's key accesses, from 0 to 1. */
   readonly opsPerSecond: number;
   readonly share: number;
 }
@@ -331,7 +334,7 @@ export interface RangeView {
   readonly keys: number | null;
   readonly bytes: number;
   readonly opsPerSecond: number;
-  /** The managers warn that it is far larger, or hotter, than the others. */
+  /** These two flags are set if the managers warn that the range is far larger, or hotter, than the other ranges. */
   readonly isTooLarge: boolean;
   readonly isTooHot: boolean;
 }
@@ -347,13 +350,13 @@ export interface IndexView {
 
 export interface RangesView {
   readonly distribution: "Hash" | "Range";
-  /** In the order of their keys; empty for a hash table. */
+  /** The ranges in key order. Empty if `distribution` is `Hash`. */
   readonly ranges: readonly RangeView[] | null;
   /** null for a table without ordered keys. */
   readonly index: IndexView | null;
 }
 
-/** `count` ranges, even in bytes or in keys. */
+/** Asks for split keys that divide a table into `count` ranges with about equal bytes or key counts. */
 export interface SplitRequest {
   readonly table: string;
   readonly count: number;
@@ -363,7 +366,7 @@ export interface SplitRequest {
 export interface SplitProposal {
   /** The shares are estimates, from 0 to 1. Empty if the data allow no split key; `notes` then says why. */
   readonly ranges: readonly { readonly firstKey: string; readonly keyShare: number; readonly byteShare: number }[];
-  /** A part of a PikaTable; null without ranges. */
+  /** A fragment of a PikaTable with the split keys. Null if `ranges` is empty. */
   readonly yaml: string | null;
   readonly sampledKeys: number;
   readonly totalKeys: number;
@@ -375,20 +378,20 @@ export interface TableView extends Frame {
   readonly health: Health;
   readonly problems: readonly Problem[];
   readonly nodes: readonly NodeView[];
-  /** null while the table is not placed, or the managers have not given its slots. */
+  /** null while the table is not placed, or the managers have not reported its slots. */
   readonly slots: SlotMap | null;
   readonly ranges: RangesView;
   readonly moves: MovesView | null;
   readonly quota: QuotaView | null;
-  /** By node, the highest first. */
+  /** The table's share of each node's command thread, highest first. */
   readonly threadShares: readonly ThreadShareView[];
   /** In the order of their logins. */
   readonly users: readonly UserView[];
-  /** Keys that reads look up, which distinguishes a table without reads from one whose hit rate is not reported. */
+  /** The rate of key lookups by read commands. It distinguishes a table without reads (0) from an unreported hit rate (null). */
   readonly lookupsPerSecond: number | null;
   /** null if the table is not archived. */
   readonly backup: BackupView | null;
-  /** Each is null where it is not known; `limitations` then says why. */
+  /** Each of these three lists is null if it is not known. `limitations` then says why. */
   readonly slowCommands: readonly SlowCommandView[] | null;
   readonly hotKeys: readonly HotKeyView[] | null;
   readonly largeKeys: readonly LargeKeyView[] | null;
@@ -402,7 +405,7 @@ export interface EventView {
   readonly kind: "failover" | "election" | "move" | "backup" | "node" | "table" | "other";
   readonly severity: Severity;
   readonly text: string;
-  /** The first few of the `tableCount` tables that it concerns. */
+  /** The first few of the `tableCount` tables that the event concerns. */
   readonly tables: readonly string[];
   readonly tableCount: number;
   readonly node: string | null;
@@ -413,7 +416,7 @@ export interface EventsView extends Frame {
   readonly events: readonly EventView[];
 }
 
-/** A node's slots of one table. A replica that is still being copied counts as followed. */
+/** How many slots of one table a node holds. A replica that is still being copied counts in `follows`. */
 export interface HoldingView {
   readonly table: string;
   readonly leads: number;
@@ -424,13 +427,13 @@ export interface HoldingView {
 
 export interface NodePageView extends Frame {
   readonly name: string;
-  /** null: it was retired, and only its events remain. */
+  /** null if the node was retired, and only its events remain. */
   readonly node: NodeView | null;
   readonly health: Health;
   readonly problems: readonly Problem[];
-  /** The 100 tables of which it has most replicas. null: not reported. */
+  /** The 100 tables with the most replicas on this node. null: not reported. */
   readonly holdings: readonly HoldingView[] | null;
-  /** By table, the highest first. null: not reported. */
+  /** Each table's share of this node's command thread, highest first. null: not reported. */
   readonly threadShares: readonly ThreadShareView[] | null;
   /** Newest first. null: not reported. */
   readonly events: readonly EventView[] | null;
@@ -438,7 +441,7 @@ export interface NodePageView extends Frame {
   readonly history: History | null;
 }
 
-/** `node` is a name. A backup without `tables` has all archived tables. */
+/** An action that the console can run. `node` is a node's name. A backup without `tables` covers all archived tables. */
 export type Action =
   | { readonly kind: "handOver" | "undoHandOver" | "drain" | "undoDrain"; readonly node: string }
   | { readonly kind: "rebalance" | "cancelMoves" }
@@ -450,13 +453,13 @@ export interface Preview {
   /** What will move where, one line each. */
   readonly steps: readonly string[];
   readonly warnings: readonly string[];
-  /** Why it cannot be done now. */
+  /** The reasons why the action cannot run now. */
   readonly blockers: readonly string[];
   /** The same action in a shell. */
   readonly command: string;
-  /** What to put in the manifests, instead or as well. */
+  /** A change to make in the manifests, instead of the action or in addition to it. */
   readonly manifest: Manifest | null;
-  /** Confirms exactly this preview, once. null if there is a blocker, or the console is read-only. */
+  /** A single-use token that confirms exactly this preview. null if there is a blocker, or the console is read-only. */
   readonly confirmation: string | null;
 }
 

@@ -1,4 +1,4 @@
-/** The page as a whole: who may see it, which view the address names, and the open dialog. */
+/** The page's root component. It checks for a session, and renders the view that the URL names and any open dialog. */
 
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
 import type { EventsView, NodePageView, Overview, TableView } from "../api/views.ts";
@@ -58,7 +58,7 @@ export function App() {
   useEffect(() => {
     document.title = [title, cluster, "Pika"].filter(Boolean).join(" · ");
   }, [title, cluster]);
-  // As after loading a new document, the keyboard and the screen reader start at the top of the new view.
+  // When the view changes, move the focus and scroll to the top, as a page load would. Keyboards and screen readers start there.
   useEffect(() => {
     if (shownPlace.current === place) return;
     shownPlace.current = place;

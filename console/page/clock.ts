@@ -1,6 +1,6 @@
 /** The page's only use of the browser's timers. Times that it shows come from the server. */
 
-/** @returns what cancels it. */
+/** Calls `run` after the delay. Returns a function that cancels the timer. */
 export function after(delayMs: number, run: () => void): () => void {
   const timer = setTimeout(run, delayMs);
   return () => clearTimeout(timer);

@@ -1,7 +1,7 @@
 /**
- * Previews and runs the console's actions, and writes the YAML for changes that it never makes itself.
- * Invariants: nothing changes without a confirmation. A confirmation is valid once, for one session, and only while a new
- * preview has no blocker and no effect that the confirmed one lacked.
+ * Previews and runs the console's actions, and writes the YAML for changes that the console never makes itself.
+ * Invariants: nothing changes without a confirmation. A confirmation is valid once, and for one session.
+ * A confirmed action is planned again before it runs. It is refused if the new plan has a blocker or an additional effect.
  */
 
 import { randomUUID } from "node:crypto";
@@ -33,13 +33,13 @@ export const PREVIEW_LIFE_MS = 5 * 60_000;
 const MAX_PREVIEWS = 64;
 
 export interface ConsoleTarget extends Target {
-  /** The PikaTable of a table. Without it, or without an answer, the resource is taken to have the table's name. */
+  /** Looks up a table's PikaTable. If the function is absent or finds none, the PikaTable is assumed to have the table's name. */
   readonly findResource?: ((table: string) => Promise<ResourceName | undefined>) | undefined;
 }
 
 interface Prepared {
   readonly plan: Plan;
-  /** Says what was done. */
+  /** Runs the action. Returns a message that says what was done. */
   readonly run: () => Promise<string>;
 }
 
@@ -65,7 +65,7 @@ export class Actions {
     this.#offers = new Tickets({ limit: MAX_PREVIEWS, lifeMs: PREVIEW_LIFE_MS }, deps.clock);
   }
 
-  /** @throws OperatingError of the managers. */
+  /** @throws OperatingError if a request to the managers fails. */
   async preview(action: Action, session: string): Promise<Preview> {
     const { plan } = await this.#prepare(action);
     const adapt = (text: string) => renderCommands(text, this.#target);
@@ -82,7 +82,7 @@ export class Actions {
     };
   }
 
-  /** @throws OperatingError `ReadOnly`, `PreviewExpired`, `PreviewOutdated`, or that of the managers. */
+  /** @throws OperatingError `ReadOnly`, `PreviewExpired`, `PreviewOutdated`, or an error from the managers. */
   async confirm(confirmation: string, session: string): Promise<Outcome> {
     if (this.#isReadOnly) {
       const remedy = this.#managers.isReadOnly ? "with the cluster secret" : "without --read-only";
@@ -105,7 +105,7 @@ export class Actions {
     }
   }
 
-  /** @throws OperatingError `BadRequest`, or that of the managers. */
+  /** @throws OperatingError `BadRequest`, or an error from the managers. */
   async writeManifest(change: ManifestChange): Promise<Manifest> {
     const target = this.#target;
     if (change.kind === "nodes") return writeNodeCount(change.count, target);
@@ -166,7 +166,7 @@ async function prepare(action: Action, situation: Situation): Promise<Prepared> 
   }
 }
 
-/** The step names the node by its id, so that it never reaches a replacement with the same name. */
+/** Prepares an action on a node. The action uses the node's id, so that it never affects a replacement with the same name. */
 async function prepareNodeAction(
   action: Extract<Action, { node: string }>,
   { managers, status, target }: Situation,

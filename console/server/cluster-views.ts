@@ -1,4 +1,7 @@
-/** Reads the managers when a tab asks, and puts the page's views together. Managers that do not answer are part of a view. */
+/**
+ * Builds the page's views. It queries the managers only when a browser tab requests a view.
+ * If the managers do not answer, the view reports the outage.
+ */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
@@ -35,11 +38,14 @@ import { viewProposal } from "./core/range-views.ts";
 import type { ClusterReplies, Snapshot, Target } from "./core/snapshot.ts";
 import { presentValueOf, type Reading, SharedRead } from "./shared-read.ts";
 
-/** These are a little under the page's own intervals, so that each of its polls gets a new answer. */
+/**
+ * How long the managers' answers are cached. The times are a little under the page's refresh intervals, so that each refresh gets
+ * a new answer.
+ */
 const LIVE_MS = 400;
 const STATE_MS = 900;
 const SAMPLES_MS = 2900;
-/** How many tables, and how many nodes, have their last answers kept. */
+/** The managers' answers are cached for at most this many tables, and this many nodes. */
 const MAX_WATCHED = 16;
 
 interface Replies extends ClusterReplies {
@@ -130,7 +136,7 @@ export class ClusterViews {
     if (snapshot === undefined) throw new OperatingError("ManagerUnavailable", frame().outage?.reason ?? "");
     const id = snapshot.nodes.find((node) => node.name === name)?.id;
     const events = timeline.last?.value.events;
-    // The managers forget a retired node sooner than its events.
+    // Check the events too, because the managers keep a retired node's events longer than the node's record.
     const isRetired =
       snapshot.retiredNames.includes(name) || events?.some(({ kind, node }) => kind === "NodeRetired" && node === name);
     if (id === undefined && !isRetired) throw new OperatingError("NotFound", `This cluster has no node ${name}.`);
@@ -157,13 +163,16 @@ export class ClusterViews {
     return { ...shown, limitations: [...shown.limitations, ...unstored], events: describeEvents(events, target) };
   }
 
-  /** After an action, so that the next view shows it. */
+  /** Expires the cached answers. Call it after an action, so that the next view shows the action's effect. */
   expire(): void {
     for (const read of [this.#replies, this.#events, this.#topology, ...this.#nodes.values()]) read.expire();
     for (const { slots } of this.#tables.values()) slots.expire();
   }
 
-  /** Every view passes through here, so the charts go on whichever view is open. */
+  /**
+   * Reads the cluster's state, and adds a sample to the charts' history.
+   * Every view calls this, so sampling continues whichever view is open.
+   */
   async #observe(): Promise<{ snapshot: (Snapshot & Replies) | undefined; frame: (...gaps: Gap[]) => Frame }> {
     const { target, cluster } = this.#options;
     const [replies, live] = await Promise.all([this.#replies.read(), this.#live.read()]);
@@ -201,7 +210,7 @@ function watch<T>(watched: Map<string, T>, key: string, create: () => T): T {
 
 async function askCluster(managers: ManagerClient): Promise<Replies> {
   const [status, nodes, tables] = await Promise.all([managers.status(), managers.nodes(), managers.tables()]);
-  // Listing the moves runs the planner, so it is left out at rest.
+  // Listing the moves runs the managers' planner, so skip that request if no move is running or pending.
   const isMoving = status.moves !== undefined && !isAtRest(status.moves);
   const [moves, backups] = await Promise.all([
     isMoving ? managers.moves().catch(ignoreSettling) : undefined,

@@ -1,7 +1,7 @@
 /**
- * The console's routes (console/api/views.ts) and the guards before them.
- * Invariants: no request from another origin passes. Without a session there are only the page's files, which hold no
- * data, and the exchange of a token.
+ * The console's HTTP routes (console/api/views.ts) and their guards.
+ * Invariants: every request from another origin is refused. Without a session, a client can only exchange a token and fetch the
+ * page's static files. Those files hold no cluster data.
  */
 
 import { extname } from "node:path";
@@ -35,10 +35,10 @@ export interface AppDeps {
   readonly page: ReadonlyMap<string, string>;
   readonly views: ClusterViews;
   readonly actions: Actions;
-  /** The new session; undefined if the token is not valid. */
+  /** Exchanges a token for a new session. Returns undefined if the token is not valid. */
   readonly openSession: (token: string) => string | undefined;
   readonly isSession: (session: string) => boolean;
-  /** For the terminal: what was done, and errors of the program. */
+  /** Prints a line in the console's terminal: an action's outcome, or an internal error. */
   readonly report: (line: string) => void;
 }
 
@@ -151,7 +151,7 @@ function refuseBody(): never {
   throw new OperatingError("TooLarge", `a request's body may have at most ${MAX_BODY_BYTES} bytes`);
 }
 
-/** A form of another site cannot send this content type. */
+/** Decodes a JSON body. It requires `application/json`, because an HTML form on another site cannot send that content type. */
 async function readBody<T>(context: Context, schema: ZodType<T>): Promise<T> {
   if (!/^application\/json\s*(;|$)/i.test(context.req.header("content-type") ?? ""))
     throw new OperatingError("BadRequest", "the body must be sent as application/json");
@@ -162,12 +162,13 @@ async function readBody<T>(context: Context, schema: ZodType<T>): Promise<T> {
 
 function refuse(error: Error, context: Context, { target, report }: AppDeps): Response {
   if (!(error instanceof OperatingError)) {
-    // A tab that is closed in the middle of a request is no fault.
+    // Do not report an aborted request. It only means that the tab was closed.
     if (!context.req.raw.signal.aborted) report(`error: ${error.stack ?? messageOf(error)}`);
     const text = "the console has failed: its terminal shows the error";
     return context.json({ code: "Internal", error: text } satisfies Refusal, 500);
   }
-  // The managers' codes must not pass for ours. A 401 of theirs would end the page's session.
+  // Report a manager's error as `Refused`, except for `NotFound`. The page must not mistake it for the console's own: a manager's
+  // 401 would end the page's session.
   const isOurs = error.data.status === undefined || error.code === "NotFound";
   const status = isOurs ? STATUSES.get(error.code) : undefined;
   const refusal: Refusal = { code: status ? error.code : "Refused", error: renderCommands(error.message, target) };

@@ -8,7 +8,7 @@ const ROOT = join(import.meta.dirname, "../..");
 const PAGE = join(ROOT, "console/page");
 const CHART_STYLES = join(ROOT, "node_modules/uplot/dist/uPlot.min.css");
 
-/** The texts of the page's files, by name. */
+/** Returns the contents of the page's files, by file name. */
 export async function buildPage(): Promise<Map<string, string>> {
   await using bundle = await rolldown({
     cwd: ROOT,

@@ -1,4 +1,4 @@
-/** The files of the page: those that `make build` wrote, or, in a checkout, a bundle that is made now. */
+/** Loads the page's files. A built program reads the output of `make build`. A source checkout bundles them at startup. */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { OperatingError } from "../../node/base/errors.ts";
 const BUILT_PAGE = join(import.meta.dirname, "../console");
 const IS_CHECKOUT = import.meta.filename.endsWith(".ts");
 
-/** The texts by name. @throws OperatingError `PageMissing`. */
+/** Returns the contents of the page's files, by file name. @throws OperatingError `PageMissing`. */
 export async function loadPage(): Promise<ReadonlyMap<string, string>> {
   if (IS_CHECKOUT) return await (await import("./page-build.ts")).buildPage();
   if (!existsSync(BUILT_PAGE))

@@ -17,7 +17,7 @@ import { loadPage } from "./page-files.ts";
 import { Tickets } from "./tickets.ts";
 
 export interface ConsoleOptions {
-  /** 0: any free one. */
+  /** 0 chooses any free port. */
   readonly port: number;
   readonly isReadOnly: boolean;
   readonly version: string;
@@ -25,14 +25,14 @@ export interface ConsoleOptions {
 }
 
 export interface ConsoleDeps {
-  /** The caller closes it. */
+  /** The caller must close this client. */
   readonly managers: ManagerClient;
   readonly output: Output;
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** Each line asks for a new link. Once it has ended, a new link is printed whenever one is used. */
+  /** The terminal's input. Each line prints a new link. After the input ends, using a link prints the next one. */
   readonly input: NodeJS.ReadableStream;
-  /** The page's files by name. Absent: the real ones. */
+  /** Overrides the page's files, by file name. By default, `loadPage` loads them. */
   readonly page?: ReadonlyMap<string, string>;
 }
 

@@ -1,21 +1,21 @@
 /**
- * One question to the managers, shared by all tabs.
- * Invariants: it is asked only when somebody reads, and never twice at once. A reader waits at most WAIT_MS from the
- * moment it was asked, and is never given an old answer without a failure beside it.
+ * A cached request to the managers, shared by all browser tabs.
+ * Invariants: the request is sent only on a read, and at most one is in flight.
+ * A reader waits at most WAIT_MS from the start of the request. A stale answer always comes with a `failure`.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../node/base/errors.ts";
 
 const WAIT_MS = 1500;
-/** While the managers are slow, an answer counts as present for this long. */
+/** While a slow request is in flight, the previous answer counts as current up to this age. */
 const STALE_MS = 5000;
 const MAX_PAUSE_MS = 1000;
 
 export interface Reading<T> {
   /** The last answer, and when it came, in ms since 1970. */
   readonly last: { readonly value: T; readonly atMs: number } | undefined;
-  /** Why there is no present answer. */
+  /** The reason why `last` is stale or missing. Undefined if it is current. */
   readonly failure: { readonly code: string | undefined; readonly message: string } | undefined;
 }
 
@@ -26,10 +26,10 @@ export class SharedRead<T> {
   #reading: Reading<T> = { last: undefined, failure: undefined };
   #answeredMs = Number.NEGATIVE_INFINITY;
   #dueMs = Number.NEGATIVE_INFINITY;
-  /** Set while the question is in flight. It resolves with the answer, or after WAIT_MS. */
+  /** Set while the request is in flight. It resolves when the request ends, or after WAIT_MS. */
   #waiting: Promise<void> | undefined;
 
-  /** @param intervalMs the least time from one question to the next. */
+  /** @param intervalMs the minimum time between two requests. */
   constructor(ask: () => Promise<T>, intervalMs: number, clock: Clock) {
     this.#ask = ask;
     this.#intervalMs = intervalMs;
@@ -46,7 +46,7 @@ export class SharedRead<T> {
     return { last, failure: { code: "ManagerUnavailable", message: "the managers have not answered yet" } };
   }
 
-  /** The next reader asks again, as after an action. */
+  /** Makes the next read send a new request, for example after an action. */
   expire(): void {
     this.#dueMs = Number.NEGATIVE_INFINITY;
   }
@@ -69,7 +69,8 @@ export class SharedRead<T> {
       const value = await this.#ask();
       this.#reading = { last: { value, atMs: this.#clock.wallMs() }, failure: undefined };
       this.#answeredMs = this.#clock.monotonicMs();
-      // A pause as long as the answer took keeps a large cluster's manager from working only for us.
+      // Pause for as long as the request took, up to MAX_PAUSE_MS. Otherwise the console could saturate a large cluster's
+      // manager.
       this.#dueMs = Math.max(this.#dueMs, this.#answeredMs + Math.min(this.#answeredMs - askedMs, MAX_PAUSE_MS));
     } catch (error) {
       this.#reading = { last: this.#reading.last, failure: { code: codeOf(error), message: messageOf(error) } };
@@ -77,7 +78,7 @@ export class SharedRead<T> {
   }
 }
 
-/** The answer, unless it is out of date. */
+/** Returns the last answer, or undefined if it is stale. */
 export function presentValueOf<T>({ last, failure }: Reading<T>): T | undefined {
   return failure === undefined ? last?.value : undefined;
 }

@@ -1,7 +1,7 @@
 /**
- * Random secrets that stand for a value: links, sessions and confirmations.
- * Invariants: at most `limit` are valid, and the least recently used goes first. They are looked up by their hash, so the
- * time of a look-up says nothing about a valid one.
+ * Tickets are random secrets that each map to a value. They serve as link tokens, sessions and confirmations.
+ * Invariants: at most `limit` tickets are valid, and the least recently used is evicted first.
+ * Tickets are looked up by their hash, so timing reveals nothing about a valid secret.
  */
 
 import { randomHex, sha256 } from "../../node/base/auth/mac.ts";
@@ -11,7 +11,7 @@ const SECRET_BYTES = 24;
 
 export interface TicketRules {
   readonly limit: number;
-  /** Absent: until the process ends. */
+  /** How long a ticket is valid. By default, it does not expire. */
   readonly lifeMs?: number;
 }
 
@@ -33,14 +33,14 @@ export class Tickets<T> {
     return secret;
   }
 
-  /** The ticket stays valid. */
+  /** Returns the value of a valid ticket, which stays valid. */
   find(secret: string): T | undefined {
     const entry = this.#remove(secret);
     if (entry !== undefined) this.#entries.set(sha256(secret), entry);
     return entry?.value;
   }
 
-  /** The ticket is used up. */
+  /** Returns the value of a valid ticket, and invalidates the ticket. */
   redeem(secret: string): T | undefined {
     return this.#remove(secret)?.value;
   }

@@ -8,7 +8,7 @@ import { DISCONNECTED, type Reply, request } from "../state/server.ts";
 import { ACTION_LABELS } from "./buttons.tsx";
 import { Dialog, Field, Snippet, useAnswer } from "./dialog.tsx";
 
-/** Such as `manual-20261227-093000`, in UTC. */
+/** Returns a default backup name with the time in UTC, such as `manual-20261227-093000`. */
 function suggestName(): string {
   const time = new Date(frame.peek()?.nowMs ?? 0).toISOString();
   return `manual-${time.slice(0, 19).replace(/[-:]/g, "").replace("T", "-")}`;

@@ -3,7 +3,7 @@
 import { signal } from "@preact/signals";
 import type { Action, ManifestChange, SplitRequest } from "../../api/views.ts";
 
-/** What the open dialog is about. */
+/** The subject of the open dialog, or null if no dialog is open. */
 export const asked = signal<
   { readonly action: Action } | { readonly change: ManifestChange } | { readonly request: SplitRequest } | null
 >(null);

@@ -1,4 +1,7 @@
-/** What the dialogs share. The browser's own modal dialog keeps the focus inside, and gives it back at the end. */
+/**
+ * The components that all dialogs share. They use the browser's native modal dialog, which traps the focus and restores it on
+ * closing.
+ */
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
@@ -13,7 +16,7 @@ const COPIED_MS = 2000;
 export function Dialog(props: {
   title: string;
   closeLabel: string;
-  /** While an action is in flight, closing would hide its outcome. */
+  /** True while an action is in flight. The dialog then cannot be closed, because that would hide the outcome. */
   isBusy?: boolean;
   button?: ComponentChildren;
   children: ComponentChildren;
@@ -21,7 +24,7 @@ export function Dialog(props: {
   const [ref, close] = [useRef<HTMLDialogElement>(null), useRef<HTMLButtonElement>(null)];
   const id = useId();
   useLayoutEffect(() => ref.current?.showModal(), []);
-  // The focus starts on what does no harm, and returns there when the confirming button goes.
+  // Focus a harmless control: the first input, or else the close button. Do so again when the confirm button disappears.
   useLayoutEffect(() => (ref.current?.querySelector("input") ?? close.current)?.focus(), [props.closeLabel]);
   const onClose = () => {
     asked.value = null;
@@ -52,12 +55,12 @@ export function Dialog(props: {
 }
 
 export interface Answer<T> {
-  /** The newest one. It may be for an earlier body. */
+  /** The newest reply. Unless `isCurrent` is true, it answers an earlier request. */
   readonly reply: Reply<T> | null;
   readonly isCurrent: boolean;
 }
 
-/** Posts a request that changes nothing, and again when the body or `attempt` changes. */
+/** Posts a read-only request and returns its reply. Posts again whenever `body` or `attempt` changes. */
 export function useAnswer<T>(path: string, body: object, attempt = 0): Answer<T> {
   const question = JSON.stringify([body, attempt]);
   const [answered, setAnswered] = useState<{ question: string; reply: Reply<T> } | null>(null);

@@ -1,4 +1,4 @@
-/** Which events the time line shows, and where. */
+/** Filters the events of the time line, and computes the positions of their marks. */
 
 import type { EventView, Severity } from "../../api/views.ts";
 import type { Params } from "./route.ts";
@@ -6,8 +6,9 @@ import type { Params } from "./route.ts";
 const URGENCY: Readonly<Record<Severity, number>> = { info: 0, warning: 1, error: 2 };
 
 /**
- * The parameters are `kind`, `table`, `node`, `q` for words of the text, and `level=problems`. An empty one keeps all.
- * An event that names only some of its tables may concern any table, so each table's filter keeps it.
+ * Returns the events that match the URL parameters `kind`, `table`, `node`, `q` (search words) and `level=problems`. An empty
+ * parameter matches every event. An event whose list of tables is truncated may concern any table, so it matches every `table`
+ * filter.
  */
 export function filterEvents(events: readonly EventView[], { kind, table, node, level, q = "" }: Params): EventView[] {
   const words = q.toLowerCase().split(/\s+/);
@@ -21,12 +22,12 @@ export function filterEvents(events: readonly EventView[], { kind, table, node, 
   );
 }
 
-/** Events that are too close in time to be drawn apart. */
+/** One mark on the time line. It stands for all events that are too close in time to be drawn apart. */
 export interface EventMark {
   /** From 0 at `fromMs` to 1 at `untilMs`. */
   readonly position: number;
   readonly count: number;
-  /** The most severe one, and of those the first in the list. */
+  /** The mark's most severe event. In a tie, the first in the list wins. */
   readonly event: EventView;
 }
 

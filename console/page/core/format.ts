@@ -1,9 +1,9 @@
-/** Figures and times as people read them. A figure that is not known is a dash, never a zero. */
+/** Formats figures and times for display. An unknown figure is shown as a dash, never as zero. */
 
 import { formatBytes as formatKnownBytes } from "../../../node/base/text/format-bytes.ts";
 
 const UNKNOWN = "–";
-/** Where there is room for words, they replace the dash. */
+/** The text for an unknown figure, where there is room for more than a dash. */
 export const NOT_REPORTED = "Not reported";
 const WHOLE = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 const SHORT = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
@@ -41,7 +41,7 @@ export function formatLatency(ms: number | null): string {
   return ms < 999.5 ? `${threeDigits(ms)} ms` : `${threeDigits(ms / 1000)} s`;
 }
 
-/** Rounds down, so that only what is complete or full reads 100%. */
+/** Formats a share as a percentage. It rounds down, so that 99.9% is not shown as 100%. */
 export function formatShare(share: number | null): string {
   if (share === null) return UNKNOWN;
   return share > 0 && share < 0.01 ? "<1%" : `${Math.floor(share * 100 + 1e-9)}%`;
@@ -54,7 +54,7 @@ export function formatSpan(ms: number): string {
   return seconds < 48 * 3600 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
 }
 
-/** This and the next three are in the browser's time zone. */
+/** This function and the next three use the browser's time zone. */
 export function formatClock(timeMs: number): string {
   return CLOCK.format(timeMs);
 }
@@ -83,7 +83,7 @@ export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-/** Arguments as one line. Quotes show where an argument with a space, or an empty one, ends. */
+/** Joins a command's arguments into one line. Quotes an argument that is empty or contains a space. */
 export function formatArguments(args: readonly string[]): string {
   return args.map((arg) => (arg === "" || (arg.includes(" ") && !/^".*"$/.test(arg)) ? `"${arg}"` : arg)).join(" ");
 }

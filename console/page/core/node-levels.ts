@@ -1,4 +1,4 @@
-/** How alarming a node's state and its use of resources are. */
+/** Maps a node's state, disk use and memory use to severities. */
 
 import type { HealthLevel, NodeCondition, NodeView, Severity } from "../../api/views.ts";
 
@@ -15,7 +15,7 @@ export function judgeDisk({ diskBytes, diskLimitBytes }: NodeView): Severity {
   return share < 0.8 ? "info" : share < 0.95 ? "warning" : "error";
 }
 
-/** A node sizes its cache to fill its memory, so the warning comes late, with the alert PikaNodeMemoryHigh. */
+/** Warns only above 95%, like the alert PikaNodeMemoryHigh. High use is normal, because a node sizes its cache to fill its memory. */
 export function judgeMemory({ memoryBytes, memoryLimitBytes }: NodeView): Severity {
   const share = memoryLimitBytes ? (memoryBytes ?? 0) / memoryLimitBytes : 0;
   return share <= 0.95 ? "info" : share < 1 ? "warning" : "error";

@@ -10,7 +10,7 @@ export type Route =
   | { readonly view: "table"; readonly table: string; readonly params: Params }
   | { readonly view: "node"; readonly node: string; readonly params: Params };
 
-/** Accepts any text. What names no view is `missing`. */
+/** Parses a URL fragment, and never throws. Returns the view `missing` if the fragment names no view. */
 export function parseRoute(fragment: string): Route {
   const [, path = "", query = ""] = /^#?\/?([^?]*)\??(.*)$/s.exec(fragment) ?? [];
   const params = Object.fromEntries(new URLSearchParams(query));
@@ -21,7 +21,7 @@ export function parseRoute(fragment: string): Route {
     if (kind === "tables") return { view: "table", table: decodeURIComponent(name), params };
     if (kind === "nodes") return { view: "node", node: decodeURIComponent(name), params };
   } catch {
-    // A broken escape names nothing.
+    // A name with invalid percent-encoding leads to the view `missing`.
   }
   return { view: "missing", params };
 }
@@ -50,7 +50,7 @@ export function eventsLink(params: Params): string {
   return printRoute({ view: "events", params });
 }
 
-/** A parameter as a whole number below `limit`, or null. */
+/** Parses a URL parameter as a whole number below `limit`. Returns null for any other text. */
 export function indexParam(text: string | undefined, limit: number): number | null {
   return text !== undefined && /^\d{1,9}$/.test(text) && Number(text) < limit ? Number(text) : null;
 }

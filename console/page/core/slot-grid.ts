@@ -6,7 +6,7 @@
 import type { SlotMap, SlotState } from "../../api/views.ts";
 
 export const SHADES = 6;
-/** A cell in which the node has no replica of that role. */
+/** The value of a cell whose node has no replica of the column's slots in the row's role (leader or follower). */
 export const EMPTY = -1;
 
 const BADNESS: Readonly<Record<SlotState, number>> = { ok: 0, moving: 1, degraded: 2, offline: 3 };
@@ -19,10 +19,10 @@ export interface SlotRange {
 
 export interface Lane {
   readonly node: string;
-  /** By column: the highest figure, or EMPTY. */
+  /** For each column, the highest figure among the slots that the node leads, or EMPTY. `follower` works the same way. */
   readonly leader: number[];
   readonly follower: number[];
-  /** In the whole table. */
+  /** `leads` and `follows` count slots in the whole table, not only in the visible range. */
   leads: number;
   follows: number;
 }
@@ -31,7 +31,7 @@ export interface SlotGrid {
   readonly range: SlotRange;
   readonly slotsPerColumn: number;
   readonly states: readonly SlotState[];
-  /** Only nodes that hold some of the table. */
+  /** One lane for each node that has a replica of the table. */
   readonly lanes: readonly Lane[];
   /** The highest value of the whole table, so that a shade means the same at each zoom. */
   readonly highest: number;
@@ -45,12 +45,12 @@ export interface Viewport {
   readonly slot: number;
 }
 
-/** A power of two, so that the columns of one zoom are whole ranges of the next. */
+/** Returns a power of two, so that a column's boundaries line up with the visible range of the next zoom level. */
 function slotsPerColumnOf(slotCount: number, maxColumns: number): number {
   return 2 ** Math.max(0, Math.ceil(Math.log2(slotCount / maxColumns)));
 }
 
-/** The slots in view. Each zoom opens the column of `slot`, with as many of its neighbours as fit. */
+/** Returns the slots in view. Each zoom level narrows the view to the column of `slot` and as many neighbours as fit. */
 export function visibleRange({ slotCount, maxColumns, zoom, slot }: Viewport): SlotRange {
   let range = { first: 0, end: slotCount };
   for (let level = 0; level < zoom && range.end - range.first > maxColumns; level++) {
@@ -61,7 +61,7 @@ export function visibleRange({ slotCount, maxColumns, zoom, slot }: Viewport): S
   return range;
 }
 
-/** @param figures by slot; null shades all cells alike. */
+/** @param figures the value that shades each slot, indexed by slot. With null, all cells get the same shade. */
 export function buildGrid(map: SlotMap, figures: readonly number[] | null, viewport: Viewport): SlotGrid {
   const range = visibleRange(viewport);
   const slotsPerColumn = slotsPerColumnOf(range.end - range.first, viewport.maxColumns);
@@ -102,7 +102,7 @@ export function slotsOfColumn(grid: SlotGrid, column: number): SlotRange {
   return { first, end: Math.min(first + grid.slotsPerColumn, grid.range.end) };
 }
 
-/** From 0 to SHADES - 1, in equal steps. */
+/** Maps a figure linearly to a shade from 0 to SHADES - 1. */
 export function shadeOf(figure: number, highest: number): number {
   return highest <= 0 ? 0 : Math.min(SHADES - 1, Math.floor((figure / highest) * SHADES));
 }
@@ -130,7 +130,10 @@ export function countStates(map: SlotMap, { first, end }: SlotRange): Record<Slo
   return counts;
 }
 
-/** The slot that a key leads to from `slot`, or null for a key that does not move. It may lie outside the view. */
+/**
+ * Returns the slot that a key press selects, starting from `slot`. That slot may be outside the view.
+ * Returns null if `key` is not a navigation key.
+ */
 export function stepSlot(
   key: string,
   slot: number,

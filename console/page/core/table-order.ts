@@ -24,7 +24,7 @@ export interface TableOrder {
   readonly isReversed: boolean;
 }
 
-/** Reads `bytes` or `-bytes`. The default puts tables with problems first. */
+/** Parses a sort parameter such as `bytes`, or `-bytes` for the reverse. The default puts tables with problems first. */
 export function parseOrder(text = ""): TableOrder {
   const key = text.replace(/^-/, "");
   const isKnown = key === "name" || Object.hasOwn(FIGURES, key);
@@ -45,7 +45,7 @@ export function sortTables(rows: readonly TableRow[], { key, isReversed }: Table
   });
 }
 
-/** Keeps the tables whose name, state, mode or mark `no password` contains each word of the query. */
+/** Returns the tables that match every word of the query. It searches the name, state, mode and the label `no password`. */
 export function filterTables(rows: readonly TableRow[], query: string): TableRow[] {
   const words = query.toLowerCase().split(/\s+/);
   return rows.filter(({ name, state, mode, hasPassword }) => {

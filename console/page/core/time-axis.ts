@@ -2,7 +2,7 @@
 
 import { formatClock, formatDate } from "./format.ts";
 
-/** A digit of the widest usual font, at the axes' size of 11 px. */
+/** The width of a digit in the widest common font, at the axes' font size of 11 px. */
 export const CHARACTER_PIXELS = 7;
 const GAP_PIXELS = 12;
 const MINUTE_MS = 60_000;
@@ -24,7 +24,7 @@ export interface TimeAxis {
 export interface TimeLabel {
   readonly atMs: number;
   readonly text: string;
-  /** Where its centre is, from 0 at `fromMs` to 1 at `untilMs`. */
+  /** The position of the label's centre, from 0 at `fromMs` to 1 at `untilMs`. */
   readonly position: number;
 }
 

@@ -36,7 +36,7 @@ export function EventList({ events, nowMs }: { events: readonly EventView[]; now
 }
 
 function EventRow({ event, nowMs }: { event: EventView; nowMs: number }) {
-  // A planned change of leader shares the lane of failovers, and is no problem.
+  // A planned hand-over also has the kind `failover`. Its severity `info` distinguishes it from a real failover.
   const isHandOver = event.kind === "failover" && event.severity === "info";
   return (
     <li class={`level-${event.severity}`}>

@@ -86,7 +86,7 @@ function Filters({ events }: { events: readonly EventView[] }) {
   );
 }
 
-/** Shows when things happened together. It repeats the list, so screen readers skip it. */
+/** Plots the events on a time axis, to show which ones coincided. Screen readers skip it, because it repeats the list. */
 function Strip({ events, fromMs, untilMs }: { events: readonly EventView[]; fromMs: number; untilMs: number }) {
   const [ref, width] = useWidth();
   const labels = listTimeLabels({ fromMs, untilMs, widthPixels: width, endPixels: NOW_PIXELS });

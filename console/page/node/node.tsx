@@ -14,7 +14,7 @@ import { ThreadShares } from "../parts/thread-shares.tsx";
 import { NodeActions } from "./node-actions.tsx";
 
 const PAGE_SIZE = 10;
-/** The managers list no more tables of a node. */
+/** The managers list at most this many tables for one node. */
 const MAX_HOLDINGS = 100;
 
 export function NodePage({ view }: { view: NodePageView }) {

@@ -1,4 +1,4 @@
-/** The nodes, grouped by zone and machine, so that what fails together stands together. */
+/** The list of nodes. It groups them by zone and machine, so that the nodes of a failure domain are adjacent. */
 
 import type { ComponentChildren } from "preact";
 import type { NodeView, Severity } from "../../api/views.ts";

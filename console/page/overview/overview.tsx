@@ -1,4 +1,4 @@
-/** The first view: what is wrong, and which node or table causes it. */
+/** The overview page. It shows the cluster's problems, and which node or table causes each. */
 
 import type { Overview } from "../../api/views.ts";
 import { ActionButton } from "../actions/buttons.tsx";
@@ -22,7 +22,7 @@ function factsOf({ nodes, tables, managers }: Overview): string[] {
 }
 
 export function OverviewPage({ view }: { view: Overview }) {
-  // Empty lists would claim that the cluster has no nodes and no tables.
+  // If the managers have never answered, show only the health. Empty lists would suggest a cluster without nodes or tables.
   if (view.outage?.lastAnswerMs === null)
     return <HealthPanel health={view.health} problems={[]} facts={[]} tools={null} />;
   const tools = (

@@ -1,4 +1,4 @@
-/** The tables, to sort and to filter. Those with problems come first. */
+/** The list of tables, with sorting and a filter. By default, tables with problems come first. */
 
 import type { TableRow } from "../../api/views.ts";
 import { countOf, formatBytes, formatCount, formatLatency, formatShare, formatWhole } from "../core/format.ts";

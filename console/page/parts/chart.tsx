@@ -1,4 +1,7 @@
-/** One live chart. uPlot draws only the canvas; the figures above it are those under the pointer, or the latest. */
+/**
+ * One live chart. uPlot draws only the canvas. The figures above the canvas show the sample under the pointer, or else the latest
+ * sample.
+ */
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
@@ -11,7 +14,7 @@ const HEIGHT = 116;
 const LEAST_SPAN_SECONDS = 60;
 const VALUE_AXIS_PIXELS = 62;
 const RIGHT_PIXELS = 4;
-/** The distances between grid lines. Others would give labels that round to the same text. */
+/** The allowed distances between grid lines, for each scale. Other distances could give two labels the same rounded text. */
 const STEPS = {
   bytes: Array.from({ length: 60 }, (_, power) => 2 ** power),
   whole: Array.from({ length: 10 }, (_, power) => [1, 2, 5].map((digit) => digit * 10 ** power)).flat(),
@@ -21,19 +24,19 @@ const STEPS = {
 export interface Series {
   readonly label: string;
   readonly values: readonly (number | null)[];
-  /** A color of the style sheet. */
+  /** The name of a CSS color variable, without the leading `--`. */
   readonly color: string;
 }
 
 export interface ChartProps {
   readonly title: string;
   readonly timesMs: readonly number[];
-  /** The first is solid and filled, and the second is dashed. */
+  /** The first series is drawn solid and filled, and the second dashed. */
   readonly series: readonly [Series] | readonly [Series, Series];
   readonly format: (value: number | null) => string;
-  /** A `share` goes from 0 to 1. */
+  /** The kind of value axis. The `share` axis goes from 0 to 1. */
   readonly scale?: keyof typeof STEPS;
-  /** Why the sample at that index has no figure; undefined if it was not reported. */
+  /** Returns the text to show when the sample at `index` is null. With undefined, the chart shows "Not reported". */
   readonly whenNull?: (index: number) => string | undefined;
 }
 

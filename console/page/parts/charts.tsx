@@ -32,7 +32,7 @@ export function Charts({ history, scope }: { history: History; scope: "cluster" 
         title={scope === "node" ? "Latency of its clients" : "Latency"}
         timesMs={timesMs}
         format={formatLatency}
-        // Errors are counted wherever latency is.
+        // Errors and latency are reported together. So a sample with an error rate but no latency had no commands.
         whenNull={(index) => (history.errorsPerSecond[index] === null ? undefined : "No commands")}
         series={[
           { label: "p99", values: history.p99Ms, color: "violet" },
@@ -70,7 +70,7 @@ export function UsageCharts({ view: { history, lookupsPerSecond } }: { view: Tab
         timesMs={timesMs}
         format={formatCount}
         scale="whole"
-        // A rate needs an earlier sample, and every sample has the table's size.
+        // A rate needs a previous sample. Every sample has `diskBytes`, so that field shows whether there was one.
         whenNull={(index) => (typeof history.diskBytes[index - 1] === "number" ? undefined : "Measuring…")}
         series={[{ label: "keys/s", values: history.evictionsPerSecond, color: "teal" }]}
       />

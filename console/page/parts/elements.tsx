@@ -51,14 +51,17 @@ export function Notice({ level, children }: Parent & { level: Severity | "ok" })
   );
 }
 
-/** A sentence of the server, in which backticks mark a command. Keys and arguments never go through it. */
+/** Renders a message from the server, in which backticks mark a command. Never use it for users' keys or arguments. */
 export function Prose({ text }: { text: string }) {
   return (
     <>{text.split(/`([^`]+)`/).map((part, index) => (index % 2 === 1 ? <code key={index}>{part}</code> : part))}</>
   );
 }
 
-/** What a user wrote. Long text is cut after two lines. Its title and a selection have all of it. */
+/**
+ * Renders user data, such as a key, literally. Long text is clipped after two lines, but the tooltip and a copied selection have
+ * all of it.
+ */
 export function Verbatim({ text }: { text: string }) {
   return (
     <code class="verbatim" title={text}>
@@ -76,7 +79,7 @@ export function Empty({ title, children }: Partial<Parent> & { title: string }) 
   );
 }
 
-/** A bar beside a figure that says the same. */
+/** A bar that illustrates the figure beside it. Screen readers skip the bar. */
 export function Bar({ share, level = "info" }: { share: number; level?: Severity }) {
   return (
     <span class={`bar level-${level}`} aria-hidden="true">

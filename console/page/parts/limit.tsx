@@ -10,7 +10,7 @@ export function Limit(props: {
   limit: number | null;
   level: Severity;
   format: (value: number) => string;
-  /** What a `limit` of null means. */
+  /** The text to show when `limit` is null. */
   withoutLimit: string;
 }) {
   const { used, limit, format } = props;

@@ -1,4 +1,4 @@
-/** A polled view, or what stands in its place while it loads or cannot be had. */
+/** Polls a view and renders it. Shows a placeholder while the view loads, and an error if loading fails. */
 
 import type { ComponentChildren } from "preact";
 import type { Frame } from "../../api/views.ts";

@@ -10,13 +10,13 @@ export interface Pages<T> {
   readonly pager: ComponentChildren;
 }
 
-/** @param subject what the list is of. When that changes, as with a filter, the first page is shown again. */
+/** @param subject identifies the list's contents, such as its filter. When it changes, the list returns to its first page. */
 export function usePages<T>(items: readonly T[], size: number, subject = ""): Pages<T> {
   const [chosen, choose] = useState({ page: 0, subject });
   const last = Math.max(0, Math.ceil(items.length / size) - 1);
   const page = chosen.subject === subject ? Math.min(chosen.page, last) : 0;
   const shown = items.slice(page * size, (page + 1) * size);
-  // A disabled button would lose the focus.
+  // Use `aria-disabled`, because a button with `disabled` would lose the focus.
   const button = (label: string, to: number) => (
     <button
       type="button"

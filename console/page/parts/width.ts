@@ -1,4 +1,4 @@
-/** The width of an element, for what is drawn on a canvas. */
+/** A hook that tracks an element's width, for sizing a canvas. */
 
 import type { RefObject } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";

@@ -1,11 +1,11 @@
-/** The address bar as a signal. A token is taken out of it at once, so that no copied link has one. */
+/** Exposes the page's URL as a signal. A login token is removed from the URL at once, so that no copied link contains it. */
 
 import { signal } from "@preact/signals";
 import { after } from "../clock.ts";
 import { type Params, parseRoute, printRoute, type Route } from "../core/route.ts";
 import { openSession } from "./server.ts";
 
-/** Browsers refuse a page that rewrites its address as fast as a key repeats. */
+/** URL updates are debounced by this delay. Browsers reject updates that come as fast as a held key repeats. */
 const WRITE_DELAY_MS = 150;
 
 export const route = signal<Route>(parseRoute(""));

@@ -19,7 +19,7 @@ export interface Polled<T> {
   readonly refusal: Refusal | null;
 }
 
-/** A component that changes the path must also change its key, or it shows the old view meanwhile. */
+/** Polls `path`. If the path changes, the component must get a new `key`. Otherwise it shows the old view until the next reply. */
 export function usePolled<T extends Frame>(path: string): Polled<T> {
   const [polled, setPolled] = useState<Polled<T>>({ view: null, refusal: null });
   useEffect(() => {

@@ -6,7 +6,7 @@ import { readStored, store } from "./stored.ts";
 
 const TIMEOUTS_MS = { GET: 8000, POST: 60_000 };
 
-/** The server gave no answer. No reply has this code. */
+/** The refusal code for a request that got no answer. The server never sends this code. */
 export const DISCONNECTED = "Disconnected";
 
 export type Reply<T> = { readonly value: T; readonly refusal?: undefined } | { readonly refusal: Refusal };
@@ -17,7 +17,7 @@ export const access = signal<Access>("checking");
 
 let session = readStored("session");
 
-/** A POST if it has a body. It never throws. */
+/** Sends a POST if there is a body, and a GET otherwise. Never throws: a failure is returned as a refusal. */
 export async function request<T>(path: string, body?: object): Promise<Reply<T>> {
   const method = body === undefined ? "GET" : "POST";
   const headers = new Headers(session === null ? {} : { Authorization: `Bearer ${session}` });
@@ -35,7 +35,7 @@ export async function request<T>(path: string, body?: object): Promise<Reply<T>>
   }
 }
 
-/** Exchanges the link's token for a session. A browser that already has one may open the link again. */
+/** Exchanges the link's token for a session. A used link still works in a browser that has a valid session. */
 export async function openSession(token: string | null): Promise<void> {
   if (token === null) {
     access.value = session === null ? "noSession" : "granted";

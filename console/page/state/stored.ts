@@ -1,4 +1,4 @@
-/** What outlives a reload. Storage belongs to the origin, port included, which a cookie would not. */
+/** Keeps values across reloads in localStorage. Unlike a cookie, localStorage is not shared with other ports of the host. */
 
 type Name = "session" | "theme";
 
@@ -14,6 +14,6 @@ export function store(name: Name, value: string): void {
   try {
     localStorage.setItem(`pika.${name}`, value);
   } catch {
-    // A browser that forbids storage keeps the value until the next reload.
+    // The browser forbids storage. The caller's copy in memory still lasts until the next reload.
   }
 }

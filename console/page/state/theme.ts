@@ -9,7 +9,7 @@ type Theme = (typeof THEMES)[number];
 export const theme = signal<Theme>(THEMES.find((name) => name === readStored("theme")) ?? "system");
 const prefersDark = signal(false);
 
-/** A canvas reads it, in order to be painted again when it changes. */
+/** The color scheme in effect. Canvas components read this signal, so that they repaint when it changes. */
 export const scheme = computed(() => (theme.value === "system" ? (prefersDark.value ? "dark" : "light") : theme.value));
 
 export function followTheme(): void {
@@ -24,7 +24,7 @@ export function followTheme(): void {
   });
 }
 
-/** The present value of one of the style sheet's colors, for a canvas. */
+/** Returns the current value of a CSS color variable, for painting on a canvas. */
 export function colorOf(name: string): string {
   const probe = document.body.appendChild(document.createElement("span"));
   probe.style.color = `var(--${name})`;

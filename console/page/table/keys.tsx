@@ -1,4 +1,4 @@
-/** A table's hottest and largest keys, and its slow commands. Keys and arguments are only ever text nodes. */
+/** A table's hottest and largest keys, and its slow commands. Keys and arguments are rendered only as text, never as HTML. */
 
 import type { ComponentChildren } from "preact";
 import type { HotKeyView, KeyView, LargeKeyView, SlowCommandView } from "../../api/views.ts";
@@ -16,7 +16,7 @@ function Listing<T>(props: {
   /** null: not known. */
   items: readonly T[] | null;
   whenEmpty: string;
-  /** Each is a heading and its class. */
+  /** The heading and the CSS class of each column. */
   columns: readonly (readonly [string, string])[];
   children: (item: T) => ComponentChildren;
 }) {

@@ -21,7 +21,7 @@ export function sizesOf(grid: SlotGrid): LaneSizes {
   return { marks, leader, follower, lane, total: marks + grid.lanes.length * lane - gap };
 }
 
-/** In a box of 10 by 10. The legend draws the same shapes. */
+/** The mark of each slot state, as an SVG path in a box of 10 by 10. The legend draws the same shapes. */
 export const MARKS: Readonly<Record<Exclude<SlotState, "ok">, { readonly path: string; readonly color: string }>> = {
   offline: { path: "M2 0l3 3 3-3 2 2-3 3 3 3-2 2-3-3-3 3-2-2 3-3-3-3z", color: "error" },
   degraded: { path: "M5 0l5 10H0z", color: "warning-fill" },

@@ -1,4 +1,4 @@
-/** Split keys that would divide a table evenly, as YAML to copy. The nodes draw a sample only while this dialog asks. */
+/** The dialog that proposes split keys to divide a table evenly, as YAML to copy. The nodes sample their keys only on request. */
 
 import { useState } from "preact/hooks";
 import type { SplitProposal, SplitRequest } from "../../api/views.ts";

@@ -1,4 +1,4 @@
-/** A table's ranges and the state of its ordered index. Bounds are users' keys, and are only ever text nodes. */
+/** A table's ranges and the state of its ordered index. Range bounds are users' keys, so they are rendered only as text. */
 
 import type { IndexView, RangesView, RangeView } from "../../api/views.ts";
 import { ProposalButton } from "../actions/buttons.tsx";
@@ -107,7 +107,7 @@ function RangeList({ ranges }: { ranges: readonly RangeView[] }) {
   );
 }
 
-/** @param props.open the text for a range that has no such bound. */
+/** The table cell for one bound of a range. It shows the text `open` if the range is unbounded on that side. */
 export function Bound({ text, open, label }: { text: string | null; open: string; label?: string }) {
   return (
     <td class="bound" data-label={label}>
@@ -116,7 +116,7 @@ export function Bound({ text, open, label }: { text: string | null; open: string
   );
 }
 
-/** The bar compares the figure with the highest of the table. */
+/** A table cell with one range's figure. Its bar is relative to the highest figure of all ranges. */
 function Figure({
   label,
   text,

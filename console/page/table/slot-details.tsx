@@ -1,4 +1,4 @@
-/** What one slot, or one range of slots, holds and where it lives. */
+/** The details panel for a slot or a range of slots: state, size, load, lag and nodes. */
 
 import type { SlotMap } from "../../api/views.ts";
 import { formatBytes, formatEntries, formatRate, formatWhole } from "../core/format.ts";
@@ -12,10 +12,10 @@ export function nameRange({ first, end }: SlotRange): string {
   return end - first === 1 ? `Slot ${first}` : `Slots ${first}–${end - 1}`;
 }
 
-/** A name and its value. A list holds node names. */
+/** One line of the details panel. If the value is an array, it holds node names. */
 type RangeFact = [name: string, value: string | readonly string[]];
 
-/** The facts for the panel and for a screen reader. */
+/** Returns the facts about a range of slots, for the details panel and for screen readers. */
 export function describeRange(map: SlotMap, range: SlotRange): RangeFact[] {
   const isOne = range.end - range.first === 1;
   const figure = (figures: readonly number[] | null, format: (value: number | null) => string) =>

@@ -16,7 +16,7 @@ import { paintSlots, sizesOf } from "./paint-slots.ts";
 import { describeRange, nameRange, SlotDetails } from "./slot-details.tsx";
 import { LaneLabels, SlotAxis, SlotLegend } from "./slot-legend.tsx";
 
-/** More than any table needs to show single slots. */
+/** A zoom level that is high enough to show single slots in any table. */
 const FULL_ZOOM = 9;
 const WIDE_PIXELS = 860;
 const NARROW_PIXELS = 380;
@@ -112,12 +112,12 @@ interface CanvasProps {
   readonly width: number;
   readonly slot: number | null;
   readonly zoom: number;
-  /** The one under the pointer, or else the selected one. */
+  /** The highlighted column: the column under the pointer, or else the selected column. */
   readonly column: number | null;
   readonly onPoint: (column: number | null) => void;
 }
 
-/** To a screen reader it is a slider over the slots, whose value is the details of the selected column. */
+/** The slot map's canvas. Screen readers see it as a slider over the slots, whose value describes the selected column. */
 function SlotCanvas({ map, grid, width, slot, zoom, column, onPoint }: CanvasProps) {
   const canvas = useRef<HTMLCanvasElement>(null);
   useEffect(() => {

@@ -1,4 +1,4 @@
-/** The card of a standby table: the moment that it has reached, and its lag. */
+/** The card of a standby table: the point in time up to which it has the source's data, and its lag. */
 
 import type { StandbyView } from "../../api/views.ts";
 import { formatBytes, formatMoment, formatSpan } from "../core/format.ts";

@@ -117,7 +117,7 @@ function Quota({ table, quota }: { table: TableRow; quota: QuotaView | null }) {
     maxOpsPerSecond: quota?.maxOpsPerSecond ?? undefined,
     evictionPolicy: quota?.maxBytes ? quota.evictionPolicy : undefined,
   } as const;
-  // A quota counts commands only if it limits them.
+  // A quota measures the command rate only if it has `maxOpsPerSecond`. Otherwise use the table's own rate.
   const opsPerSecond = quota?.maxOpsPerSecond ? quota.opsPerSecond : table.opsPerSecond;
   const state = quota?.isFull ? "full" : quota?.isThrottled ? "throttled" : null;
   return (

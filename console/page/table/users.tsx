@@ -1,4 +1,4 @@
-/** Who can log in to a table. Rules are users' text, and are only ever text nodes. */
+/** The list of a table's logins. ACL rules are user input, so they are rendered only as text. */
 
 import type { TableRow, UserView } from "../../api/views.ts";
 import { countOf, NOT_REPORTED } from "../core/format.ts";

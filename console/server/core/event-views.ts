@@ -49,7 +49,10 @@ export function describeEvents(events: readonly ClusterEvent[], target: Target):
   }));
 }
 
-/** Managers before 0.3.0 keep only these, for an hour. Their texts begin with the time. */
+/**
+ * Converts incidents to events, for managers before 0.3.0, which keep only the incidents of the last hour.
+ * Strips the timestamp at the start of each text.
+ */
 export function describeIncidents(incidents: readonly Incident[], target: Target): EventView[] {
   return incidents
     .map(

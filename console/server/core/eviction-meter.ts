@@ -1,12 +1,12 @@
 /**
  * Turns the nodes' counters of evicted keys into a rate for each table. Pure.
- * Each node is compared with itself, because the sum of all counters jumps when a node restarts, goes or comes back.
+ * Rates are computed per node and then added, because the sum of the counters jumps when a node restarts, fails or returns.
  */
 
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 
-/** Heartbeats are not in step with the samples, so a rate over one second would jitter. */
+/** Rates are averaged over this window. Heartbeats are not in step with the samples, so a one-second rate would jitter. */
 const WINDOW_MS = 5000;
 
 interface Counters {
@@ -17,7 +17,7 @@ interface Counters {
 export class EvictionMeter {
   #recent: Counters[] = [];
 
-  /** Keys a second. A table is absent until one of its nodes has reported twice. */
+  /** Returns the evicted keys per second of each table. A table is absent until one of its nodes has reported twice. */
   measure(nodes: readonly NodeReply[], atMs: number): Map<TableId, number> {
     const byNode = new Map(
       nodes
@@ -29,7 +29,7 @@ export class EvictionMeter {
     const rates = new Map<TableId, number>();
     for (const [node, counts] of byNode) {
       for (const [table, count] of counts) {
-        // A higher count is from before the node restarted.
+        // Skip earlier samples with a higher count than now. They predate a restart of the node.
         const start = earlier.find((counters) => (counters.byNode.get(node)?.get(table) ?? count + 1) <= count);
         if (start === undefined) continue;
         const evicted = count - (start.byNode.get(node)?.get(table) ?? 0);

@@ -1,7 +1,7 @@
 /**
  * The last minutes of a cluster's figures, for the charts. Pure.
- * Invariants: samples are in the order of time, at most MAX_SAMPLES and none older than KEPT_MS before the newest.
- * Each takes 36 bytes for a table or a node.
+ * Invariants: samples are sorted by time, and there are at most MAX_SAMPLES.
+ * No sample is more than KEPT_MS older than the newest. A sample takes 36 bytes for each table and each node.
  */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
@@ -14,14 +14,14 @@ import { hasTraffic, indexRates, type Rates } from "./table-rows.ts";
 
 export const MAX_SAMPLES = 600;
 const KEPT_MS = 600_000;
-/** A little under a second, so that a page that polls once a second loses no sample. */
+/** The minimum time between samples. It is a little under a second, so that a page that polls once a second loses no sample. */
 const SPACING_MS = 900;
-/** Nothing is drawn between samples that are further apart. */
+/** The charts show a gap between two samples that are further apart than this. */
 const GAP_MS = 5000;
 
 type Column = Exclude<keyof History, "timesMs">;
 type Figures = { readonly [column in Column]?: number | null | undefined };
-/** A table's id is a number, and a node's is 32 hex digits. */
+/** The owner of a row of figures. Ids cannot collide: a table's id is a number, and a node's id is 32 hex digits. */
 type Subject = "cluster" | TableId | NodeId;
 
 const COLUMNS = [
@@ -40,7 +40,7 @@ interface Sample {
   readonly atMs: number;
   /** One row of COLUMNS for each subject. NaN is a figure that is not known. */
   readonly rows: Float32Array;
-  /** Shared by samples while the subjects stay the same. */
+  /** Each subject's row index in `rows`. Consecutive samples with the same subjects share this map. */
   readonly rowOf: ReadonlyMap<Subject, number>;
 }
 
@@ -48,11 +48,11 @@ export class HistoryBook {
   readonly #evictions = new EvictionMeter();
   #samples: Sample[] = [];
 
-  /** Ignores a snapshot that follows the last one too closely. */
+  /** Records a sample, unless the manager is still settling or the last sample is less than SPACING_MS old. */
   add(snapshot: Snapshot, atMs: number): void {
     const last = this.#samples.at(-1);
     if (snapshot.status.isSettling || (last !== undefined && Math.abs(atMs - last.atMs) < SPACING_MS)) return;
-    // Samples from the future are left over from before the clock was set back.
+    // Drop old samples. Also drop samples in the future, which were taken before the clock was set back.
     const kept = this.#samples.filter((sample) => sample.atMs < atMs && atMs - sample.atMs <= KEPT_MS);
     const figures = listFigures(snapshot, this.#evictions.measure(snapshot.nodes, atMs));
     this.#samples = [...kept.slice(1 - MAX_SAMPLES), packSample(figures, atMs, last)];
@@ -80,7 +80,8 @@ function listFigures(snapshot: Snapshot, evictions: ReadonlyMap<TableId, number>
   const ratesOf = indexRates(live);
   const traffic = new Map(live?.nodes.map((node) => [node.id as string, node.traffic ?? undefined]));
   const loads = new Map(snapshot.nodes.map((node) => [node.id as string, node.load]));
-  // The cluster's throughput counts each command once, on its client's node. Heartbeats of every version have that rate.
+  // For the cluster's throughput, count each command once, on the node that received it from the client.
+  // Nodes of every version report that rate in their heartbeats.
   const received = nodes
     .filter(({ opsPerSecond }) => opsPerSecond !== null)
     .map(({ id }) => traffic.get(id)?.commandsPerSecond ?? loads.get(id)?.opsPerSecond ?? null);

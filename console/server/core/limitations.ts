@@ -1,4 +1,4 @@
-/** Says why a view lacks something: managers that do not answer, or processes that are down or too old. Pure. */
+/** Explains why figures are missing from a view: the managers do not answer, or processes are down or too old. Pure. */
 
 import type { MissingNode } from "../../../node/meta/api/insight-api.ts";
 import { joinNames } from "../../../operator/diagnosis/wording.ts";
@@ -11,7 +11,7 @@ interface Failure {
   readonly message: string;
 }
 
-/** One part of a view, and what became of the question for it. */
+/** The outcome of the request for one part of a view: its failure, if any, and the nodes that the reply lacks. */
 export interface Gap {
   readonly what: string;
   readonly failure: Failure | undefined;
@@ -39,7 +39,7 @@ export function explainGaps(gaps: readonly Gap[]): string[] {
   ];
 }
 
-/** One sentence for each reason. @param opening the words before the nodes' names. */
+/** Returns one sentence for each reason why nodes are missing. @param opening the words before the nodes' names. */
 export function explainMissing(opening: string, missing: readonly MissingNode[]): string[] {
   return [...Map.groupBy(missing, ({ reason }) => reason)].map(([reason, group]) => {
     const names = joinNames([...new Set(group.map(({ node }) => node))]);

@@ -22,7 +22,7 @@ export interface ResourceName {
 
 export type TableChange = Exclude<ManifestChange, { kind: "nodes" }>;
 
-/** Applying a part would remove the fields that it lacks. */
+/** Precedes a partial manifest. Applying it alone would remove all other fields from the resource. */
 const PART_WARNING = "# Merge this into the existing manifest. Do not apply it by itself.\n";
 
 /** @throws OperatingError `BadRequest`. */
@@ -52,13 +52,16 @@ export function writeTableChange(
     throw new OperatingError("BadRequest", "give at least one of maxBytes, maxOpsPerSecond and evictionPolicy");
   const merged = { maxBytes: quota?.maxBytes?.toString(), evictionPolicy: quota?.evictionPolicy, ...given };
   const checked = check(tableSpec, { ...present, quota: merged }).quota;
-  // The checked size has no fraction, which the CRDs of 0.3.0 would refuse.
+  // Use the size as the schema normalized it, without a fraction. The CRDs of 0.3.0 refuse a size such as `1.5Gi`.
   const spec = { quota: { ...given, ...(given.maxBytes !== undefined && { maxBytes: checked?.maxBytes }) } };
   const warning = warnOfEviction(checked, table);
   return { ...writePart({ kind: "PikaTable", resource, spec }, target), ...(warning !== undefined && { warning }) };
 }
 
-/** The YAML never has the confirmation, because a mistake would then confirm itself. */
+/**
+ * Returns a warning if the quota evicts keys. The YAML never includes the CONFIRM_EVICTION annotation, because a mistyped size
+ * would then confirm itself.
+ */
 function warnOfEviction(quota: PikaTable["spec"]["quota"], table: TableReply): string | undefined {
   const { evictionPolicy = "noeviction" } = quota ?? {};
   if (quota?.maxBytes === undefined || evictionPolicy === "noeviction") return undefined;
@@ -70,7 +73,7 @@ function warnOfEviction(quota: PikaTable["spec"]["quota"], table: TableReply): s
   return `${effect} This change could delete more than half of it, so it waits until you add the annotation \`${CONFIRM_EVICTION}: "${formatSize(maxBytes)}"\`.`;
 }
 
-/** The rules that span several fields. */
+/** Returns an error text if `replicas` conflicts with another field of the table's spec. */
 function findReplicasFault(replicas: number, { spec }: TableReply): string | undefined {
   const { consistency, minInSyncReplicas = 0 } = spec;
   if (consistency === "Consistent" && replicas === 2) return TWO_REPLICAS_FAULT;

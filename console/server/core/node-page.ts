@@ -1,4 +1,4 @@
-/** The view of one node, from what the managers have said. Pure. */
+/** Builds the view of one node from the managers' replies. Pure. */
 
 import type { TableHolding } from "../../../node/meta/api/manager-api.ts";
 import type { EventView, Frame, Health, History, HoldingView, NodePageView } from "../../api/views.ts";
@@ -17,7 +17,7 @@ interface NodeDetails {
   readonly events: readonly EventView[] | undefined;
 }
 
-/** A name that no member has is shown as a retired node. */
+/** Returns the view of the node `details.name`. If no member has that name, it is shown as a retired node. */
 export function viewNode(snapshot: Snapshot, details: NodeDetails, target: Target): NodePageView {
   const { name, frame, history, holdings } = details;
   const node = listNodeViews(snapshot).find((one) => one.name === name) ?? null;

@@ -11,7 +11,7 @@ import type { NodeCondition, NodeView } from "../../api/views.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { compareNames } from "./wording.ts";
 
-/** In the order of zone, machine and name. */
+/** Returns the nodes, sorted by zone, machine and name. */
 export function listNodeViews(snapshot: Snapshot): NodeView[] {
   return snapshot.nodes
     .map((node) => describeNode(node, snapshot))
@@ -23,7 +23,7 @@ export function listNodeViews(snapshot: Snapshot): NodeView[] {
     );
 }
 
-/** Managers of 0.3.0 say only in their live figures that a node's peers have lost it. */
+/** Returns the node's condition. Managers of 0.3.0 omit `node.liveness`, so the snapshot's `live` reply is the fallback. */
 function conditionOf(node: NodeReply, { nodes, live }: Snapshot): NodeCondition {
   const liveness = node.liveness ?? live?.nodes.find(({ id }) => id === node.id)?.state;
   const state = nodeStateOf({ ...node, liveness }, nodes);
@@ -33,7 +33,7 @@ function conditionOf(node: NodeReply, { nodes, live }: Snapshot): NodeCondition 
 
 function describeNode(node: NodeReply, snapshot: Snapshot): NodeView {
   const condition = conditionOf(node, snapshot);
-  // The last report of a node that is down is no longer true.
+  // Ignore the last load report of a node that is down, because it is stale.
   const load = condition === "down" ? null : node.load;
   const traffic = load && snapshot.live?.nodes.find(({ id }) => id === node.id)?.traffic;
   const executed = load?.executedPerSecond ?? traffic?.commandsPerSecond ?? load?.opsPerSecond;

@@ -1,4 +1,4 @@
-/** The overview and the view of a table, from what the managers have said. Pure. */
+/** Builds the overview and the view of a table from the managers' replies. Pure. */
 
 import {
   type HotKey,
@@ -33,7 +33,7 @@ interface Surroundings {
 interface TableDetails extends Surroundings {
   readonly table: TableReply;
   readonly slots: SlotsReply | undefined;
-  /** In place of `slots`, from managers before 0.3.0. */
+  /** The fallback for `slots`, which managers before 0.3.0 do not report. */
   readonly topology: Topology | undefined;
   readonly ranges: RangesReply | undefined;
   readonly users: UsersReply | undefined;
@@ -82,7 +82,7 @@ export function viewTable(snapshot: Snapshot, details: TableDetails, target: Tar
   const map = (slots ? mapSlots(slots, table) : topology && mapTopology(topology, table, nodes)) ?? null;
   const listed = snapshot.moves.filter((move) => move.table === table.name);
   const moves = slots ? [...slots.moves, ...listed.filter(({ stage }) => stage === "planned")] : listed;
-  // The two lists are from different moments, so a move that has just started can be in both.
+  // Remove duplicates. `slots.moves` and `listed` were read at different times, so a move that has just started can be in both.
   const distinct = new Map(moves.toReversed().map((move) => [`${move.slot} ${move.from}`, move]));
   return {
     ...frame,

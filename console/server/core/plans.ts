@@ -1,6 +1,7 @@
 /**
- * What each action would do now, from the managers' previews. Pure.
- * A plan's `effects` are what a confirmation is bound to: the action runs only if it has no effect that the person did not see.
+ * Plans each action from the managers' previews. Pure.
+ * A confirmation is bound to the plan's `effects`. The action runs only if all its effects were in the plan that the user
+ * confirmed.
  */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
@@ -20,7 +21,7 @@ import { toSentence } from "./wording.ts";
 export interface Plan {
   readonly title: string;
   readonly summary: string;
-  /** The verb of the command line, with its arguments. */
+  /** The equivalent CLI subcommand, with its arguments. */
   readonly verb: string;
   readonly steps: readonly string[];
   readonly warnings: readonly string[];
@@ -115,7 +116,7 @@ export function planUndoDrain({ name, state, drainedBy }: NodeReply): Plan {
 
 export function planRebalance(moves: MovesReply): Plan {
   const { obstacles } = moves.summary;
-  // A rebalance is the remedy of these.
+  // Do not warn about the blockers `Cancelled` and `Restored`, because the rebalance itself clears them.
   const lasting = obstacles.filter(({ reason }) => reason !== "Cancelled" && reason !== "Restored");
   const idle = obstacles.length === 0 ? "The replicas are already spread evenly." : "No replica can move now.";
   return {
@@ -206,7 +207,10 @@ function listRoutes(moves: Moves["moves"]): string[] {
   return [...routes.slice(0, MAX_ROUTES), ...more];
 }
 
-/** Which slot goes where shifts with the load. The tables that move, and the nodes that gain and lose, do not. */
+/**
+ * Returns the effects of the moves: which tables move, and which nodes gain or lose replicas.
+ * Individual slots are left out, because their destinations change with the load between preview and confirmation.
+ */
 function effectsOf({ count, moves, nodes }: Moves): string[] {
   const trends = nodes.flatMap(({ name, before, after }) =>
     before.replicas === after.replicas ? [] : [`${name} ${after.replicas > before.replicas ? "gains" : "loses"}`],

@@ -35,7 +35,7 @@ export function diagnoseNode(snapshot: Snapshot, name: string, target: Target): 
   return present(readFindings(repliesOf(snapshot)).filter(concerns), `${name} is healthy.`, target);
 }
 
-/** A manager of 0.3.0 reports the liveness of nodes only with their live figures. */
+/** Returns the replies from which findings are read. Managers of 0.3.0 omit `node.liveness`, so it is filled in from `live`. */
 function repliesOf({ status, nodes, tables, backups, live }: Snapshot): Replies {
   const states = new Map(live?.nodes.map(({ id, state }) => [id, state]));
   const watched = nodes.map((node) => ({ ...node, liveness: node.liveness ?? states.get(node.id) }));
@@ -44,7 +44,7 @@ function repliesOf({ status, nodes, tables, backups, live }: Snapshot): Replies 
 
 function present(findings: readonly Finding[], calm: string, target: Target): Diagnosis {
   const health = judgeHealth(findings, calm);
-  // Until the manager has heard the nodes, the headline is all that is known.
+  // The health is unknown until a new manager has heard from the nodes. Meanwhile, show only the health sentence.
   const shown = health.level === "unknown" ? [] : findings.slice(0, MAX_PROBLEMS);
   return { health, problems: shown.map((finding) => toProblem(finding, target)) };
 }
@@ -64,7 +64,7 @@ function toProblem(finding: Finding, target: Target): Problem {
   };
 }
 
-/** Undefined also for an action that only a later version knows. */
+/** Returns the action that a finding suggests. Returns undefined if there is none, or if this version does not know its kind. */
 function toAction({ action }: Finding): Action | undefined {
   const { kind, node } = action ?? {};
   if (kind === "rebalance") return { kind };

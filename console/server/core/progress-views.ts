@@ -17,7 +17,7 @@ export function viewMoves(
 ): MovesView | null {
   if (summary === undefined) return null;
   const { running, pending, percent, isBalanced } = summary;
-  // The managers also list what only a rebalance would start.
+  // Hide planned moves when none is pending. The managers also list the moves that only a rebalance would start.
   const due = moves.filter(({ stage }) => stage !== "planned" || pending > 0);
   const sentence = renderCommands(`Moves: ${describeMoves(summary)}.`, target);
   return { sentence, running, pending, percent, isBalanced, moves: due.slice(0, MAX_MOVES) };

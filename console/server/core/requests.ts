@@ -30,7 +30,7 @@ export const splitRequestSchema: z.ZodType<SplitRequest> = z.strictObject({
   by: z.enum(MEASURES),
 });
 
-/** The resources' own schemas check the values (manifests.ts). */
+/** Checks only the types. manifests.ts checks the values against the schemas of the custom resources. */
 export const manifestChangeSchema: z.ZodType<ManifestChange> = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("nodes"), count: z.number() }),
   z.strictObject({ kind: z.literal("replicas"), table: tableNameSchema, replicas: z.number() }),

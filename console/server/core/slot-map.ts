@@ -1,4 +1,4 @@
-/** A table's slots as columns for the page's map. Pure. */
+/** Builds the SlotMap of a table, which the page's slot map draws. Pure. */
 
 import type { ShownReplica, SlotsReply } from "../../../node/meta/api/insight-api.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
@@ -6,7 +6,7 @@ import type { Topology } from "../../../node/meta/topology/topology.ts";
 import type { NodeView, SlotMap, SlotState } from "../../api/views.ts";
 import { compareNames } from "./wording.ts";
 
-/** null until the table is placed. */
+/** Returns null until the table's slots are placed on nodes. */
 export function mapSlots(reply: SlotsReply, table: TableReply): SlotMap | null {
   if (reply.layout.length === 0) return null;
   const layouts = reply.layouts.map((replicas) => readLayout(replicas, table));
@@ -23,7 +23,10 @@ export function mapSlots(reply: SlotsReply, table: TableReply): SlotMap | null {
   };
 }
 
-/** For managers before 0.3.0. The topology has no figures, so a replica on a node that is up counts as in sync. */
+/**
+ * Builds the map from the topology, for managers before 0.3.0. The topology has no replication state, so a replica counts as in
+ * sync if its node is up.
+ */
 export function mapTopology(topology: Topology, table: TableReply, views: readonly NodeView[]): SlotMap | null {
   const assignments = topology.assignments.get(table.id);
   if (assignments === undefined) return null;

@@ -9,18 +9,18 @@ export interface Target {
   /** The name of the PikaCluster. */
   readonly name: string;
   readonly program: "pika" | "kubectl pika";
-  /** For people: `local`, or the context and the namespace. */
+  /** Where the cluster runs, for display: `local`, or the Kubernetes context and namespace. */
   readonly place: string;
-  /** The words that select this cluster in any command of `program`. They are shown, so they hold no secret. */
+  /** The command-line flags with which `program` selects this cluster. The page shows them, so they must hold no secret. */
   readonly flags: readonly string[];
   /** Only on Kubernetes. */
   readonly namespace?: string | undefined;
 }
 
-/** The managers' replies contain password hashes. Views therefore name each field that they copy. */
+/** The managers' raw replies. They contain password hashes, so views must copy fields by name and never a whole reply. */
 export interface ClusterReplies {
   readonly status: StatusReply;
-  /** Without retired ones. */
+  /** The nodes that are not retired. */
   readonly nodes: readonly NodeReply[];
   readonly tables: readonly TableReply[];
   readonly moves: readonly ShownMove[];
@@ -28,6 +28,6 @@ export interface ClusterReplies {
 }
 
 export interface Snapshot extends ClusterReplies {
-  /** Absent if the managers are older than 0.3.0, or did not give it. */
+  /** The live traffic figures. Undefined if the managers are older than 0.3.0, or the request failed. */
   readonly live: LiveReply | undefined;
 }

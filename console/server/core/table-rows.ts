@@ -20,16 +20,16 @@ export interface Rates {
 const NEARLY_FULL_SHARE = 0.8;
 const FULL_SHARE = 0.95;
 
-/** False if no node has given its traffic, as when all run a version before 0.3.0. */
+/** Returns whether any node has reported its traffic. Nodes before 0.3.0 do not report it. */
 export function hasTraffic(live: LiveReply | undefined): live is LiveReply {
   return live?.nodes.some(({ traffic }) => traffic !== null) ?? false;
 }
 
-/** Looks up a table's rates by its name. They are undefined where they are not known. */
+/** Returns a function that looks up a table's rates by name. That function returns undefined if no node reports traffic. */
 export function indexRates(live: LiveReply | undefined): (table: string) => Rates | undefined {
   if (!hasTraffic(live)) return () => undefined;
   const byName = new Map<string, Traffic>(live.tables.map((table) => [table.name, table]));
-  // All of a table's clients may be on a node that runs and has not reported them.
+  // Trust a zero only if every running node has reported. All of a table's clients could be on a node that has not.
   const isComplete = live.missing.every(({ reason }) => reason === "down");
   const known = (figure: number) => (figure > 0 || isComplete ? figure : null);
   return (table) => {
@@ -113,7 +113,7 @@ function judge({ isSettling, isReady, slots, quota, restore, standby }: TableRep
   return quota?.isThrottled ? { level: "warning", state: "throttled" } : { level: "ok", state: "ready" };
 }
 
-/** A cache at its limit is healthy for as long as it finds keys to evict. */
+/** Returns the severity of a table's quota use. A cache table at its limit is healthy as long as it finds keys to evict. */
 function judgeQuota({ spec, quota }: TableReply, share: number): Severity {
   if (quota?.isFull) return "error";
   const isCache = (spec.quota?.evictionPolicy ?? "noeviction") !== "noeviction";

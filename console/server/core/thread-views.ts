@@ -1,4 +1,4 @@
-/** Shares of the nodes' threads: one table's on each node, and each table's on one node. Pure. */
+/** Lists the tables' shares of the nodes' command threads, either for one table or for one node. Pure. */
 
 import type { TableId } from "../../../node/meta/ids.ts";
 import { findThreadPercent } from "../../../node/meta/reports/thread-report.ts";
@@ -6,7 +6,7 @@ import type { NodeView, ThreadShareView } from "../../api/views.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { compareNames } from "./wording.ts";
 
-/** The nodes that are not down. The highest share comes first, and nodes that report none come last. */
+/** Returns the table's share on each node that is not down, highest first. Nodes that report no share come last. */
 export function listSharesByNode({ nodes }: Snapshot, views: readonly NodeView[], table: TableId): ThreadShareView[] {
   const reports = new Map<string, Snapshot["nodes"][number]["load"]>(nodes.map(({ id, load }) => [id, load]));
   return views
@@ -18,7 +18,7 @@ export function listSharesByNode({ nodes }: Snapshot, views: readonly NodeView[]
     .sort((a, b) => (b.share ?? -1) - (a.share ?? -1) || compareNames(a.name, b.name));
 }
 
-/** The tables that take time on the node, the highest share first. null if the node is down or reports no shares. */
+/** Returns each table's share of the node's thread, highest first. Returns null if the node is down or reports no shares. */
 export function listSharesByTable({ nodes, tables }: Snapshot, view: NodeView): ThreadShareView[] | null {
   const shares = nodes.find(({ id }) => id === view.id)?.load?.thread?.tables;
   if (shares === undefined || view.condition === "down") return null;

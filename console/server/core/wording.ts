@@ -1,4 +1,4 @@
-/** Small pieces of the console's sentences. Pure. */
+/** Text helpers for sorting names and forming sentences. Pure. */
 
 import { capitalize } from "../../../operator/diagnosis/wording.ts";
 
@@ -8,7 +8,7 @@ export function compareNames(a: string, b: string): number {
 
 const NAME_ORDER = new Intl.Collator("en", { numeric: true });
 
-/** Makes a sentence of a manager's text. A first word that may be a name or a field keeps its case. */
+/** Capitalizes a manager's text and ends it with a period. A first word that may be a name or a field keeps its case. */
 export function toSentence(text: string): string {
   const capital = capitalize(text);
   return /[.?]$/.test(capital) ? capital : `${capital}.`;
