@@ -110,7 +110,8 @@ export class DatabaseComparison {
       position = page.next;
       yield page.keys;
     }
-    // A scan misses a key that moves from a master that it has yet to list to one that it has listed.
+    // Report slot migrations during the scan. A key is missed if it moves from an unscanned master to one that was already
+    // scanned.
     if (slotsBefore === undefined || slotsBefore !== (await patience.insist(() => describeSlots(end)))) {
       const text = `slots of the ${side} moved while its keys were listed, so some may have been missed`;
       findings.add({ status: "unsettled", subject: "scan", text });
@@ -130,7 +131,7 @@ export class DatabaseComparison {
     if (this.#suspects.isFull) await this.#suspects.settle();
   }
 
-  /** Works on many keys at a time. After an interruption it repeats only the keys that failed. */
+  /** Runs `work` on up to KEYS_IN_FLIGHT keys at a time. After an interruption, it retries only the keys that failed. */
   async #mapKeys<Result>(keys: readonly Buffer[], work: (key: Buffer) => Promise<Result>): Promise<Result[]> {
     const { patience } = this.#deps;
     const results = new Array<Result>(keys.length);
@@ -154,12 +155,15 @@ export class DatabaseComparison {
   }
 }
 
-/** How a Redis Cluster's slots are divided, whichever nodes lead them. Undefined while a slot is being migrated. */
+/**
+ * Returns a fingerprint of how a Redis Cluster's slots are divided into shards. A failover does not change it.
+ * Returns undefined while a slot is migrating.
+ */
 async function describeSlots({ server, facts }: CompareEnd): Promise<string | undefined> {
   if (!facts.isSharded) return "";
   const shares: string[] = [];
   for (const { node } of await findMasters(server, facts)) {
-    // A node shows only its own migrations.
+    // Ask every master, because a node reports only its own migrations.
     const lines = String(await server.callAt(node, ["CLUSTER", "NODES"], NODES_BYTES)).split("\n");
     const own = lines.map((line) => line.trim().split(" ")).find(([, , flags]) => flags?.includes("myself")) ?? [];
     shares.push(own.slice(FIELDS_BEFORE_SLOTS).join());

@@ -1,6 +1,6 @@
 /**
- * Compares JSON documents by value, because servers spell the same number or string in different ways. It works on the two
- * texts, and beside them keeps one offset for each member of the objects that it is in.
+ * Compares JSON documents by value, because servers spell the same number or string in different ways.
+ * It walks the two texts without building trees. It stores only one offset for each member of the objects on the current path.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -28,11 +28,11 @@ interface Rules {
 
 const [OBJECT, ARRAY, STRING] = Buffer.from('{["');
 const NUMBER = /^-?\d/;
-/** Servers keep such a number exactly. They keep any other as a double. */
+/** Servers store an integer of up to 64 bits exactly, and any other number as a double. */
 const INTEGER = /^-?\d{1,20}$/;
 const MAX_SHOWN_BYTES = 100;
 
-/** @throws OperatingError `Refused` if the texts differ and one is no valid document. */
+/** @throws OperatingError `Refused` if the texts differ and either is not valid JSON. */
 export function compareDocuments(texts: Both<Buffer>, rules: Rules): Difference | undefined {
   if (texts.source.equals(texts.target)) return undefined;
   const documents = mapBoth((side) => {
@@ -64,7 +64,7 @@ function findMismatch(values: Values, rules: Rules): Mismatch | undefined {
   if (source.equals(target)) return undefined;
   if (source[0] === OBJECT && target[0] === OBJECT) return compareObjects({ source, target }, rules);
   if (source[0] === ARRAY && target[0] === ARRAY) return compareArrays({ source, target }, rules);
-  // Compaction has given each string its one spelling.
+  // Only numbers can still be equal here, because `compactJson` has normalized the spelling of strings.
   return isSameNumber(source.toString("latin1"), target.toString("latin1")) ? undefined : { path: "", values };
 }
 
@@ -73,7 +73,7 @@ function isSameNumber(one: string, other: string): boolean {
   return toExact(one) === toExact(other);
 }
 
-/** Two integers above 2^53 may differ although they round to the same double. */
+/** Parses a number, and keeps 64-bit integers exact. Two different integers above 2^53 can round to the same double. */
 function toExact(text: string): bigint | number {
   const integer = INTEGER.test(text) ? BigInt(text) : undefined;
   if (integer !== undefined && integer >= -(2n ** 63n) && integer < 2n ** 64n) return integer;
@@ -118,7 +118,7 @@ function compareObjects(objects: Both<Buffer>, rules: Rules): Mismatch | undefin
   return isInOrder || !rules.keepsOrder ? undefined : { path: "", values: objects, isOfOrder: true };
 }
 
-/** The offset of each member's name. */
+/** Returns the offset of each member's name. */
 function findMembers(object: Buffer): number[] {
   const offsets: number[] = [];
   for (let at = 1; at < object.length - 1; at = endOf(object, endOf(object, at) + 1) + 1) offsets.push(at);
@@ -139,7 +139,7 @@ function valueAt(text: Buffer, at: number): Buffer {
   return text.subarray(at, endOf(text, at));
 }
 
-/** @param name with its quotes. A long one is cut. */
+/** Formats a member's name as a path step, and truncates a long name. @param name includes its JSON quotes. */
 function toStep(name: Buffer): string {
   const text = name.toString("utf8", 0, MAX_SHOWN_BYTES);
   return /^"[a-z_]\w*"$/i.test(text) ? `.${text.slice(1, -1)}` : `[${text}]`;

@@ -14,7 +14,10 @@ const MAX_VALUE_BYTES = 256 * 1024;
 const SPARE_BYTES = 16 * 1024;
 /** The RDB version and the checksum. */
 const TRAILER_BYTES = 10;
-/** A try costs one credit and a success earns two. Each key that is passed over earns a little, so that tries resume. */
+/**
+ * Credits limit failed attempts at the shortcut. An attempt costs one credit, and a success earns two.
+ * Every key also earns `passedOver`, so that attempts resume after the credits run out.
+ */
 const CREDITS = { first: 16, most: 2000, passedOver: 1 / 64 };
 
 export class DumpShortcut {
@@ -26,7 +29,7 @@ export class DumpShortcut {
   constructor(ends: Both<CompareEnd>, budget: ByteBudget) {
     this.#ends = ends;
     this.#budget = budget;
-    // These cannot say beforehand whether a value is too large for DUMP.
+    // Kvrocks and Pika cannot report beforehand whether a value is too large for DUMP.
     this.#isPossible = SIDES.every((side) => !["Kvrocks", "Pika"].includes(ends[side].facts.product));
   }
 

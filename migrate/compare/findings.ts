@@ -18,7 +18,7 @@ export interface KeyFinding {
   readonly text: string;
 }
 
-/** A finding that concerns no single key. `skipped` is a part of the data that the URLs leave out without saying so. */
+/** A finding that concerns no single key. `skipped` marks a database or namespace that the URLs implicitly leave out. */
 export interface OtherFinding {
   readonly status: KeyStatus | "skipped";
   readonly subject: "function" | "database" | "namespace" | "scan";
@@ -26,11 +26,11 @@ export interface OtherFinding {
 }
 
 const MAX_OTHER_FINDINGS = 100;
-/** A scan may list a key twice. Beyond this many keys with findings, such a key is counted twice. */
+/** Keys with findings are remembered, because a scan may list a key twice. Beyond this limit, a key may be counted twice. */
 const MAX_REMEMBERED_KEYS = 100_000;
 
 export class Findings {
-  /** In the form of `-o json`. */
+  /** The findings to show, in the format of `-o json`. */
   readonly listed: object[] = [];
   omittedCount = 0;
   readonly #keyLimit: number;
@@ -48,7 +48,7 @@ export class Findings {
     return this.#keyCount + this.#otherCount === 0;
   }
 
-  /** @param database the source's. @returns false if the key has a finding already. */
+  /** Records a finding, or returns false if the key has one already. @param database the database number in the source. */
   addKey({ status, key, aspect, element, text }: KeyFinding, database: number): boolean {
     const name = `${database} ${identityOf(key)}`;
     if (this.#remembered.has(name)) return false;
@@ -82,13 +82,13 @@ export function createCounts(): KeyCounts {
   return { equal: 0, missing: 0, extra: 0, different: 0, unsettled: 0, unreadable: 0 };
 }
 
-/** `1,200 equal, 3 missing`. */
+/** Returns a text such as `1,200 equal, 3 missing`. */
 export function formatCounts(counts: KeyCounts): string {
   const shown = ["equal" as const, ...STATUSES.filter((status) => counts[status] > 0)];
   return shown.map((status) => `${formatNumber(counts[status])} ${status}`).join(", ");
 }
 
-/** A name is a string if it is short UTF-8. A long one is cut, and has its whole size beside it. */
+/** Returns a short UTF-8 name as a string, and any other name as `{ base64 }`. A truncated name also gets its full `sizeBytes`. */
 function toJson({ head, sizeBytes }: CutName): string | object {
   if (sizeBytes > head.length) return { base64: head.toString("base64"), sizeBytes };
   return isUtf8(head) ? head.toString() : { base64: head.toString("base64") };

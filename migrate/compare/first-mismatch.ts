@@ -1,4 +1,4 @@
-/** Walks two sequences that arrive in pages of any sizes. It holds one page of each. */
+/** Finds the first difference between two sequences that arrive in pages of any size. It keeps one page of each in memory. */
 
 import { askBoth, type Both, mapBoth } from "./sides.ts";
 

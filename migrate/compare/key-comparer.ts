@@ -49,17 +49,17 @@ interface ComparerOptions {
   readonly skipsGroups?: boolean;
 }
 
-/** What the replies of both sides may take together. */
+/** The memory budget for all replies in flight from both sides. */
 const BUDGET_BYTES = 64 * 1024 * 1024;
 /** A string below this size needs one command and no budget. */
 const SHORT_STRING_BYTES = 8 * 1024;
 const SMALL_COLLECTION_BYTES = 256 * 1024;
 const SPARE_BYTES = 16 * 1024;
-/** If two replies to PTTL take longer, and that decides the result, they are asked for again. */
+/** PTTL is retried if its round trip takes longer than this, and the delay could explain the difference between the expiries. */
 const PROMPT_REPLY_MS = 50;
 const EXPIRY_TRIES = 3;
 const MAX_REASON_LENGTH = 300;
-/** Later expiries are equal. An import brings those beyond 2^53 ms forward. */
+/** All TTLs above this count as equal, because an import lowers expiry times beyond 2^53 ms. */
 const LONGEST_LIFE_MS = 2 ** 52;
 const NO_EXPIRY = -1;
 const NO_KEY = -2;
@@ -87,7 +87,7 @@ export class KeyComparer {
     return this.#judge(key, "value");
   }
 
-  /** As `compare`, but values of the same type and length pass for equal. */
+  /** Like `compare`, but values of the same type and length count as equal. */
   compareOutline(key: Buffer): Promise<KeyVerdict> {
     return this.#judge(key, "outline");
   }
@@ -117,14 +117,14 @@ export class KeyComparer {
     const values = { source, target };
     if (source.type !== target.type) return differ("type", `its type is ${contrast(values, ({ type }) => type)}`);
     const difference = await (depth === "value" ? this.#compareValues(values) : this.#compareLengths(values));
-    // The expiries come last, because they also show that the key has not gone during the reads.
+    // Compare the expiries last, because PTTL also shows that the key was not deleted during the reads.
     return difference ?? (await this.#compareExpiries(key, source.type)) ?? { kind: "equal" };
   }
 
   /** Returns the key's type if a cheap check has found the values equal. */
   async #tryShortcuts(key: Buffer): Promise<ValueType | undefined> {
     const ends = this.#ends;
-    // A key of Pika may have several types, of which TYPE reports one.
+    // The original Pika can store several types under one key, and TYPE reports only one. So the shortcuts prove nothing there.
     if (SIDES.some((side) => ends[side].facts.product === "Pika")) return undefined;
     const types = await askBoth((side) => ends[side].server.call(["TYPE", key]));
     const type = String(types.source);
@@ -139,9 +139,9 @@ export class KeyComparer {
 
   async #compareLengths(values: Both<SourceValue>): Promise<Difference | undefined> {
     const { type, length } = values.source;
-    // The length of a document or a filter is an estimate.
+    // Ignore the length of a JSON document or a Bloom filter, which is only an estimate.
     if (type === "document" || type === "filter" || length === values.target.length) return undefined;
-    // The length of a hash may include expired fields.
+    // The length of a hash may include expired fields, so compare the fields before reporting a difference.
     if (type === "hash") return await this.#compareValues(values);
     return differ("value", `its length is ${contrast(values, (value) => formatNumber(value.length))}`);
   }
@@ -204,7 +204,7 @@ export class KeyComparer {
     const pieces = mapBoth((side) => this.#readers[side].readPieces(values[side]));
     if (type === "string") return await compareLargeStrings(pieces);
     if (type === "list") return await compareLists(pieces);
-    // Equal lengths would not spare the second direction: they change under writes, and count expired fields.
+    // Check both directions even if the lengths are equal. Lengths change under writes, and can include expired fields.
     for (const side of SIDES) {
       const rules = { type, side, toleranceMs: this.#toleranceMs, clock: this.#ends.source.server.clock };
       for await (const piece of pieces[side]) {
@@ -222,7 +222,7 @@ export class KeyComparer {
       const startMs = clock.monotonicMs();
       const left = await askBoth(async (side) => {
         const { server, facts } = this.#ends[side];
-        // A stream of Pika cannot expire, and its PTTL says that there is no such key.
+        // In the original Pika, a stream cannot expire, and PTTL reports it as a missing key.
         if (type === "stream" && facts.product === "Pika") return NO_EXPIRY;
         return Math.min(Number(await server.call(["PTTL", key])), LONGEST_LIFE_MS);
       });

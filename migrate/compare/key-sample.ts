@@ -16,7 +16,7 @@ export class KeySample {
     const index =
       this.keys.length < this.#size ? this.keys.length : Math.floor(this.#random() * (this.#offeredCount + 1));
     this.#offeredCount++;
-    // The key is a view of a whole reply, which must not stay in memory.
+    // Copy the key. It is a view into a whole reply, and would keep that reply in memory.
     if (index < this.#size) this.keys[index] = Buffer.from(key);
   }
 }

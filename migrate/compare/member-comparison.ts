@@ -22,7 +22,7 @@ interface MatchRules {
   readonly type: MemberType;
   /** The side whose elements are looked for in the other. */
   readonly side: Side;
-  /** For the expiries of fields. */
+  /** How far the two expiries of a hash field may be apart. */
   readonly toleranceMs: number;
   readonly clock: Clock;
 }
@@ -35,7 +35,7 @@ interface Member {
   readonly expiryMs: number;
 }
 
-/** A server's clock may be ahead of this machine's by so much. */
+/** How far a server's clock may be ahead of this machine's clock. */
 const CLOCK_MARGIN_MS = 1000;
 
 const LOOKUPS = {
@@ -44,7 +44,7 @@ const LOOKUPS = {
   zset: { one: "ZSCORE", many: "ZMSCORE" },
 } as const;
 
-/** The first element of `own` that `other` lacks, or has with another value, score or expiry. */
+/** Returns the difference for the first element of `own` without a match in `other`. A match has the same value, score and expiry. */
 export function findUnmatched(own: Elements, other: Elements, rules: MatchRules): Difference | undefined {
   return matchMembers(toMembers(rules.type, own), other, rules);
 }
@@ -59,7 +59,7 @@ export class MemberLookup {
     this.#expiries = new FieldExpiryReader(end.server, end.facts);
   }
 
-  /** Looks for the first element of the other side's `piece` that this server lacks or has in another form. */
+  /** Looks up the elements of `piece`, which is from the other side, on this server. Returns the first difference. */
   async findUnmatched(key: Buffer, piece: Elements, rules: MatchRules): Promise<Difference | undefined> {
     return await this.#search(key, toMembers(rules.type, piece), rules);
   }
@@ -69,7 +69,7 @@ export class MemberLookup {
     try {
       return matchMembers(members, await this.#read(key, rules.type, names), rules);
     } catch (error) {
-      // The values may be much larger here than on the other side.
+      // After `TooLarge`, read the members one by one. This server's values may be much larger than the other side's.
       if (codeOf(error) !== "TooLarge" || members.length === 1) throw error;
     }
     for (const member of members) {
@@ -106,7 +106,7 @@ function matchMembers(own: readonly Member[], other: Elements, rules: MatchRules
   for (const member of own) {
     const match = others.get(identityOf(member.name));
     const element = member.name;
-    // The field has expired between the two reads.
+    // Skip a missing field that may have expired between the reads of the two sides.
     if (match === undefined && member.expiryMs !== 0 && member.expiryMs <= expiredMs) continue;
     if (match === undefined) return differ("value", `${describe(type, member)} is only in the ${side}`, { element });
     const pair = side === "source" ? { source: member, target: match } : { source: match, target: member };
@@ -139,7 +139,7 @@ function toMembers(type: MemberType, elements: Elements): Member[] {
   return Array.from({ length: elements.length >> 1 }, (_, index) => ({
     name: elements[2 * index] as Buffer,
     value: elements[2 * index + 1] as Buffer,
-    // Valkey takes later times than Redis, and an import lowers them to this limit.
+    // Cap the expiry as an import does. Valkey accepts later expiry times than Redis.
     expiryMs: Math.min(elements.expiries?.[index] ?? 0, MAX_COMMAND_EXPIRY_MS),
   }));
 }

@@ -40,7 +40,7 @@ export async function runCompare(options: CompareOptions, given: ImportDeps): Pr
   };
   const open = (database: number) => {
     signal.throwIfAborted();
-    // Either end may have a limit on connections.
+    // Close the previous database's connections first, because either server may limit connections.
     close(new OperatingError("Stopped", "the database is compared"));
     const pair = mapBoth((side) => new Server(inDatabase(addresses[side], database), clock));
     servers.push(pair.source, pair.target);
@@ -93,8 +93,8 @@ async function checkEnds(ends: Both<CompareEnd>, output: Printer): Promise<void>
 }
 
 /**
- * Returns the databases to compare, where 0 stands for those that the URLs name. If neither names one, each database that has
- * keys on either side is compared with the other side's of the same number.
+ * Returns the numbers of the databases to compare. The number 0 stands for the pair of databases that the URLs select.
+ * If neither URL names a database, the result also has every database with keys on either side. These are paired by number.
  */
 async function chooseDatabases(ends: Both<CompareEnd>, findings: Findings): Promise<readonly number[]> {
   const named = mapBoth((side) => ends[side].server.address.database);
@@ -118,7 +118,7 @@ async function chooseDatabases(ends: Both<CompareEnd>, findings: Findings): Prom
       }
     }
   }
-  // Other namespaces of the target belong to other applications, as other tables do.
+  // Report only the source's other Kvrocks namespaces. The target's other namespaces belong to other applications.
   const hasNamespaces = ends.source.facts.product === "Kvrocks" && named.source === undefined;
   for (const name of hasNamespaces ? await findNamespaces(ends.source.server) : []) {
     const remedy = "compare it with its token as the password, and end the source's URL with /0 to accept that";
@@ -129,7 +129,10 @@ async function chooseDatabases(ends: Both<CompareEnd>, findings: Findings): Prom
   return [...chosen].sort((one, other) => one - other);
 }
 
-/** Returns the number of equal libraries. A difference is looked at once more, since a library may just be being loaded. */
+/**
+ * Compares the function libraries, and returns how many are equal. After a difference it compares once more, because a library
+ * may have been loading.
+ */
 async function settleFunctions(
   ends: Both<CompareEnd>,
   { settleMs }: CompareOptions,

@@ -13,7 +13,7 @@ export interface CompareEnd {
 
 export type Both<Item> = Readonly<Record<Side, Item>>;
 
-/** As much of a name as the output needs. A member may be very large, and thousands of differences are in memory at once. */
+/** A name, truncated for the output. Full names could take too much memory, because thousands of differences are kept at once. */
 export interface CutName {
   readonly head: Buffer;
   readonly sizeBytes: number;
@@ -72,17 +72,20 @@ export function otherSide(side: Side): Side {
   return side === "source" ? "target" : "source";
 }
 
-/** `1 in the source, 2 in the target`. */
+/** Returns a text such as `1 in the source, 2 in the target`. */
 export function contrast<Item>({ source, target }: Both<Item>, show: (item: Item) => string = String): string {
   return `${show(source)} in the source, ${show(target)} in the target`;
 }
 
-/** `950 ms`, `3,600 s`. */
+/** Returns a text such as `950 ms` or `3,600 s`. */
 export function formatSpan(spanMs: number): string {
   return spanMs < 10_000 ? `${formatNumber(spanMs)} ms` : `${formatNumber(spanMs / 1000)} s`;
 }
 
-/** A short string that stands for these bytes in a Map. A digest begins with a character that no byte gives. */
+/**
+ * Returns a short Map key for `name`: the name itself, or the digest of a long name.
+ * A digest starts with U+0100, so it cannot collide with a Latin-1 name.
+ */
 export function identityOf(name: Buffer): string {
   return name.length <= MAX_PLAIN_NAME_BYTES ? name.toString("latin1") : `\u0100${hash("sha256", name, "base64")}`;
 }

@@ -1,6 +1,6 @@
 /**
  * Compares two streams page by page: entries, ids, counters, consumer groups, consumers and pending entries.
- * Idle times are not compared, because they follow each server's clock and no command can set those of consumers.
+ * Idle times are not compared. They depend on each server's clock, and no command can set a consumer's idle time.
  */
 
 import { formatId, MAX_ID, type StreamId } from "../../node/datatypes/stream/id.ts";
@@ -46,9 +46,9 @@ export async function compareStreams(
   // Kvrocks does not report the number of groups, and its `entries-read` does not follow a group's reads.
   const hasKvrocks = SIDES.some((side) => streams[side].facts.product === "Kvrocks");
   if (!hasKvrocks && SIDES.every((side) => infos[side].get("groups") === 0)) return undefined;
-  // Once a stream has lost entries, each version of Redis counts a group's reads in its own way.
+  // Compare `entries-read` only if no entry was ever removed. After a removal, versions of Redis compute it differently.
   const isWhole = SIDES.every((side) => infos[side].get("entries-added") === infos[side].get("length"));
-  // A table corrects the counter from the group's position.
+  // A table's `entries-read` is not comparable either, because a table corrects it from the group's last delivered id.
   const hasTable = SIDES.some((side) => streams[side].facts.product === "Pika cluster");
   const entryCount = isWhole && !hasKvrocks && !hasTable ? Number(infos.source.get("length")) : undefined;
   return await compareGroups(streams, entryCount);
@@ -94,7 +94,8 @@ async function compareEntries(streams: Both<StreamKey>, infos: Both<Info>): Prom
 function compareCounters(infos: Both<Info>): Difference | undefined {
   for (const name of ["last-generated-id", "length", "entries-added", "max-deleted-entry-id"]) {
     const values = mapBoth((side) => String(infos[side].get(name)));
-    // Servers before Redis 7.0 lack the last two. A stream that was rebuilt by commands cannot get 0-0 back as its deleted id.
+    // Skip a counter that one side does not know. Redis before 7.0 lacks `entries-added` and `max-deleted-entry-id`.
+    // A `max-deleted-entry-id` of 0-0 is skipped too, because commands cannot restore that value in a rebuilt stream.
     const isUnknown = (side: keyof typeof infos) =>
       !infos[side].has(name) || (name === "max-deleted-entry-id" && values[side] === "0-0");
     if (values.source !== values.target && !SIDES.some(isUnknown))
@@ -109,7 +110,7 @@ function comparePositions(groups: Both<Group>, entryCount: number | undefined): 
   if (groups.source.lastId !== groups.target.lastId)
     return `its last-delivered-id is ${contrast(groups, ({ lastId }) => formatId(lastId))}`;
   if (entryCount === undefined) return undefined;
-  // Redis 8 lowers the counter to the number of entries. -1 means that the server does not know it.
+  // Cap `entries-read` at the number of entries, as Redis 8 does. -1 means that the server does not know the count.
   const counts = mapBoth((side) => Math.min(groups[side].entriesRead, entryCount));
   const isEqual = counts.source === counts.target || counts.source < 0 || counts.target < 0;
   return isEqual ? undefined : `its entries-read is ${contrast(counts)}`;
@@ -149,7 +150,10 @@ async function comparePending(streams: Both<StreamKey>, groups: Both<Group>): Pr
     : `pending entry ${id} belongs to ${contrast(pair, ({ consumer }) => quote(consumer))}`;
 }
 
-/** Both sequences ascend, so only one side has the lower id. `side` is undefined if both have the id. */
+/**
+ * Returns the lower id of a mismatch, and the only side that has this id. This relies on both sequences ascending.
+ * `side` is undefined if both sides have the id.
+ */
 function locate({ source, target }: Mismatch<{ readonly id: StreamId }>) {
   const ids = { source: source?.id ?? MAX_ID + 1n, target: target?.id ?? MAX_ID + 1n };
   const side = SIDES.find((each) => ids[each] < ids[otherSide(each)]);
@@ -165,7 +169,7 @@ function findLoneName(names: Both<readonly Buffer[]>) {
   return undefined;
 }
 
-/** -1 if the lists are equal. */
+/** Returns the first index at which the lists differ, or -1 if they are equal. */
 function indexOfMismatch(one: readonly Buffer[], other: readonly Buffer[]): number {
   const index = one.findIndex((item, at) => other[at]?.equals(item) !== true);
   return index < 0 && other.length > one.length ? one.length : index;

@@ -1,6 +1,7 @@
 /**
- * Compares strings byte by byte. Two HyperLogLogs are also equal if their registers are, because PFCOUNT writes its result
- * into the string, and each server decides when to change from the sparse to the dense encoding.
+ * Compares strings byte by byte. Two HyperLogLogs count as equal if their registers are equal, even if their bytes differ.
+ * Their bytes can differ because PFCOUNT caches its result in the string, and servers switch to the dense encoding at different
+ * times.
  */
 
 import { readRegisters } from "../../node/datatypes/hyperloglog/hyperloglog.ts";

@@ -24,12 +24,12 @@ interface SuspectsDeps {
   readonly onFinding: (finding: KeyFinding) => void;
 }
 
-/** The shares of the settling time that pass before each further comparison. */
+/** The pause before each repeated comparison, as a fraction of `settleMs`. */
 const PAUSE_SHARES = [0.03, 0.12, 0.3, 0.55];
 const SETTLED_COUNT = 3;
 const MAX_KEYS = 20_000;
 const MAX_KEY_BYTES = 16 * 1024 * 1024;
-/** Two measurements of the gap between unchanged expiries differ by less. */
+/** The measurement noise of `expiryGapMs`. A smaller change between two comparisons counts as no change. */
 const EXPIRY_JITTER_MS = 500;
 
 export class Suspects {
@@ -43,7 +43,7 @@ export class Suspects {
     this.#deps = deps;
   }
 
-  /** The caller must then call `settle` before it adds many more. */
+  /** When this is true, the caller must call `settle` before it adds many more keys. */
   get isFull(): boolean {
     return this.#byName.size >= MAX_KEYS || this.#keyBytes >= MAX_KEY_BYTES;
   }
@@ -53,12 +53,12 @@ export class Suspects {
   }
 
   add(key: Buffer, verdict: Unequal): void {
-    // The key is a view of a whole reply, which must not stay in memory.
+    // Copy the key. It is a view into a whole reply, and would keep that reply in memory.
     this.#byName.set(identityOf(key), { key: Buffer.from(key), verdict, sameCount: 1 });
     this.#keyBytes += key.length;
   }
 
-  /** Decides about all keys, and forgets them. */
+  /** Compares all suspect keys again after each pause, reports the outcomes, and clears the list. */
   async settle(): Promise<void> {
     const { compare, pause, onEqual, onFinding } = this.#deps;
     for (const share of PAUSE_SHARES) {

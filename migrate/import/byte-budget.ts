@@ -1,4 +1,4 @@
-/** Lets work begin in its order as long as the memory that all of it may take stays within a limit. */
+/** A FIFO semaphore for memory. A task starts once its bytes fit within the limit, together with those of the running tasks. */
 
 export class ByteBudget {
   readonly #waiting: { readonly sizeBytes: number; readonly begin: () => void }[] = [];
@@ -8,7 +8,10 @@ export class ByteBudget {
     this.#freeBytes = limitBytes;
   }
 
-  /** @param sizeBytes at most the limit. `work` must not ask for more, or all could wait for each other. */
+  /**
+   * Reserves `sizeBytes`, which must not exceed the limit, while `work` runs.
+   * `work` must not call `within`, or tasks could deadlock.
+   */
   async within<Result>(sizeBytes: number, work: () => Promise<Result>): Promise<Result> {
     if (this.#waiting.length === 0 && sizeBytes <= this.#freeBytes) this.#freeBytes -= sizeBytes;
     else await new Promise<void>((begin) => this.#waiting.push({ sizeBytes, begin }));

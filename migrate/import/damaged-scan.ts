@@ -1,6 +1,7 @@
 /**
- * Lists the keys of a table around damaged data. SCAN fails there, but its cursor is `slot × 2^32 + hash`
- * (docs/formats/keys.md), so the place where it works again can be searched for.
+ * Lists the keys of a table that has damaged data. SCAN fails at the damage, so this file searches for the next cursor that
+ * works.
+ * That is possible because a cursor is `slot × 2^32 + hash` (docs/formats/keys.md).
  */
 
 import { messageOf } from "../../node/base/errors.ts";
@@ -8,7 +9,7 @@ import { unlessRefused } from "../../operator/redis/server.ts";
 import type { Names } from "./pika-keys.ts";
 
 const HASHES = 2 ** 32;
-/** A cursor behind the last slot of any table. */
+/** A cursor past the last slot of any table. */
 const END_CURSOR = 2 ** 46;
 /** Probes move away from the failure slowly, so that they do not jump over intact data between two damaged blocks. */
 const PROBE = { firstStep: 4096, growth: 1.125 };
@@ -37,18 +38,18 @@ export async function scanAroundDamage(
   }
   const works = async (from: number) => (await tryScan(from)) !== undefined;
   const next = (await works(cursor)) ? cursor : await findWorkingCursor(cursor, works);
-  // Another replica may have taken over during the search.
+  // Retry the failed cursor, because an intact replica may have become the leader during the search.
   const page = await tryScan(cursor);
   if (page !== undefined) return page;
   const gap = `the keys from SCAN cursor ${cursor} to ${next}, whose names cannot be read: ${messageOf(refusal)}`;
   return { names: [], cursor: String(Math.max(next, cursor + 1)), gap };
 }
 
-/** The first cursor after `failed` at which SCAN works. */
+/** Returns the first cursor after `failed` at which SCAN works. */
 async function findWorkingCursor(failed: number, works: (cursor: number) => Promise<boolean>): Promise<number> {
   let low = failed;
   let high = END_CURSOR;
-  // A SCAN at the end of one slot reads on in the next, so the steps begin again with each slot.
+  // A SCAN at the end of one slot continues into the next slot. So the probes restart with small steps in each slot.
   for (let origin = failed; origin < END_CURSOR && high === END_CURSOR; origin = endOfSlot(origin)) {
     const probes = probesFrom(origin);
     const at = (await Promise.all(probes.map(works))).indexOf(true);
@@ -63,7 +64,7 @@ async function findWorkingCursor(failed: number, works: (cursor: number) => Prom
   return high;
 }
 
-/** Ascending cursors after `origin`. The last one is the start of the next slot. */
+/** Returns the cursors to probe after `origin`, in ascending order. The last is the start of the next slot. */
 function probesFrom(origin: number): number[] {
   const end = endOfSlot(origin);
   const probes: number[] = [];

@@ -1,13 +1,14 @@
 /**
- * Finds the listpack entries that versions of Redis disagree about. Redis 8.8 and Valkey 9.1 end a string of 16,378 or 2,097,146
- * bytes otherwise than Redis 7.0. They may restore a payload that has one, and crash when the value is read.
+ * Finds "disputed" listpack entries: strings of exactly 16,378 or 2,097,146 bytes. Redis 8.8 and Valkey 9.1 encode the end of
+ * such an entry differently from Redis 7.0. A server may accept the other encoding in RESTORE, and then crash when the value is
+ * read.
  */
 
 import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
 import { RdbReader, RefusedPayload } from "../../node/datatypes/dump/rdb-reader.ts";
 
 const DISPUTED_HEADS = [Buffer.from("f0fa3f0000", "hex"), Buffer.from("f0faff1f00", "hex")];
-/** A payload that unpacks to more counts as disputed. */
+/** A payload that decompresses to more than this is assumed to have a disputed entry. */
 const MAX_UNPACKED_BYTES = 64 * 1024 * 1024;
 
 /** @param listpacks bytes that are not compressed. */
@@ -15,7 +16,7 @@ export function hasDisputedEntry(listpacks: Buffer): boolean {
   return DISPUTED_HEADS.some((head) => listpacks.includes(head));
 }
 
-/** Whether a payload of DUMP may have such an entry, also in a compressed listpack. */
+/** Returns whether a DUMP payload may have a disputed entry. It also searches compressed listpacks. */
 export function isDisputedPayload(payload: Buffer): boolean {
   const reader = new RdbReader({ buf: payload, start: 1, end: payload.length }, (sizeBytes) => {
     if (sizeBytes > MAX_UNPACKED_BYTES) throw new RefusedPayload();

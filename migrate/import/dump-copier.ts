@@ -42,14 +42,20 @@ interface Dumped {
   readonly expiry: Expiry;
 }
 
-/** A larger value goes in pieces: DUMP and RESTORE each hold up their server, and the smallest node takes no more. */
+/**
+ * The largest value that is copied whole. Larger values go in pieces, because DUMP and RESTORE block their server, and the
+ * smallest node accepts no larger payload.
+ */
 export const WHOLE_BYTES = 4 * 1024 * 1024;
 const BATCH_KEYS = 125;
-/** A larger value is a batch of its own. */
+/** The limit on the estimated size of a batch. A larger value gets a batch of its own. */
 const BATCH_BYTES = 256 * 1024;
-/** The source runs all DUMPs that have arrived before it serves another client. A larger value is dumped alone. */
+/**
+ * The limit on the bytes of DUMPs in flight, because the source runs all pipelined DUMPs before it serves another client.
+ * A larger value is dumped alone.
+ */
 const DUMPING_BYTES = 1024 * 1024;
-/** What a payload may have beside twice its estimate. */
+/** A payload may be twice its MEMORY USAGE estimate, plus this many bytes. */
 const SPARE_BYTES = 64 * 1024;
 const SAMPLES = String(MEMORY_SAMPLES);
 
@@ -71,7 +77,7 @@ export class DumpCopier {
     this.#deps = deps;
   }
 
-  /** Keys that are given in the same event-loop iteration share batches. Each succeeds or fails by itself. */
+  /** Copies one key. Calls in the same event-loop iteration are batched, but each key succeeds or fails separately. */
   copy(task: KeyTask): Promise<CopyOutcome> {
     return new Promise((resolve, reject) => {
       const count = this.#queued.push({ task, resolve, reject, estimateBytes: 0 });
@@ -140,13 +146,16 @@ export class DumpCopier {
     return dumped;
   }
 
-  /** A table and another server share one payload of a module: a document's text, on its way into the table. */
+  /**
+   * Returns whether the payload may be sent to the target. Module payloads are not portable between a table and another server.
+   * The exception is a JSON document that is copied into a table.
+   */
   #maySend(payload: Buffer): boolean {
     if (payload[0] !== RDB_TYPE.module) return this.#isIntoTable || !isDisputedPayload(payload);
     return this.#isFromTable === this.#isIntoTable || (this.#isIntoTable && isDocumentPayload(payload));
   }
 
-  /** A later version of the source may have another RDB type for streams. */
+  /** Calls `onStream` for each stream in the batch. Asks TYPE about unknown RDB types, which a newer source may use for streams. */
   async #reportStreams(batch: readonly Dumped[], onStream: (key: Buffer) => void): Promise<void> {
     const unknown: Buffer[] = [];
     for (const { copy, payload } of batch) {
@@ -198,7 +207,10 @@ export class DumpCopier {
   }
 }
 
-/** A value that one method cannot read is tried with the next one, which says why if it cannot be copied at all. */
+/**
+ * Swallows `Refused` and `TooLarge`, so that the caller falls back to another way of reading the value.
+ * If that fails too, it reports the error.
+ */
 export function toOtherWay(error: unknown): undefined {
   if (hasOtherWay(error)) return undefined;
   throw error;
@@ -212,7 +224,7 @@ function maxBytesOf({ estimateBytes }: Copy): number {
   return Math.min(2 * estimateBytes + SPARE_BYTES, WHOLE_BYTES);
 }
 
-/** Copies that have ended, or that go on by type, stay as they are. */
+/** Rejects the batch's pending copies. This does not affect copies that have finished or were passed to `copyByType`. */
 function rejectAll(batch: readonly Copy[], error: unknown): void {
   for (const { reject } of batch) reject(error);
 }

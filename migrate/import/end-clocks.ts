@@ -1,6 +1,6 @@
 /**
- * Carries expiries from the source's clock to the target's. If the target shows its clock, an expiry is sent as a time, so a
- * write that waits does not extend it. If both clocks agree, that time is exactly the source's.
+ * Converts expiries from the source's clock to the target's. If the target reports its clock, an expiry is sent as an absolute
+ * time, so a delayed write does not extend it. If the two clocks agree, that time is exactly the source's.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -13,24 +13,27 @@ import type { Ends, Plan } from "./preflight.ts";
 /** How to ask the source for an expiry, and what its reply means. */
 export interface ExpiryReading {
   readonly command: "PTTL" | "PEXPIRETIME";
-  /** Call it when the reply arrives. For a key that is gone, the expiry has passed. */
+  /** Converts the reply, and must be called as soon as it arrives. Returns an expiry in the past if the key does not exist. */
   toExpiry(reply: Reply): Expiry;
 }
 
 const MEASURE_MS = 5000;
-/** Clocks that are closer than this agree. */
+/** Clocks that differ by less than this count as equal. */
 const AGREEMENT_MS = 250;
 const NO_EXPIRY = -1;
 const NO_KEY = -2;
 const TIME_FIELD = "server_time_usec";
 
 export class EndClocks {
-  /** Whether no delay of a reply or of a write changes an expiry, by the last measurement. */
+  /**
+   * True if expiries are both read and written as absolute times, so that delays cannot change them.
+   * Each clock measurement updates it.
+   */
   isExact = false;
   readonly #ends: Ends;
   readonly #plan: Plan;
   readonly #clock: Clock;
-  /** By side and master, its wall time minus this process's monotonic time. */
+  /** Each master's clock offset in ms: its wall time minus this process's monotonic time. */
   readonly #offsets = { source: new Map<string, number>(), target: new Map<string, number>() };
   #targetOffsetMs: number | undefined;
   #last:
@@ -43,16 +46,19 @@ export class EndClocks {
     this.#clock = clock;
   }
 
-  /** This machine's time, if the target's is not known. */
+  /** Returns the target's estimated wall time, or this machine's time if the target's clock is unknown. */
   targetWallMs(): number {
     if (this.#targetOffsetMs === undefined) return this.#clock.wallMs();
     return Math.round(this.#clock.monotonicMs() + this.#targetOffsetMs);
   }
 
-  /** Measures the clocks again if that was long ago. Rejects as the commands of a Server do. */
+  /**
+   * Returns how to read expiries. Measures the clocks again after MEASURE_MS.
+   * Rejects with the same errors as a Server's commands.
+   */
   read(): Promise<ExpiryReading> {
     const [wallMs, monotonicMs, last] = [this.#clock.wallMs(), this.#clock.monotonicMs(), this.#last];
-    // The monotonic clock stands still while the machine is suspended.
+    // Check the wall clock too, because the monotonic clock stops while the machine is suspended.
     if (last && Math.max(monotonicMs - last.monotonicMs, Math.abs(wallMs - last.wallMs)) < MEASURE_MS)
       return last.reading;
     const reading = this.#createReading();
@@ -78,7 +84,7 @@ export class EndClocks {
     return { command: "PEXPIRETIME", toExpiry };
   }
 
-  /** Undefined if the side does not show its clock, or its masters disagree. */
+  /** Returns the side's clock offset. Returns undefined if the side does not report its clock, or its masters disagree. */
   async #measure(side: Side): Promise<number | undefined> {
     const [server, facts, clock] = [this.#ends[side], this.#plan[side], this.#clock];
     if (!facts.info.has(TIME_FIELD) || facts.product === "Kvrocks" || facts.product === "Pika") return undefined;
@@ -89,7 +95,8 @@ export class EndClocks {
         const name = `${node.host}:${node.port}`;
         const sentMs = clock.monotonicMs();
         const wallMs = Number((await readInfo(server, node, "server")).get(TIME_FIELD)) / 1000;
-        // The server read its clock between request and reply. A slow reply thus leaves the estimate as it is.
+        // The server read its clock between the request and the reply, which bounds the offset.
+        // Clamp the previous estimate to those bounds, so that a slow reply does not distort it.
         const estimateMs = known.get(name) ?? clock.wallMs() - clock.monotonicMs();
         const offsetMs = Math.min(Math.max(estimateMs, wallMs - clock.monotonicMs()), wallMs - sentMs);
         if (Number.isFinite(offsetMs)) known.set(name, offsetMs);

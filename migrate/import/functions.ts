@@ -37,7 +37,10 @@ interface MirrorOptions {
   readonly isResumed: boolean;
 }
 
-/** Gives the target the libraries that a live source has now. Unless it owns all, it deletes only libraries that it saw in the source. */
+/**
+ * Keeps the target's function libraries equal to those of a live source.
+ * Without `ownsAll`, it deletes only libraries that it once saw in the source.
+ */
 export class FunctionMirror {
   readonly #ends: Ends;
   readonly #plan: Plan;
@@ -54,14 +57,14 @@ export class FunctionMirror {
     await this.#readSource();
   }
 
-  /** Returns what still differs, each with its reason. */
+  /** Copies and deletes libraries to match the source. Returns a message for each remaining difference. */
   async sync(): Promise<readonly string[]> {
     const { libraries, failures } = await this.#readSource();
     // Deleting comes first, because a function may have moved to another library.
     const undeleted = failures.length > 0 ? [] : await this.#deleteExtra(libraries);
     const load = () => loadLibraries(this.#ends.target, this.#plan.target, { libraries, isReplacing: true });
     let loaded = await load();
-    // A library is refused while another one, which is replaced later, still has one of its functions.
+    // Retry while the failures decrease. A load fails if another library, not yet replaced, still defines one of its functions.
     for (let count = libraries.size; loaded.failures.length > 0 && loaded.failures.length < count; ) {
       count = loaded.failures.length;
       loaded = await load();
@@ -80,7 +83,7 @@ export class FunctionMirror {
     const { ownsAll, isResumed } = this.#options;
     const failures = new Map<string, string>();
     for (const { node } of await findMasters(target, this.#plan.target)) {
-      // A target that refuses the list may have any library that was seen.
+      // If the target refuses FUNCTION LIST, assume that it has every library that was ever seen in the source.
       const present = await listLibraries(target, this.#plan.target, node).catch(
         (error: unknown) => void reasonOf(error),
       );
@@ -99,7 +102,7 @@ export class FunctionMirror {
   }
 }
 
-/** The libraries of all masters, and what could not be read, each with its reason. */
+/** Returns the libraries of all masters, and a message for each failure to read them. */
 export async function readLibraries(
   source: Server,
   facts: ServerFacts,
@@ -151,7 +154,10 @@ function describeFailures(reasons: ReadonlyMap<string, string>): string[] {
   return [...reasons].map(([name, reason]) => `function library ${JSON.stringify(name)}: ${reason}`);
 }
 
-/** A server that is too old for FUNCTION has none. One that hides or denies the command has none only if its INFO says so. */
+/**
+ * Returns a node's function libraries. A server that is too old for FUNCTION has none.
+ * If a newer server refuses the command, this throws, unless INFO shows zero libraries.
+ */
 export async function listLibraries(server: Server, facts: ServerFacts, node: ClusterNode): Promise<Libraries> {
   const hasFunctions = facts.product === "Valkey" || (facts.product === "Redis" && isAtLeast(facts, 7));
   const reply = await server
@@ -166,7 +172,7 @@ export async function listLibraries(server: Server, facts: ServerFacts, node: Cl
   return new Map(libraries.map((fields) => [String(fields.get("library_name")), fields.get("library_code") as Buffer]));
 }
 
-/** The message of a refusal, without the arguments that an unknown command repeats. Rethrows any other failure. */
+/** Returns a refusal's message, without the arguments that an "unknown command" error echoes. Rethrows any other error. */
 function reasonOf(error: unknown): string {
   if (codeOf(error) !== "Refused" && codeOf(error) !== "TooLarge") throw error;
   return messageOf(error).replace(/, with args beginning with.*/s, "");

@@ -29,29 +29,29 @@ export interface DatabaseImport extends Omit<PassDeps, "clock"> {
   readonly isReplacing: boolean;
   readonly from: Position;
   readonly totalKeys: number;
-  /** Follows the number of keys that were listed and then not copied because they no longer exist. */
+  /** The summary's words for keys that were listed but no longer existed. They are printed after the number of those keys. */
   readonly goneText: string;
   /** Closes all connections, so that the import fails with this reason. */
   readonly close: (reason: unknown) => void;
 }
 
-/** `values`: no key lacks a part. */
+/** The checks at the end of an import. `values` passes if no key was copied only in part. */
 export type ImportVerdict = Verdict<"keys" | "values" | "functions" | "evictions" | "databases">;
 
 export interface DatabaseOutcome {
   readonly hasAllKeys: boolean;
-  /** The keys that the check found missing, and copied. */
+  /** The number of keys that the check pass found missing, and copied. */
   readonly lateCount: number;
 }
 
 const SAVE_MS = 1000;
 
-/** For 0 the address as it was given, which may name a database itself. */
+/** Returns the address of a database on the same server. For 0, returns `address` unchanged, even if it names another database. */
 export function inDatabase(address: Address, database: number): Address {
   return database === 0 ? address : { ...address, database, label: `${address.label}/${database}` };
 }
 
-/** Nothing else may use `target` meanwhile, whose database is 0. */
+/** Returns whether the server has this database. It sends SELECT, so `target` must be on database 0 and not otherwise in use. */
 export async function hasDatabase(target: Server, facts: ServerFacts, database: number): Promise<boolean> {
   if (facts.product === "Kvrocks") return database < (await countKvrocksDatabases(target));
   if ((await unlessRefused(target.call(["SELECT", database]))) === undefined) return false;
@@ -59,7 +59,7 @@ export async function hasDatabase(target: Server, facts: ServerFacts, database: 
   return true;
 }
 
-/** Prints what the server is. Returns the number of its keys. */
+/** Prints the server's address, product, version and key count. Returns the key count. */
 export async function introduce(server: Server, facts: ServerFacts, output: Printer): Promise<number> {
   const count = await countKeys(server, facts);
   const product = `${facts.product}${facts.isSharded ? " Cluster" : ""} ${facts.version}`.trim();
@@ -73,7 +73,7 @@ export async function introduce(server: Server, facts: ServerFacts, output: Prin
 export interface DatabasePlan {
   readonly source: string;
   readonly target: Server;
-  /** As `introduce` has counted them. */
+  /** The target's key count, from `introduce`. */
   readonly keyCount: number;
   readonly isReplacing: boolean;
   readonly isDryRun?: boolean | undefined;
@@ -106,7 +106,10 @@ export async function importDatabase(job: DatabaseImport, deps: ImportDeps): Pro
   return { hasAllKeys: position.missing + position.stale === 0, lateCount: position.late };
 }
 
-/** If the target hides its evictions, the check of each key is the evidence, unless the import has written keys since. */
+/**
+ * Checks that the target has evicted no keys. If it hides its eviction counter, the check pass serves as proof.
+ * The result is then inconclusive if the import wrote keys during or after a check pass.
+ */
 export async function checkEvictions(room: RoomWatch, outcomes: readonly DatabaseOutcome[]): Promise<Check> {
   const losses = await room.findLosses();
   const hasLaterWrites = outcomes.length > 1 || outcomes.some(({ lateCount }) => lateCount > 0);

@@ -1,4 +1,4 @@
-/** How far an import is, and the file that keeps it for the next run. The file holds no password and no value. */
+/** An import's progress, and the state file from which the next run resumes. The file holds no password and no value. */
 
 import { hash } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
@@ -9,27 +9,27 @@ import { replaceFile } from "../../node/base/files/whole-file.ts";
 const count = z.int().nonnegative();
 
 const positionSchema = z.object({
-  /** In an import of all databases: the current one, and whether an earlier one lacks keys. */
+  /** The database that is being imported. `isIncomplete` is true if an earlier database lacks keys in the target. */
   database: count.default(0),
   isIncomplete: z.boolean().default(false),
-  /** All keys are copied first. Then each is looked for in the target, and copied where it is missing. */
+  /** The `copy` pass copies all keys. The `check` pass then looks up each key in the target, and copies it if it is missing. */
   pass: z.enum(["copy", "check"]),
-  /** Identities of the source's masters that this pass has been through, and of the one that `cursor` belongs to. */
+  /** The identities of the source's masters that this pass has scanned. `master` identifies the master that `cursor` belongs to. */
   doneMasters: z.array(z.string()).readonly(),
   master: z.string(),
   cursor: z.string().regex(/^(\d+|x[0-9a-f]+(-[0-9a-f]*)?)$/),
-  /** Keys of this pass. */
+  /** The number of keys that the current pass has listed. */
   seen: count,
   copied: count,
   kept: count,
   gone: count,
-  /** The keys that the check found in the target, and how many of them it had to copy. */
+  /** The number of keys that the check pass has confirmed in the target. `late` counts those that it had to copy first. */
   present: count,
   late: count,
-  /** Keys that the target lacks, and keys whose old value it still has in spite of `--replace`. */
+  /** `missing` counts the keys that the target lacks. `stale` counts the keys that kept their old value despite `--replace`. */
   missing: count,
   stale: count,
-  /** The first of both, each with its reason. */
+  /** The first few missing or stale keys, each with its reason. */
   failures: z.array(z.string()).readonly(),
 });
 
@@ -40,7 +40,7 @@ const fileSchema = z.object({
   losses: z.array(z.string()).default([]),
 });
 
-/** At most this many lost parts of values are named. */
+/** The journal keeps at most this many messages about partly copied values. */
 const NAMED_LOSSES = 100;
 const MORE_LOSSES = "parts of further keys";
 
@@ -64,8 +64,8 @@ export const START: Position = {
 };
 
 /**
- * Where a run begins in a database. Since an earlier run, the target may have been flushed, or deleted and created again
- * under its name. So copying goes on where it stopped, but the check always covers every key again.
+ * Returns the position at which a run begins in a database. The copy pass resumes where it stopped.
+ * The check pass always starts over, because the target may have been flushed or recreated since the earlier run.
  */
 export function findStart(resumed: Position | undefined, database: number, isIncomplete: boolean): Position {
   if (resumed === undefined || database > resumed.database) return { ...START, database, isIncomplete };
@@ -73,7 +73,10 @@ export function findStart(resumed: Position | undefined, database: number, isInc
   return { ...(resumed.pass === "check" ? restartCheck(resumed) : resumed), isIncomplete };
 }
 
-/** The start of the check. It counts the missing keys again, so only the failures to replace a key stay. */
+/**
+ * Returns the position at the start of the check pass. It keeps only the failures of stale keys, because the check counts missing
+ * keys again.
+ */
 export function restartCheck(position: Position): Position {
   const counts = { present: 0, missing: 0, failures: position.failures.slice(0, position.stale) };
   return { ...position, pass: "check", ...START_OF_PASS, ...counts };
@@ -86,13 +89,16 @@ export class Journal {
   readonly #job: string;
   #position = START;
 
-  /** @param job what is copied where, and how. Without a path the file is named for it, in the working directory. */
+  /**
+   * @param job describes the import: source, target and mode.
+   * @param path defaults to a file in the working directory, named after a hash of `job`.
+   */
   constructor(job: string, path: string | undefined) {
     this.#job = job;
     this.path = path ?? `pika-import-${hash("sha256", job).slice(0, 8)}.json`;
   }
 
-  /** Undefined where there is no file. @throws OperatingError `StateFile` */
+  /** Returns the saved position, or undefined if there is no file. @throws OperatingError `StateFile` */
   read(): Position | undefined {
     let file: z.infer<typeof fileSchema>;
     try {
@@ -114,9 +120,9 @@ export class Journal {
     );
   }
 
-  /** A crash leaves the old file or the new one. @throws OperatingError `StateFile` */
+  /** Saves the position, replacing the file atomically. @throws OperatingError `StateFile` */
   write(given: Position): void {
-    // While the finished databases are checked again, the file keeps how far the copy had come.
+    // A resumed run checks the finished databases again. Meanwhile, keep the saved position in the later database.
     const position = given.database < this.#position.database ? this.#position : given;
     this.#position = position;
     writeStateFile(this.path, { version: 1, job: this.#job, position, losses: this.losses });
@@ -135,7 +141,7 @@ export class Journal {
   }
 }
 
-/** A crash leaves the old file or the new one. @throws OperatingError `StateFile` */
+/** Replaces a state file atomically. @throws OperatingError `StateFile` */
 export function writeStateFile(path: string, state: object): void {
   try {
     replaceFile(path, `${JSON.stringify(state)}\n`, 0o600);

@@ -28,9 +28,9 @@ interface CopierDeps {
   readonly onCopied?: (key: Buffer, sizeBytes: number) => void;
 }
 
-/** What the replies of the source may take together. */
+/** The memory budget for all of the source's replies in flight. */
 const BUDGET_BYTES = 64 * 1024 * 1024;
-/** What the reply for a string may have beside its length. */
+/** The reply for a string may exceed the string's measured length by this much. */
 const SPARE_BYTES = 64 * 1024;
 /** The limit for a collection that is read by its type in one command. */
 const SMALL_COLLECTION_BYTES = 256 * 1024;
@@ -66,17 +66,17 @@ export class KeyCopier {
     this.#dumps = new DumpCopier(ends, plan, { ...parts, clocks, copyByType, onStream, onCopied });
   }
 
-  /** Whether a slow copy still has the right expiry. */
+  /** Whether expiries are copied as absolute times, so that a slow copy does not extend them. */
   get hasExactExpiries(): boolean {
     return this.#clocks.isExact;
   }
 
-  /** Rejects as the commands of a Server and a ValueReader do. */
+  /** Copies one key. Rejects with the errors of a Server's commands or of a ValueReader. */
   copy(task: KeyTask): Promise<CopyOutcome> {
     return this.#plan.whyByType === undefined ? this.#dumps.copy(task) : this.#copyByType(task);
   }
 
-  /** Whether the target has the key, and all of it. */
+  /** Returns whether the target has the key, and its copy is complete. */
   isInTarget(key: Buffer): Promise<boolean> {
     return this.#writer.isInTarget(key);
   }
@@ -132,7 +132,7 @@ export class KeyCopier {
     pieces: AsyncIterable<Elements> | Elements[],
   ): Promise<CopyOutcome> {
     const { key, type } = value;
-    // A stream of Pika cannot expire, and its PTTL says that there is no such key.
+    // In the original Pika, a stream cannot expire, and PTTL reports it as a missing key.
     const isLasting = type === "stream" && this.#plan.source.product === "Pika";
     let sentBytes = 0;
     const outcome = await this.#writer.writePieces(task, {

@@ -14,7 +14,7 @@ import type { ScanPace } from "./scan-pace.ts";
 export type ScanPosition = Pick<Position, "doneMasters" | "master" | "cursor">;
 
 export interface KeyPage {
-  /** Each once. */
+  /** The page's keys, without duplicates. */
   readonly keys: readonly Buffer[];
   readonly next: ScanPosition;
   /** Describes damaged data of a table that were skipped before `next`. */
@@ -23,17 +23,17 @@ export interface KeyPage {
 
 interface PageLimits {
   readonly pace?: ScanPace;
-  /** About the most keys of a page. */
+  /** The approximate maximum number of keys in a page. */
   readonly pageKeys?: number;
 }
 
-/** Each type of a Pika counts as a master of its own. */
+/** One unit of scanning, usually a master. The original Pika is scanned by value type, so it has one listing for each type. */
 interface Listing extends Master {
   readonly type?: ValueType;
 }
 
 const PAGE_KEYS = 1000;
-/** Room for a page of the longest keys that a node takes. */
+/** The size limit of a SCAN reply. It fits a page of the longest keys that a node accepts. */
 const PAGE_BYTES = 128 * 1024 * 1024;
 
 export class KeyPages {
@@ -53,13 +53,13 @@ export class KeyPages {
     this.#pikaKeys = new PikaKeys(source, facts, { keyCount: this.#pageKeys, sizeBytes: PAGE_BYTES });
   }
 
-  /** Undefined after the last page. A master that has restarted or was replaced is listed from its beginning. */
+  /** Returns the next page, or undefined after the last page. If a master has restarted or was replaced, its scan starts over. */
   async read(position: ScanPosition): Promise<KeyPage | undefined> {
     const source = this.#source;
     const { doneMasters } = position;
     await this.#pace?.waitForPage();
     const findOpen = () => this.#masters.filter(({ identity }) => !doneMasters.includes(identity));
-    // A cluster may have got another master meanwhile, so the end is believed only of a fresh list.
+    // Refresh the list of masters after an interruption, and before ending the scan. The cluster may have gained a master.
     if (this.#interruptionCount !== source.interruptionCount || findOpen().length === 0) {
       this.#masters = await this.#findListings();
       this.#interruptionCount = source.interruptionCount;
@@ -109,7 +109,7 @@ export class KeyPages {
   }
 }
 
-/** Returns the first keys of a scan. There are none only if the database is empty, which the counts of some servers do not show. */
+/** Returns the first keys of a scan, or none if the database is empty. This also works on servers whose key counts are unreliable. */
 export async function readFirstKeys(
   read: (position: ScanPosition) => Promise<KeyPage | undefined>,
 ): Promise<readonly Buffer[]> {

@@ -1,8 +1,9 @@
 /**
- * The two passes of an import over the keys of the source. The first copies each key. The second looks for each in the
- * target and copies what is missing: keys that were made meanwhile, and writes that a failover of the target has lost.
+ * The two passes of an import over the source's keys. The copy pass copies each key. The check pass looks up each key in the
+ * target, and copies it if it is missing. That catches keys that were created meanwhile, and writes that a failover of the target
+ * lost.
  *
- * Invariant: `position` is behind a page only when all keys of that page are done with.
+ * Invariant: `position` moves past a page only when all keys of that page have been processed.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -27,23 +28,26 @@ interface Task extends KeyTask {
   triesLeft: number;
 }
 
-/** Tries for a key that is refused or changes, since its type may just have changed. */
+/** The number of attempts to copy a key. A failure can be transient, because the key or its type may have just changed. */
 const TRIES = 3;
 /** Limits how often work is repeated after an interruption of the target, so that an import ends on a bad network too. */
 const MAX_REPEATS = 10;
 const NAMED_FAILURES = 20;
-/** A lost replacement leaves the old value, which the check cannot tell from the new one, so this much is copied again. */
+/**
+ * With `--replace`, an interruption repeats this much of the latest work.
+ * A lost overwrite leaves the old value, which the check pass cannot detect.
+ */
 const REWIND_MS = 30_000;
 
 export class Passes {
   position: Position;
-  /** Keys of the current page that are done with. */
+  /** The number of processed keys in the current page. */
   doneOfPage = 0;
   /** Damaged parts of the source that the check has skipped. Each counts as one missing key. */
   gapCount = 0;
   readonly #isReplacing: boolean;
   readonly #deps: PassDeps;
-  /** Earlier positions of an import that replaces, the oldest first. */
+  /** With `--replace`, the recent positions to which the import can rewind, oldest first. */
   #recent: { readonly atMs: number; readonly position: Position }[] = [];
 
   constructor(position: Position, isReplacing: boolean, deps: PassDeps) {
@@ -65,7 +69,7 @@ export class Passes {
       if (this.#isReplacing) this.#remember(clock.monotonicMs());
       const hasMore = await this.#doPage();
       if (target.interruptionCount !== interruptionCount && repeatsLeft > 0) {
-        // What the check has seen may have been lost since.
+        // The target may have failed over and lost keys that were already checked, so the check pass must run again.
         isCheckInDoubt ||= this.position.pass === "check";
         if (this.#isReplacing) {
           this.position = this.safePosition;
@@ -96,7 +100,7 @@ export class Passes {
     while (atMs - (recent[1]?.atMs ?? atMs) >= REWIND_MS) recent.shift();
   }
 
-  /** False where the pass is over. */
+  /** Processes the next page. Returns false if the pass has no more pages. */
   async #doPage(): Promise<boolean> {
     const { pages, patience } = this.#deps;
     const page = await patience.insist(() => pages.read(this.position));
@@ -121,13 +125,13 @@ export class Passes {
     return true;
   }
 
-  /** Counts the key in `counts`, or rejects without having done so. */
+  /** Copies or checks one key, and adds the outcome to `counts`. If it rejects, `counts` is unchanged. */
   async #doKey(task: Task, counts: Position): Promise<void> {
     const isInTarget = () => unlessRefused(this.#deps.copier.isInTarget(task.key));
     const isCheck = counts.pass === "check";
     const outcome = isCheck && (await isInTarget()) ? "kept" : await this.#copy(task);
     if (typeof outcome === "object") {
-      // A key that the first pass leaves out is tried again by the check, and counted there.
+      // The copy pass records only failed overwrites. The check pass retries missing keys, and counts them.
       const isStale = task.isReplacing && (await isInTarget());
       if (isCheck || isStale)
         noteFailure(counts, isStale ? "stale" : "missing", `${quote(task.key)}: ${outcome.reason}`);

@@ -1,8 +1,8 @@
 /**
- * Lists the keys of a Pika, one type after another. Its SCAN cannot be trusted with that: in 3.5 it skips the streams or
- * begins again for ever, depending on where a page ends, and all clients share one table of what its cursors stand for.
+ * Lists the keys of an original Pika server, one type after another, because its SCAN is unreliable. In 3.5, SCAN skips the
+ * streams or loops forever, depending on where a page ends. Also, all clients share one map from cursors to positions.
  *
- * A cursor here is "0" at the beginning and the end, and else `x` and the next key in hex.
+ * A cursor here is "0" at the beginning and the end. Otherwise it is `x`, followed by the next key in hex.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
@@ -20,10 +20,13 @@ interface PageLimits {
   readonly sizeBytes: number;
 }
 
-/** With `slotmigrate`, Pika keeps sets of the keys of each slot of Codis beside the application's keys. */
+/** Matches internal keys, which are not copied. With `slotmigrate`, Pika stores a set of key names for each Codis slot. */
 const SLOT_INDEX = /^_internal:slot(key|tag):4migrate:/;
 
-/** Empty for a server whose keys SCAN has to list. Streams come first, so a refusal of KEYS comes before any copy. */
+/**
+ * Returns the types to list one by one, or none if the server is listed with plain SCAN.
+ * Streams come first, because they need KEYS. If KEYS is refused, the import then fails before it copies anything.
+ */
 export function typesToList(facts: ServerFacts): readonly ValueType[] {
   if (facts.product !== "Pika" || !isAtLeast(facts, 3, 1)) return [];
   return [...(isAtLeast(facts, 3, 5) ? (["stream"] as const) : []), "string", "hash", "list", "zset", "set"];
@@ -33,7 +36,7 @@ export class PikaKeys {
   readonly #source: Server;
   readonly #facts: ServerFacts;
   readonly #limits: PageLimits;
-  /** The streams behind the last page. */
+  /** The names of the streams that follow the last returned page. */
   #laterStreams: readonly Buffer[] = [];
 
   constructor(source: Server, facts: ServerFacts, limits: PageLimits) {
@@ -58,7 +61,7 @@ export class PikaKeys {
     return { keys: stringsOf(keys), next: next as Buffer };
   }
 
-  /** SCANX does not take this type, so all names are read at once. */
+  /** Returns a page of stream names. SCANX does not support streams, so KEYS reads all names at once. */
   async #readStreams(start: Buffer) {
     const { keyCount, sizeBytes } = this.#limits;
     let streams = this.#laterStreams;
@@ -70,7 +73,7 @@ export class PikaKeys {
     return { keys: streams.slice(0, keyCount), next: streams[keyCount] };
   }
 
-  /** A key with several types is listed under each. It counts once, under the one that TYPE reports. */
+  /** Before Pika 4, a key can have several types, and is listed under each. Keeps it only under the type that TYPE reports. */
   async #keepFirstOfTypes(type: ValueType, keys: readonly Buffer[]): Promise<readonly Buffer[]> {
     if (type === "string" || !isPikaBefore4(this.#facts)) return keys;
     const replies = await Promise.all(keys.map((key) => this.#source.call(["TYPE", key])));
@@ -78,7 +81,7 @@ export class PikaKeys {
   }
 }
 
-/** Before 3.5.3 Pika has no streams, and does not know the word. */
+/** Treats a syntax error of `KEYS * stream` as an empty list, because Pika before 3.5.3 has no streams. */
 function toNoStreams(error: unknown): [] {
   if (errorReplyOf(error).includes("syntax error")) return [];
   if (codeOf(error) !== "Refused") throw error;

@@ -1,6 +1,6 @@
 /**
- * What is found out before anything is copied: whether both ends are fit, and how values can go from one to the other.
- * No probe here changes either end. Refusals are OperatingErrors `Unfit` that say what is wrong and where.
+ * The checks before an import: whether source and target are usable, and which copy method works between them.
+ * No probe changes either server. A refusal is an OperatingError `Unfit` that says what is wrong and where.
  */
 
 import { randomUUID } from "node:crypto";
@@ -30,7 +30,7 @@ export interface Ends {
 
 export interface Plan extends TargetPlan {
   readonly source: ServerFacts;
-  /** Why values are not copied by DUMP; undefined where they are. */
+  /** The reason why values must be read with type-specific commands. Undefined if DUMP is used. */
   readonly whyByType: string | undefined;
   /** Whether the source answers PEXPIRETIME. */
   readonly hasExpiryTimes: boolean;
@@ -38,7 +38,7 @@ export interface Plan extends TargetPlan {
 
 type Facts = Pick<Plan, Side>;
 
-/** That of Redis 2.6, which every server with RESTORE takes. */
+/** The RDB version of Redis 2.6, which every server with RESTORE accepts. */
 export const OLDEST_RDB_VERSION = 6;
 
 /** MEMORY USAGE is exact up to this many elements. */
@@ -46,9 +46,12 @@ export const MEMORY_SAMPLES = 1000;
 
 /** Random, so that neither end has a key of this name. */
 const PROBE_KEY = Buffer.from(`pika-import:probe:${randomUUID()}`);
-/** The user may run the command, but not on that key. */
+/** Matches the ACL error for a user who may run the command, but not on that key. */
 const KEY_DENIED = /^NOPERM .*to access .*key/;
-/** No version has this type, so a server that takes the version says "Bad data format" and stores nothing. */
+/**
+ * An invalid RDB type, for probing RESTORE. A server that accepts the payload's RDB version answers "Bad data format", and stores
+ * nothing.
+ */
 const NO_TYPE = 99;
 const SAMPLE_KEYS = 20;
 const SAMPLE_BYTES = 1024 * 1024;
@@ -72,7 +75,7 @@ export async function preflight({ source, target }: Ends): Promise<Plan> {
   return { ...facts, whyByType, hasExpiryTimes, canRestore, canRename };
 }
 
-/** For a source that is no server. */
+/** Checks only the target, for an import whose source is not a server. */
 export async function preflightTarget(target: Server): Promise<TargetPlan> {
   const facts = await identify(target);
   await refuseUnknownDatabase(target, facts);
@@ -85,7 +88,10 @@ async function probeTarget(target: Server, facts: ServerFacts): Promise<TargetPl
   return { target: facts, canRestore, canRename: canRename && !(await hidesRanges(target, facts)) };
 }
 
-/** A table that does not give this user its ranges may have some. No work key is then known to lie in the right slot. */
+/**
+ * Returns whether a table refuses to show its ranges to this user. The import then cannot choose a work key in the same slot as
+ * the real key.
+ */
 async function hidesRanges(target: Server, { product, distribution }: ServerFacts): Promise<boolean> {
   if (product !== "Pika cluster" || distribution !== undefined) return false;
   return (await target.call(ASK_RANGES).then(String, refusal)).startsWith("NOPERM");
@@ -100,7 +106,10 @@ export async function refuseUnknownDatabase(server: Server, { product }: ServerF
   }
 }
 
-/** An import from a replica into its own master would overwrite newer writes too. */
+/**
+ * Refuses if source and target are the same database. That includes an import from a replica into its own master, which would
+ * overwrite newer writes.
+ */
 async function refuseSameData(ends: Ends, facts: Facts): Promise<void> {
   const identities = await identifyEnds(ends, facts);
   if (facts.source.product !== "Pika cluster" && !facts.source.isSharded && (await isReplica(ends.source))) {
@@ -127,7 +136,10 @@ async function identifyEnds(ends: Ends, facts: Facts): Promise<Record<Side, stri
   return { source: await identifyEnd("source"), target: await identifyEnd("target") };
 }
 
-/** Nodes before 0.5.0 show no `table_id`, so their table is known by its nodes and its name. */
+/**
+ * Returns an identity for a server without `table_id`. Nodes before 0.5.0 lack that field, so their table is identified by the
+ * node ids and its name.
+ */
 async function nameServer(server: Server, { info, product }: ServerFacts): Promise<string> {
   const { address, otherNodes } = server;
   const ids = otherNodes.map(({ id }) => id).sort();
@@ -137,7 +149,7 @@ async function nameServer(server: Server, { info, product }: ServerFacts): Promi
   return `${name} ${table ?? (await findLogin(server))}`;
 }
 
-/** A few keys. That also shows that each master answers SCAN. */
+/** Returns a few keys of the source. This also checks that each master answers SCAN. */
 async function sampleKeys(source: Server, facts: ServerFacts): Promise<readonly Buffer[]> {
   const keys: Buffer[] = [];
   for (const { node } of await findMasters(source, facts)) {
@@ -147,7 +159,7 @@ async function sampleKeys(source: Server, facts: ServerFacts): Promise<readonly 
   return keys.slice(0, SAMPLE_KEYS);
 }
 
-/** Answers whether the target has RESTORE. */
+/** Checks that the target is ready for writes. Returns whether it supports RESTORE. */
 async function checkTarget(target: Server, facts: ServerFacts): Promise<boolean> {
   const isCluster = facts.isSharded || facts.product === "Pika cluster";
   const askState = async () => String(await unlessRefused(target.call([clusterCommandOf(facts), "INFO"])));
@@ -176,7 +188,7 @@ async function findWhyByType(
 ): Promise<string | undefined> {
   if (facts.product === "Kvrocks") return "Kvrocks cannot tell which values are too large for DUMP";
   if ((await unlessRefused(source.call(["DUMP", PROBE_KEY]))) === undefined) return "the source refuses DUMP";
-  // A DUMP of a huge value would stop the source for seconds, and could fill its memory.
+  // Use DUMP only if MEMORY USAGE works. Dumping a huge value would block the source for seconds, and could fill its memory.
   const sizes = await Promise.all(
     [PROBE_KEY, ...sample].map((key) =>
       unlessRefused(source.call(["MEMORY", "USAGE", key, "SAMPLES", MEMORY_SAMPLES])),
@@ -196,7 +208,7 @@ function probeRestore(target: Server, version: number): Promise<string> {
   return target.call(["RESTORE", PROBE_KEY, 0, new RdbWriter(NO_TYPE).finish(version)]).then(String, refusal);
 }
 
-/** The text of an error reply that is the answer to a probe. Any other failure goes on. */
+/** Returns the text of a probe's error reply. Rethrows any other failure. */
 function refusal(error: unknown): string {
   if (codeOf(error) === "Refused" || codeOf(error) === "TooLarge") return errorReplyOf(error) || messageOf(error);
   throw error;

@@ -38,16 +38,16 @@ interface Job extends Ends {
   readonly patience: Patience;
 }
 
-/** The databases that an import copies, and the lines that name the others. */
+/** The databases that an import copies, and output lines about the databases that it leaves out. */
 interface Databases {
   readonly copied: readonly number[];
   readonly leftOut: readonly string[];
 }
 
 /**
- * Answers whether the target has all that the source has. Where neither URL names a database, each one goes to the
- * target's of the same number, one after the other.
- * @throws OperatingError where the import could not begin or go on, or the signal's reason.
+ * Runs the import, and returns whether the target has all of the source's data.
+ * If neither URL names a database, it copies all databases in turn, each under the same number.
+ * @throws OperatingError if the import could not begin or continue, or the signal's reason.
  */
 export async function runImport(options: ImportOptions, deps: ImportDeps): Promise<boolean> {
   const { clock, output, signal } = deps;
@@ -91,7 +91,7 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
       const from = findStart(resumed, database, isIncomplete);
       if (!options.isDryRun) outcomes.push(await copyKeys(job, { from, totalKeys, close }, deps));
       isIncomplete ||= outcomes.some(({ hasAllKeys }) => !hasAllKeys);
-      // Either end may have a limit on connections.
+      // Close this database's connections now, because either server may limit connections.
       const done = new OperatingError("Stopped", "the database is copied");
       if (job !== first) for (const server of [job.source, job.target]) server.close(done);
     }
@@ -120,7 +120,7 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
   }
 }
 
-/** Answers the number of the source's keys. */
+/** Prints the source, the target and the plan. Returns the source's key count. */
 async function introduceEnds({ source, target, plan, options }: Job, output: Printer): Promise<number> {
   const count = await introduce(source, plan.source, output);
   const keyCount = await introduce(target, plan.target, output);

@@ -12,7 +12,7 @@ export interface ScanPaceDeps {
   readonly isLifted?: () => boolean;
 }
 
-/** A page has the keys of this time. A wait notices within it that the limit was lifted. */
+/** A page holds as many keys as the limit allows in this time. A wait also polls `isLifted` at this interval. */
 const PAGE_MS = 50;
 
 export class ScanPace {
@@ -39,7 +39,7 @@ export class ScanPace {
     while (!isLifted?.()) {
       const leftMs = this.#dueMs - clock.monotonicMs();
       if (leftMs <= 0) {
-        // A timer that fires a little late must not lower the rate.
+        // Allow catching up by at most PAGE_MS, so that a slightly late timer does not lower the rate.
         this.#dueMs = Math.max(this.#dueMs, clock.monotonicMs() - PAGE_MS);
         return;
       }

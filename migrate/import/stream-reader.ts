@@ -21,7 +21,7 @@ export interface Group {
   readonly entriesRead: number;
   readonly consumerCount: number;
   readonly pendingCount: number;
-  /** The entries after `lastId` that were read so far. */
+  /** The number of entries after `lastId` that this reader has seen so far. Counted only for Kvrocks. */
   unreadCount: number;
 }
 
@@ -37,7 +37,7 @@ export async function readServerStream(stream: StreamKey): Promise<SourceStream>
   const info = groups.length === 0 ? first : await readInfo();
   const lastId = toId(info.get("last-generated-id"));
   const entriesAdded = Number(info.get("entries-added") ?? 0);
-  // The `entries-read` of Kvrocks does not follow the group's reads.
+  // Kvrocks does not update `entries-read` as a group reads, so compute it from the unread entries.
   const entriesReadOf = (group: Group) =>
     isKvrocks && group.lastId !== 0n ? Math.max(-1, entriesAdded - group.unreadCount) : group.entriesRead;
   return {
@@ -74,10 +74,10 @@ export async function readGroups({ source, key }: StreamKey): Promise<Group[]> {
   }));
 }
 
-/** The fields of XINFO CONSUMERS for each consumer. */
+/** Returns the fields of XINFO CONSUMERS for each consumer of the group. */
 export async function readConsumers({ source, facts, key }: StreamKey, { name, consumerCount }: Group) {
   const rows = itemsOf(await source.call(["XINFO", "CONSUMERS", key, name], LARGEST_REPLY_BYTES)).map(fieldsOf);
-  // Kvrocks goes on to list the consumers of the groups that follow.
+  // Kvrocks also lists the consumers of later groups, so cut those off.
   return facts.product === "Kvrocks" ? rows.slice(0, consumerCount) : rows;
 }
 
@@ -95,7 +95,7 @@ export function readPending<Item>(
   { group, lastId }: { readonly group: Buffer; readonly lastId: StreamId },
   toItem: (row: readonly Reply[]) => Item,
 ): AsyncGenerator<Item[]> {
-  // Kvrocks refuses or misreads any other end than `+`.
+  // The range always ends at `+`, because Kvrocks refuses or misreads any other end.
   const commandFor = (from: string, count: number) => ["XPENDING", key, group, from, "+", count];
   return readByIds(source, lastId, { commandFor, toItem });
 }
@@ -116,7 +116,7 @@ export function toId(reply: Reply | undefined): StreamId {
   return makeId(BigInt(ms), BigInt(sequence));
 }
 
-/** 0 if nothing is pending. */
+/** Returns the id of the group's last pending entry, or 0 if there is none. */
 async function readLastPendingId({ source, key }: StreamKey, { name, pendingCount }: Group): Promise<StreamId> {
   if (pendingCount === 0) return 0n;
   const [count, , lastId] = itemsOf(await source.call(["XPENDING", key, name], LARGEST_REPLY_BYTES));

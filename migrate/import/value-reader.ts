@@ -1,6 +1,6 @@
 /**
- * Reads any value but a stream from the source with the commands of its type, whole or in pieces.
- * What cannot be copied is an OperatingError `Refused`, and a value that changes under the reader one with `Changed`.
+ * Reads a value from the source with type-specific commands, whole or in pieces. It does not read streams.
+ * Throws OperatingError `Refused` if the value cannot be copied, and `Changed` if it changes while it is read.
  */
 
 import { assert } from "../../node/base/assert.ts";
@@ -23,21 +23,24 @@ import { OLDEST_RDB_VERSION } from "./preflight.ts";
 export interface SourceValue {
   readonly key: Buffer;
   readonly type: ValueType;
-  /** In elements, or in bytes for a string. 0 for a bitmap of Kvrocks. A document or a filter has an estimate in bytes, or 0. */
+  /**
+   * The number of elements, or a string's size in bytes. For a JSON document or a Bloom filter, an estimate in bytes.
+   * 0 if unknown, as for a Kvrocks bitmap.
+   */
   readonly length: number;
 }
 
-/** The limit of the reply that is one piece, unless a single element is larger. */
+/** The size limit of the reply for one piece. Only a piece with a single element may exceed it. */
 export const PIECE_BYTES = 2 * 1024 * 1024;
 const MAX_PIECE_ELEMENTS = 1000;
 const FIRST_PIECE_ELEMENTS = 64;
-/** Redis takes no longer string, and a pair has two. */
+/** Room for a field and a value of Redis's maximum string size, 512 MiB each. */
 export const LARGEST_REPLY_BYTES = 1025 * 1024 * 1024;
 /** The reply with a document has some bytes around the text. */
 const DOCUMENT_REPLY_BYTES = MAX_DOCUMENT_BYTES + 1024;
 const SCAN_COMMANDS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
 
-/** Finds out how many elements fit one piece, by trying. */
+/** Adapts the number of elements per read, so that each reply fits in PIECE_BYTES. */
 export class Pacer {
   count = FIRST_PIECE_ELEMENTS;
   readonly #server: Server;
@@ -47,10 +50,10 @@ export class Pacer {
     this.#server = server;
   }
 
-  /** Asks for a piece. `count` is what was asked for until the next call. */
+  /** Reads one piece. Until the next call, `count` holds the number of elements that were requested. */
   async read(commandFor: (count: number) => Command): Promise<Reply> {
     this.count = Math.min(2 * this.count, this.#ceiling);
-    // A few large elements must not slow down all that follow them.
+    // Let the ceiling grow back slowly, so that a few large elements do not slow down the rest of the value.
     this.#ceiling = Math.min(Math.ceil(1.02 * this.#ceiling), MAX_PIECE_ELEMENTS);
     for (;;) {
       try {
@@ -74,7 +77,7 @@ export class ValueReader {
     this.#expiries = new FieldExpiryReader(source, facts);
   }
 
-  /** Undefined where the key is gone. */
+  /** Returns the key's type and length, or undefined if the key does not exist. */
   async describe(key: Buffer): Promise<SourceValue | undefined> {
     const type = await this.#readType(key);
     if (type === "none") return undefined;
@@ -92,7 +95,10 @@ export class ValueReader {
     return { key, type, length: Number(await this.#source.call([LENGTH_COMMANDS[type], key])) };
   }
 
-  /** All elements at one moment, or none if the key is gone. Undefined above `maxBytes`, and for a stream or a filter. */
+  /**
+   * Reads all elements with one command. Returns an empty array if the key does not exist.
+   * Returns undefined for a value that is too large, a stream or a Bloom filter.
+   */
   async readWhole({ key, type, length }: SourceValue, maxBytes: number): Promise<Elements | undefined> {
     const isText = type === "string" || type === "document";
     if (type === "stream" || type === "filter" || length > (isText ? maxBytes : MAX_PIECE_ELEMENTS)) return undefined;
@@ -115,7 +121,7 @@ export class ValueReader {
     }
   }
 
-  /** A scan may give an element twice. A document is one piece. */
+  /** Yields the value in pieces. An element can appear twice, as with SCAN. A JSON document is a single piece. */
   async *readPieces(value: SourceValue): AsyncGenerator<Elements> {
     const { key, type } = value;
     if (type === "string" && this.#facts.product === "Kvrocks") return yield* this.#readAtOnce(key);
@@ -139,7 +145,7 @@ export class ValueReader {
     } while (String(cursor) !== "0");
   }
 
-  /** Undefined if the key is gone. */
+  /** Returns a JSON document's text, or undefined if the key does not exist. */
   async readDocument(key: Buffer): Promise<Buffer | undefined> {
     const text = await this.#source.call(["JSON.GET", key], DOCUMENT_REPLY_BYTES).catch((error: unknown) => {
       throw codeOf(error) === "TooLarge" ? new OperatingError("Refused", DOCUMENT_TOO_LARGE) : error;
@@ -147,7 +153,10 @@ export class ValueReader {
     return text === null ? undefined : stringsOf([text])[0];
   }
 
-  /** The chunks hold every item that the filter had at the start, unless it is replaced, which its count mostly shows. */
+  /**
+   * Yields a Bloom filter's chunks, which hold every item that it had at the start.
+   * That fails if the filter is replaced meanwhile. A falling item count reveals most replacements, and throws `Changed`.
+   */
   readChunks(key: Buffer): AsyncGenerator<FilterChunk> {
     let itemCount = 0;
     return scanFilter(key, async (command) => {
@@ -161,13 +170,16 @@ export class ValueReader {
     });
   }
 
-  /** 0 if the source does not report it. */
+  /** Returns the key's MEMORY USAGE, or 0 if the source does not report it. */
   async #estimateBytes(key: Buffer): Promise<number> {
     if (this.#facts.product === "Kvrocks") return 0;
     return Number((await unlessRefused(this.#source.call(["MEMORY", "USAGE", key]))) ?? 0);
   }
 
-  /** Kvrocks reads the whole string for each GETRANGE, and has no GETRANGE for bitmaps. */
+  /**
+   * Reads a Kvrocks string with one GET, and yields it in pieces. Its GETRANGE reads the whole string each time, and does not
+   * work on bitmaps.
+   */
   async *#readAtOnce(key: Buffer): AsyncGenerator<Elements> {
     const value = await this.#source.call(["GET", key], LARGEST_REPLY_BYTES);
     if (!Buffer.isBuffer(value)) return;
@@ -178,13 +190,19 @@ export class ValueReader {
     } while (at < value.length);
   }
 
-  /** Pika's ZRANGE skips members whose score is -inf, and makes up the number with members of the next sorted set. */
+  /**
+   * Reads a sorted set of the original Pika with one ZSCAN. Its ZRANGE skips members with the score -inf, and pads the reply with
+   * members of the next sorted set.
+   */
   async #scanWhole(key: Buffer, maxBytes: number): Promise<Elements | undefined> {
     const [next, items] = itemsOf(await this.#source.call(["ZSCAN", key, 0, "COUNT", MAX_PIECE_ELEMENTS], maxBytes));
     return String(next) === "0" ? stringsOf(items) : undefined;
   }
 
-  /** Positions shift when a list is pushed or popped, which its length mostly shows. */
+  /**
+   * Reads a string or a list by index ranges. Pushes and pops shift the indexes, so it throws `Changed` if the length changes.
+   * That catches most such writes.
+   */
   async *#readRanges({
     key,
     type,
@@ -203,12 +221,16 @@ export class ValueReader {
     }
   }
 
-  /** Before version 4, Pika lets one key have a value of each type. TYPE reports only the first, and never a stream. */
+  /**
+   * Returns the key's type, and refuses a key with several. Before version 4, Pika lets one key have a value of each type.
+   * Its TYPE reports only the first, and never a stream.
+   */
   async #readType(key: Buffer): Promise<string> {
     const reportedType = String(await this.#source.call(["TYPE", key]));
-    // Pika 4 says it in the plural.
+    // Pika 4 reports the type of a stream as `streams`.
     if (!isPikaBefore4(this.#facts)) return reportedType === "streams" ? "stream" : reportedType;
-    // A string is always the first, and may be empty.
+    // Probe the other types by their lengths. Skip strings: TYPE always reports a string first, and STRLEN would miss an empty
+    // one.
     const others = Object.entries(LENGTH_COMMANDS).filter(([type]) => type !== "string" && type !== reportedType);
     const lengths = await Promise.all(others.map(([, name]) => unlessRefused(this.#source.call([name, key]))));
     const found = others.filter((_, index) => Number(lengths[index]) > 0).map(([type]) => type);
@@ -218,12 +240,12 @@ export class ValueReader {
   }
 }
 
-/** The memory to reserve for reading a value in pieces. */
+/** Returns the memory to reserve for reading a value in pieces. */
 export function pieceBudgetOf(type: ValueType): number {
   return type === "document" ? 2 * MAX_DOCUMENT_BYTES : 4 * PIECE_BYTES;
 }
 
-/** A payload for RESTORE, which makes a key with its expiry in one step. Scores stay the texts that the source gave. */
+/** Encodes a value for RESTORE, which creates a key and its expiry atomically. Scores are kept in the source's text form. */
 export function toPayload(type: ValueType, elements: Elements): Buffer {
   if (type === "document") return toDocumentPayload(elements[0] as Buffer);
   if (elements.expiries !== undefined) return toExpiringHash(elements, elements.expiries);
@@ -239,7 +261,7 @@ export function toPayload(type: ValueType, elements: Elements): Buffer {
   return writer.finish(OLDEST_RDB_VERSION);
 }
 
-/** In the format of Redis 7.4, which older versions and Valkey refuse. */
+/** Encodes a hash with field expiries in the format of Redis 7.4, which older versions and Valkey refuse. */
 function toExpiringHash(pairs: Elements, expiries: readonly number[]): Buffer {
   const writer = new RdbWriter(RDB_TYPE.hashWithExpiries);
   const times = expiries.map((timeMs) => Math.min(timeMs, MAX_FIELD_EXPIRY_MS));

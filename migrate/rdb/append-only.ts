@@ -15,7 +15,7 @@ export const AOF_REMEDY =
 const MAX_MANIFEST_BYTES = 1024 * 1024;
 const MAX_IDLE_BYTES = 4096;
 const MANIFEST_LINE = /^file (?:"((?:[^"\\]|\\.)+)"|([^\s"]+)) seq \d+ type ([bhi])(?: |\r?$)/;
-/** All that an incremental file without a write may have: SELECT commands and annotations. */
+/** Matches an incremental file without writes, which has only SELECT commands and annotations. */
 const NO_WRITES = /^(?:\*2\r\n\$6\r\nSELECT\r\n\$\d+\r\n\d+\r\n|#[^\r\n]*\r\n)*$/i;
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", a: "\x07", b: "\b" };
 
@@ -25,7 +25,7 @@ interface Manifest {
 }
 
 /**
- * The file to read for the source that the user has named. For the folder or the manifest of an AOF, that is its base.
+ * Returns the path of the RDB file to import. If `source` is an AOF's folder or manifest, that is the AOF's base file.
  * @throws OperatingError `Unreadable`
  */
 export function findRdbFile(source: string): string {
@@ -49,9 +49,9 @@ export function findRdbFile(source: string): string {
 }
 
 /**
- * The writes of an AOF that its base file lacks, as the end of "not copied: …". Undefined if there are none, or if the file
- * is no base. A running server may add some at any time.
- * @param isMarkedAsBase whether the file says that it was written as a base.
+ * Describes the writes of an AOF that its base file lacks, for a "not copied: …" line.
+ * Returns undefined if there are none, or if the file is not an AOF base. A running server can append more writes at any time.
+ * @param isMarkedAsBase whether the file's `aof-base` field is set.
  */
 export function findLaterWrites(path: string, isMarkedAsBase: boolean): string | undefined {
   const places = [path, unlessDiskFails(() => realpathSync(path)) ?? path];
@@ -71,13 +71,13 @@ export function findLaterWrites(path: string, isMarkedAsBase: boolean): string |
 }
 
 function listManifests(folder: string): Manifest[] {
-  // The server writes a new manifest under this prefix, and then renames it.
+  // Skip `temp-` files. The server writes a new manifest under that prefix, and then renames it.
   const isManifest = (name: string) => name.endsWith(".manifest") && !name.startsWith("temp-");
   const names = unlessDiskFails(() => readdirSync(folder)) ?? [];
   return names.filter(isManifest).flatMap((name) => readManifest(join(folder, name)) ?? []);
 }
 
-/** Undefined for any other file. */
+/** Returns undefined if the file is not a readable AOF manifest. */
 function readManifest(path: string): Manifest | undefined {
   const head = readHead(path, MAX_MANIFEST_BYTES);
   if (head === undefined || head.sizeBytes > MAX_MANIFEST_BYTES) return undefined;
@@ -99,7 +99,7 @@ function unquote(text: string): string {
   );
 }
 
-/** The first bytes of a regular file, one character each. Undefined if it cannot be read. */
+/** Returns the first bytes of a regular file as latin1, and the file's size. Returns undefined if it cannot be read. */
 function readHead(path: string, maxBytes: number): { readonly text: string; readonly sizeBytes: number } | undefined {
   return unlessDiskFails(() => {
     // Opening a named pipe would disturb its writer.

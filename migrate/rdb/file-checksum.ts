@@ -1,4 +1,4 @@
-/** The CRC-64 of the beginning of a file, which follows a reader or a writer of that file in bounded steps. */
+/** Computes a file's CRC-64 incrementally, in bounded steps, as a reader or a writer moves through the file. */
 
 import { crc64 } from "../../node/base/bytes/crc64.ts";
 import { nextTurn } from "../../node/base/clock.ts";
@@ -17,7 +17,7 @@ export class FileChecksum {
     this.#file = file;
   }
 
-  /** Lets the event loop run between its steps. Rejects with the signal's reason. */
+  /** Extends the checksum up to `toOffset`, and yields to the event loop between steps. Rejects with the signal's reason. */
   async advance(toOffset: number, signal: AbortSignal): Promise<void> {
     while (this.offset < toOffset) {
       const bytes = this.#buffer.subarray(0, Math.min(STEP_BYTES, toOffset - this.offset));

@@ -1,19 +1,20 @@
 /**
- * Reads the fields of an RDB file (docs/formats/dump.md) through a small window. No length is believed: memory is taken
- * only for bytes that the file has, and only when a caller asks for them. What does not fit is thrown as DamagedFile.
+ * Reads the fields of an RDB file (docs/formats/dump.md) through a small buffer, the window. Malformed data throws DamagedFile.
+ * Lengths in the file are not trusted. Memory is allocated only for bytes that the file has, and only when a caller asks for
+ * them.
  */
 
 import { RdbReader, RefusedPayload } from "../../node/datatypes/dump/rdb-reader.ts";
 import type { ByteSource } from "./input-file.ts";
 
-/** Its message continues the name of the file, and names an offset. */
+/** The error for a malformed file. Its message is printed after the file's name, as in "dump.rdb is damaged at offset 9: …". */
 export class DamagedFile extends Error {}
 
 export function damageAt(offset: number, problem: string): DamagedFile {
   return new DamagedFile(`is damaged at offset ${offset}: ${problem}`);
 }
 
-/** The beginning of a string. */
+/** The header of a string in an RDB file. */
 export interface StringHead {
   readonly form: "plain" | "integer" | "lzf";
   /** The size of what follows the head in the file. */
@@ -23,7 +24,7 @@ export interface StringHead {
 }
 
 const WINDOW_BYTES = 128 * 1024;
-/** The longest field that is read in place. */
+/** The window must fit the longest fixed-size field, a stream id. */
 const MIN_WINDOW_BYTES = 16;
 const STRING_AS_LZF = 0xc3;
 const MAX_INTEGER_DIGITS = 11;
@@ -31,13 +32,13 @@ const MAX_INTEGER_DIGITS = 11;
 export class FileCursor {
   readonly file: ByteSource;
   offset: number;
-  /** How much larger the compressed strings that were passed are when they are unpacked. */
+  /** The total bytes that decompression would add to the strings that the cursor has passed. */
   growthBytes = 0;
   readonly #window: Buffer;
   #windowStart = 0;
   #windowEnd = 0;
 
-  /** @param expectedBytes how much will be read in a row, if that is known to be little. */
+  /** @param expectedBytes how many bytes will be read sequentially. A small value makes the window smaller. */
   constructor(file: ByteSource, offset: number, expectedBytes = WINDOW_BYTES) {
     this.file = file;
     this.offset = offset;
@@ -55,7 +56,7 @@ export class FileCursor {
     return this.#window[this.#field(1)] as number;
   }
 
-  /** Little-endian, as is the next. */
+  /** `i32` and `i64` read little-endian integers. */
   i32(): number {
     return this.#window.readInt32LE(this.#field(4));
   }
@@ -70,12 +71,12 @@ export class FileCursor {
     return (this.#window.readBigUInt64BE(at) << 64n) | this.#window.readBigUInt64BE(at + 8);
   }
 
-  /** A length or a count. It is not exact above 2^53, which no file has room for. */
+  /** Reads a length or a count. The result is inexact above 2^53, but no file is that large. */
   length(): number {
     return Number(this.#number(this.u8()));
   }
 
-  /** The same field where all of its 64 bits count. */
+  /** Like `length`, but keeps all 64 bits. */
   exact(): bigint {
     return BigInt(this.#number(this.u8()));
   }
@@ -90,7 +91,7 @@ export class FileCursor {
     return this.since(start);
   }
 
-  /** A copy of the bytes from `start` up to the cursor. */
+  /** Returns a copy of the bytes from `start` up to the cursor. */
   since(start: number): Buffer {
     const out = Buffer.allocUnsafe(this.offset - start);
     if (start < this.#windowStart || this.offset > this.#windowEnd) this.file.read(out, start);
@@ -117,7 +118,7 @@ export class FileCursor {
     return sizeBytes;
   }
 
-  /** @throws RefusedPayload where it cannot be unpacked. */
+  /** @throws RefusedPayload if the string cannot be decompressed. */
   string(): Buffer {
     const start = this.offset;
     this.skipString();
@@ -125,7 +126,7 @@ export class FileCursor {
     return buf.subarray(from, end);
   }
 
-  /** A string outside of a value. Undefined where it is larger than `maxBytes`; it is skipped then. */
+  /** Reads a string that is not part of a value, such as a key. Skips it and returns undefined if it is larger than `maxBytes`. */
   stringUpTo(maxBytes: number): Buffer | undefined {
     const start = this.offset;
     if (this.skipString() > maxBytes || this.offset - start > 2 * maxBytes) return undefined;
@@ -145,7 +146,7 @@ export class FileCursor {
     throw damageAt(this.offset - 1, "a length has an unknown encoding");
   }
 
-  /** Passes a field, and returns where it is in the window. */
+  /** Moves the cursor past a field, and returns the field's offset in the window. */
   #field(sizeBytes: number): number {
     const start = this.offset;
     this.skip(sizeBytes);

@@ -1,9 +1,9 @@
 /**
- * The keys of one database of an RDB file, for the passes of an import: it lists them page by page, and copies each by the
- * first way that works. A cursor is the offset behind a key.
+ * Supplies an import's passes with the keys of one database of an RDB file. It lists the keys page by page, and copies each by
+ * the first method that works. A scan cursor is the file offset after a key.
  *
- * A table gets a small value's own bytes by RESTORE, and checks them itself. Other targets get decoded values only, because
- * Redis by default trusts the packs in a payload, and its versions disagree about some of them.
+ * A table gets a small value's raw bytes by RESTORE, and validates them itself. Other targets get only decoded values.
+ * By default, Redis does not validate packed encodings such as listpacks, and its versions read some of them differently.
  */
 
 import { present } from "../../node/base/assert.ts";
@@ -55,12 +55,12 @@ export interface FileKeysDeps {
 
 const PAGE_KEYS = 1000;
 const PAGE_KEY_BYTES = 8 * 1024 * 1024;
-/** What the values in flight may take together. */
+/** The memory budget for all values in flight. */
 const BUDGET_BYTES = 32 * 1024 * 1024;
-/** A decoded element is an object, which is many times its size in the file. */
+/** The assumed ratio of a value's decoded size to its size in the file. Each decoded element is an object. */
 const DECODED_GROWTH = 32;
 const DECODED_BYTES = 8 * 1024 * 1024;
-/** Parsed between two turns of the event loop. */
+/** The parser yields to the event loop after this many bytes. */
 const STEP_BYTES = 4 * 1024 * 1024;
 
 export class FileKeys {
@@ -71,7 +71,7 @@ export class FileKeys {
   readonly #writer: KeyWriter;
   readonly #budget = new ByteBudget(BUDGET_BYTES);
   readonly #cursor: FileCursor;
-  /** The records of the last page, by the very buffers that it lists. */
+  /** The records of the last page, keyed by the identity of the page's key buffers. */
   #records = new Map<Buffer, KeyRecord>();
 
   constructor(source: FileDatabase, deps: FileKeysDeps) {
@@ -84,7 +84,7 @@ export class FileKeys {
     this.#cursor = new FileCursor(source.file, 0);
   }
 
-  /** Undefined behind the last page. */
+  /** Returns the next page of keys, or undefined after the last page. */
   async read(position: ScanPosition): Promise<KeyPage | undefined> {
     const { file, survey, database } = this.#source;
     file.refuseChange();
@@ -98,7 +98,7 @@ export class FileKeys {
     for await (const records of this.#readRecords(end)) {
       for (const record of records) {
         const name = record.key.toString("latin1");
-        // A key that a file has twice must not be written twice at once.
+        // End the page when it is full, or at a duplicate key. A page's keys are written concurrently, so duplicates would race.
         if (names.has(name) || keyBytes > PAGE_KEY_BYTES || names.size === PAGE_KEYS) return this.#pageUpTo(offset);
         names.add(name);
         keyBytes += name.length;
@@ -109,7 +109,7 @@ export class FileKeys {
     return this.#pageUpTo(end);
   }
 
-  /** @param task for a key of the last page. */
+  /** @param task its key must be one of the buffers that the last `read` returned. */
   async copy(task: KeyTask): Promise<CopyOutcome> {
     const record = present(this.#records.get(task.key), "a record for each key of the page");
     const { layout, expiresAtMs, refusal, sizeBytes } = record;
@@ -123,7 +123,7 @@ export class FileKeys {
       );
       if (outcome !== undefined) return outcome;
     }
-    // A document is one element, however large it is.
+    // A JSON document is decoded in one piece, so DECODED_BYTES does not cap its memory.
     const decodedBytes = layout.kind === "module" ? 2 * sizeBytes : Math.min(DECODED_GROWTH * sizeBytes, DECODED_BYTES);
     const work = () => this.#copyDecoded(task, record, { type: layout.type, expiry });
     try {
@@ -142,7 +142,7 @@ export class FileKeys {
     return { keys: [...this.#records.keys()], next: { doneMasters: [], master: "", cursor: String(offset) } };
   }
 
-  /** The keys of this database from the cursor on, in rows between which the event loop runs. */
+  /** Yields this database's key records from the cursor on, in batches. The event loop runs between batches. */
   async *#readRecords(end: number): AsyncGenerator<Iterable<KeyRecord>> {
     const { file, survey, database } = this.#source;
     const cursor = this.#cursor;
@@ -177,7 +177,7 @@ export class FileKeys {
     const payload = Buffer.allocUnsafe(footerStart + RDB_FOOTER_BYTES);
     payload[0] = type;
     file.read(payload.subarray(1, footerStart), valueStart);
-    // Not the file's own version: a table at any feature level takes these two.
+    // Write a fixed RDB version instead of the file's own. A table accepts these two versions at any feature level.
     const crcStart = payload.writeUInt16LE(survey.dialect.isValkey ? VALKEY_VERSION : REDIS_8_8_VERSION, footerStart);
     payload.writeBigUInt64LE(crc64(payload, 0, crcStart), crcStart);
     return payload;
@@ -198,7 +198,7 @@ export class FileKeys {
     });
   }
 
-  /** Without the fields that have expired. */
+  /** Yields the value's pieces, without expired hash fields. */
   *#readPieces(record: KeyRecord): Generator<Elements> {
     for (const elements of readValuePieces(this.#source.file, record, this.#source.survey.templates)) {
       const live = withoutExpired(elements, this.#deps.clock.wallMs());

@@ -1,6 +1,6 @@
 /**
- * Splits an RDB file into its records (docs/formats/rdb-file.md). Values are only measured: a key's record says where its
- * value is. Memory does not depend on the size of the file or of a value. What is malformed is thrown as DamagedFile.
+ * Splits an RDB file into its records (docs/formats/rdb-file.md). Values are not decoded: a key's record only says where its
+ * value is. Memory use does not depend on the size of the file or of a value. Malformed data throws DamagedFile.
  */
 
 import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
@@ -28,7 +28,7 @@ export interface KeyRecord {
   readonly key: Buffer;
   readonly type: number;
   readonly layout: Layout;
-  /** Offsets: of the record with its expiry, of the value, and behind both. */
+  /** The file offset of the record, including its expiry. The value lies between `valueStart` and `end`. */
   readonly start: number;
   readonly valueStart: number;
   readonly end: number;
@@ -38,7 +38,7 @@ export interface KeyRecord {
   readonly expiresAtMs: number | undefined;
   /** Whether a module has attached data to the key. */
   readonly hasMetadata: boolean;
-  /** Why it cannot be imported, if that is known without decoding it. */
+  /** Why the key cannot be imported, if that is known without decoding its value. */
   readonly refusal: string | undefined;
 }
 
@@ -52,15 +52,15 @@ export type FileRecord =
   | { readonly kind: "end" };
 
 export const HEADER_BYTES = 9;
-/** Sixteen times what a table takes. */
+/** The longest key that is read. It is 16 times the longest key that a table accepts. */
 const MAX_KEY_BYTES = 1024 * 1024;
 const MAX_AUX_BYTES = 256;
 const MAX_LIBRARY_BYTES = 64 * 1024 * 1024;
 const MAX_TEMPLATES = 1_000_000;
-/** Enough for the mark of a tar archive. */
+/** The bytes to read for detecting the file's format. They reach the magic string of a tar archive. */
 const SNIFFED_BYTES = 262;
 const unpackWith = (format: string, command: string) => `it is ${format}, so unpack it first with ${command}`;
-/** By their first bytes, in hex. */
+/** Advice for files in other formats. Each pattern matches the file's first bytes in hex. */
 const OTHER_FILES: readonly (readonly [pattern: RegExp, advice: string])[] = [
   [/^1f8b/, unpackWith("compressed with gzip twice", "gunzip")],
   [/^28b52ffd/, unpackWith("compressed with Zstandard", "zstd -d")],
@@ -73,7 +73,7 @@ const OTHER_FILES: readonly (readonly [pattern: RegExp, advice: string])[] = [
   [/^66696c6520/, `it is the manifest of an append-only file, and cannot be read. ${AOF_REMEDY}`],
 ];
 
-/** Example: `REDIS0011`, `VALKEY080`. @throws DamagedFile */
+/** Parses the file's header, such as `REDIS0011` or `VALKEY080`. @throws DamagedFile */
 export function readDialect(file: ByteSource): Dialect {
   const head = new FileCursor(file, 0).take(Math.min(SNIFFED_BYTES, file.sizeBytes));
   const text = head.toString("latin1", 0, HEADER_BYTES);
@@ -92,13 +92,16 @@ export class RecordReader {
   readonly #dialect: Dialect;
   readonly #templates: Templates;
   #database: number;
-  /** Belongs to the key whose expiry or other attributes have been read. */
+  /** These four fields describe the record that is being read. A key's expiry and other attributes precede the key in the file. */
   #start = 0;
   #expiresAtMs: number | undefined;
   #hasMetadata = false;
   #key: Buffer | undefined;
 
-  /** @param context.database the one that is selected at the cursor. Templates are added as they are found. */
+  /**
+   * @param context.database the database that is selected at the cursor's position.
+   * @param context.templates the reader adds the hash templates that it finds.
+   */
   constructor(cursor: FileCursor, context: { dialect: Dialect; templates: Templates; database: number }) {
     this.cursor = cursor;
     this.#dialect = context.dialect;
@@ -106,7 +109,7 @@ export class RecordReader {
     this.#database = context.database;
   }
 
-  /** After the record `end`, the cursor stands before the checksum. @throws DamagedFile */
+  /** Returns the next record. After the `end` record, the cursor is at the checksum. @throws DamagedFile */
   *next(): Steps<FileRecord> {
     this.#start = this.cursor.offset;
     this.#key = undefined;
@@ -154,7 +157,7 @@ export class RecordReader {
     return record;
   }
 
-  /** False unless the opcode stands for something about the next key, or for a hint. */
+  /** Consumes an attribute of the next key, a database selector or a hint. Returns false for any other opcode. */
   #passAttribute(opcode: number): boolean {
     const { cursor } = this;
     if (opcode === OPCODE.expiryMs) {
@@ -197,7 +200,10 @@ export class RecordReader {
     return this.cursor.stringUpTo(MAX_AUX_BYTES)?.toString("latin1") ?? "";
   }
 
-  /** Its name, its engine, a description if it has one, and its code. */
+  /**
+   * Skips a library of a Redis 7.0 release candidate, and returns a loss.
+   * Its fields are name, engine, optional description and code.
+   */
   #readPrereleaseLibrary(): FileRecord {
     const { cursor } = this;
     const name = quote(Buffer.from(this.#text(), "latin1"));
@@ -207,7 +213,7 @@ export class RecordReader {
     return { kind: "loss", what: `function library ${name}: it has the format of a release candidate of Redis 7.0` };
   }
 
-  /** The name of the migration, and ranges of slots. */
+  /** Skips Valkey's record of an unfinished slot migration, and returns a loss. It has the migration's name and slot ranges. */
   *#readSlotImport(): Steps<FileRecord> {
     const { cursor } = this;
     cursor.skipString();
@@ -246,7 +252,8 @@ export class RecordReader {
     if (type === RDB_TYPE.oldModule && version === 8) {
       return new DamagedFile(`cannot be read past offset ${offset}: only its module knows where this value ends`);
     }
-    // Types never change their layout, so a newer file is read up to its first unknown type.
+    // An unknown type means damage only in a known RDB version. A newer file is readable up to here, because existing types never
+    // change their layout.
     if (version <= NEWEST_VERSIONS[isValkey ? "valkey" : "redis"])
       return damageAt(offset, `no record has the type ${type}`);
     const remedy = "import from its running server instead";

@@ -10,20 +10,20 @@ import { type FileRecord, HEADER_BYTES, RecordReader, readDialect } from "./file
 import type { ByteSource } from "./input-file.ts";
 import type { Dialect, Templates } from "./value-layouts.ts";
 
-/** From the first key of a database to behind its last. Keys of other databases may lie between. */
+/** The byte range from a database's first key to the end of its last. It may also contain keys of other databases. */
 export interface DatabaseSpan {
   readonly start: number;
   end: number;
   keyCount: number;
 }
 
-/** What a file holds, or what it holds before its damage. */
+/** A summary of an RDB file's contents. For a damaged file, it covers the part before the damage. */
 export interface FileSurvey {
   readonly dialect: Dialect;
   readonly databases: Map<number, DatabaseSpan>;
   readonly templates: Templates;
   readonly libraries: Map<string, Buffer>;
-  /** The program that wrote it, the time, and whether it is the base of an AOF, as far as the file says. */
+  /** The file's AUX fields from KEPT_AUX: the server's version, the creation time, and whether the file is an AOF base. */
   readonly aux: Map<string, string>;
   /** Modules that have saved data outside of keys. */
   readonly modules: Set<string>;
@@ -32,7 +32,7 @@ export interface FileSurvey {
   /** The CRC-64 of what was read. */
   checksum: bigint;
   hasChecksum: boolean;
-  /** Continues the name of the file. */
+  /** Describes the file's damage, if any. It is printed after the file's name. */
   damage: string | undefined;
 }
 
@@ -42,18 +42,18 @@ export interface SurveyDeps {
 }
 
 const FIRST_VERSION_WITH_CHECKSUM = 5;
-/** Parsed between two turns of the event loop. */
+/** The parser yields to the event loop after this many bytes. */
 const STEP_BYTES = 1024 * 1024;
 const KEPT_AUX = ["redis-ver", "valkey-ver", "pika-cluster-ver", "ctime", "aof-base"];
 const MAX_DATABASES = 65_536;
 const MAX_NAMED = 100;
 const LIBRARIES_BYTES = 256 * 1024 * 1024;
-/** What a library is counted as beside its code. */
+/** Each library counts against LIBRARIES_BYTES with its code plus this overhead. */
 const LIBRARY_OVERHEAD_BYTES = 1024;
-/** `redis-cli --rdb -` leaves the mark that ended the transfer. */
+/** Matches the end-of-transfer marker that `redis-cli --rdb -` leaves after the RDB data. */
 const TRANSFER_MARK = /^[0-9a-f]{40}$/;
 
-/** @throws DamagedFile only where the file has no header. */
+/** @throws DamagedFile only if the file has no RDB header. Other damage is returned in `damage`. */
 export async function surveyFile(file: ByteSource, deps: SurveyDeps): Promise<FileSurvey> {
   const surveyor = new Surveyor(file, deps);
   try {

@@ -28,10 +28,10 @@ export class InputFile implements ImportedFile {
   constructor(path: string) {
     this.#path = path;
     try {
-      // Opening a named pipe would otherwise wait for its writer.
+      // Without O_NONBLOCK, opening a named pipe would wait for its writer.
       this.#fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
     } catch (error) {
-      // A mistyped URL may hold a password.
+      // Do not print a path that contains `@`. It may be a mistyped URL with a password.
       const shown = path.includes("@") ? "the source" : path;
       const why =
         codeOf(error) === "ENOENT" ? "is neither a file nor a redis:// URL" : `cannot be read (${codeOf(error)})`;
@@ -61,7 +61,10 @@ export class InputFile implements ImportedFile {
     }
   }
 
-  /** A file that replaces this one by a rename, as a save of Redis does, is no change. @throws OperatingError `Unreadable` */
+  /**
+   * Throws OperatingError `Unreadable` if the open file was modified.
+   * A Redis save is harmless, because it renames a new file over the path.
+   */
   refuseChange(): void {
     const { size, mtimeMs } = fstatSync(this.#fd);
     if (size !== this.sizeBytes || mtimeMs !== this.#modifiedMs) throw this.#changed();

@@ -1,8 +1,9 @@
 /**
- * Writes one key of a server to an RDB file, in an encoding of Redis 7.0, or of 7.4 for a hash with field expiries.
+ * Writes one key of a server to an RDB file, in the encoding of Redis 7.0. A hash with field expiries uses that of Redis 7.4.
  * A JSON document is written as the JSON module's value. A Bloom filter is refused.
- * Small values are read whole, many at once, and each is appended in one step. A large value is written piece by piece, and nothing else may use the file meanwhile.
- * After a failure nothing of the key is in the file, so it may be tried again. It rejects as a ValueReader does.
+ * Small values are read whole and concurrently, and each is appended in one step.
+ * A large value is written piece by piece, and nothing else may use the file meanwhile.
+ * Methods reject with the errors of a ValueReader. A failure leaves no part of the key in the file, so it is safe to retry.
  */
 
 import { RDB_FOOTER_BYTES, RDB_TYPE, readRdbVersion } from "../../node/base/bytes/rdb-payload.ts";
@@ -23,7 +24,7 @@ import { OPCODE } from "./opcodes.ts";
 import type { OutputFile } from "./output-file.ts";
 import { exportStream } from "./stream-export.ts";
 
-/** `gone`: it has expired or was deleted since SCAN named it. `large`: it has to be written in pieces. */
+/** `gone`: the key has expired or was deleted since SCAN listed it. `large`: the value must be written in pieces. */
 export type ExportOutcome = "written" | "gone" | "large";
 
 export interface ExporterDeps {
@@ -31,13 +32,13 @@ export interface ExporterDeps {
   readonly clock: Clock;
   /** Called for each JSON document that is written. */
   readonly onDocument: () => void;
-  /** Called for a key that was written with a flaw. */
+  /** Called with a warning about a written key: a part was left out, or some servers would misread it. */
   readonly onFlaw: (key: Buffer, flaw: string) => void;
 }
 
-/** What the replies of the source may take together, and so the largest value that is ever read in one step. */
+/** The memory budget for all of the source's replies in flight. It also limits the size of a single DUMP. */
 const BUDGET_BYTES = 64 * 1024 * 1024;
-/** What a payload may have beside twice its estimate. */
+/** A payload may be twice its MEMORY USAGE estimate, plus this many bytes. */
 const SPARE_BYTES = 16 * 1024;
 /** The limit for a value that is read by its type in one command. */
 const SMALL_VALUE_BYTES = 256 * 1024;
@@ -54,9 +55,9 @@ export class KeyExporter {
   readonly #reader: ValueReader;
   readonly #budget = new ByteBudget(BUDGET_BYTES);
   readonly #hasExpireTime: boolean;
-  /** False once a payload has had another format than that of Redis 7.0 or earlier. */
+  /** Whether to try DUMP. It becomes false when a source other than a table returns a format newer than Redis 7.0's. */
   #canDump: boolean;
-  /** A table writes a later format only for the values that need it. */
+  /** Whether the source is a table. A table dumps in a newer format only the values that need it, so DUMP stays usable. */
   readonly #isTable: boolean;
 
   constructor(source: Server, facts: ServerFacts, deps: ExporterDeps) {
@@ -85,7 +86,10 @@ export class KeyExporter {
     });
   }
 
-  /** For a value that changes too fast for pieces. Undefined where it is too large for this too. */
+  /**
+   * Writes a value with a single DUMP, when it changes too fast to be read in pieces.
+   * Returns undefined if it is too large or cannot be dumped.
+   */
   async writeAtOnce(key: Buffer): Promise<ExportOutcome | undefined> {
     const outcome = await this.#writeByDump(key, BUDGET_BYTES);
     return outcome === "large" ? undefined : outcome;
@@ -112,11 +116,12 @@ export class KeyExporter {
       if (hasContents === "hasExpiries") {
         file.truncate(start);
         this.#writeHead(key, RDB_TYPE.hashWithExpiries, atMs);
-        // The times count from the first one, which is not known yet. Any earlier time does as well.
+        // Field expiries are stored relative to the earliest expiry, which is not known yet.
+        // Any earlier base works too, so write 1.
         file.fields.fixed(1n);
         hasContents = await this.#writePieces(value, true);
       }
-      // A scan of a key that disappears ends without an error.
+      // Check that the key still exists. If it is deleted during the scan, the scan ends early without an error.
       isWhole = hasContents === true && (await this.#readExpiry(key)) !== GONE;
       if (isWhole && stream?.isDisputed) onFlaw(key, DISPUTED);
       if (isWhole && stream?.hasProducers) onFlaw(key, "its idempotent producers are left out");
@@ -126,7 +131,7 @@ export class KeyExporter {
     }
   }
 
-  /** Undefined where the source gives no payload that Redis 7.0 loads. */
+  /** Writes the key from its DUMP payload. Returns undefined if the source gives no payload that suits the file's format. */
   async #writeByDump(key: Buffer, limitBytes: number): Promise<ExportOutcome | undefined> {
     if (!this.#canDump) return undefined;
     const source = this.#source;
@@ -149,7 +154,8 @@ export class KeyExporter {
       const isTaken = isOld || (this.#isTable && payload[0] === RDB_TYPE.hashWithExpiries);
       if (!isTaken) return undefined;
       const isDisputed = isDisputedPayload(payload);
-      // A value that is read by its type is written without listpacks, which only a stream cannot do without.
+      // If Redis versions disagree about a listpack entry, read the value by type, which writes no listpacks.
+      // A stream always needs listpacks, so it gets a warning instead.
       if (isDisputed && payload[0] !== RDB_TYPE.stream1 && payload[0] !== RDB_TYPE.stream2) return undefined;
       const outcome = this.#append(key, payload, atMs);
       if (isDisputed && outcome === "written") this.#deps.onFlaw(key, DISPUTED);
@@ -177,7 +183,10 @@ export class KeyExporter {
     file.string(key);
   }
 
-  /** False where a collection turns out to be empty. It stops at the first expiry of a field, unless it writes those. */
+  /**
+   * Writes the value's elements. Returns false if a collection turns out to be empty.
+   * If a field has an expiry and `hasExpiries` is false, it stops and returns "hasExpiries".
+   */
   async #writePieces(value: SourceValue, hasExpiries: boolean): Promise<boolean | "hasExpiries"> {
     const { file } = this.#deps;
     const { type } = value;
@@ -209,7 +218,7 @@ export class KeyExporter {
     return count > 0 || type === "string";
   }
 
-  /** Milliseconds since 1970, NEVER or GONE. */
+  /** Returns the key's expiry in ms since 1970, or NEVER, or GONE. */
   async #readExpiry(key: Buffer): Promise<number> {
     if (this.#hasExpireTime) return Number(await this.#source.call(["PEXPIRETIME", key]));
     const leftMs = Number(await this.#source.call(["PTTL", key]));

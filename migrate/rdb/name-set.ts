@@ -1,9 +1,9 @@
 /**
- * The names that an export has written, so that it writes none twice: a scan may repeat a key or an element, and Redis
- * refuses such a file. Memory is bounded, because a large set moves to a nameless file, at up to 100 bytes for each name.
+ * The set of names that an export has written. A scan may repeat a key or an element, and Redis refuses a file with duplicates.
+ * Memory is bounded, because a large set spills to an unlinked temporary file, at up to 100 bytes per name.
  *
- * It is a hash table of 128-bit digests. The first bits of a digest choose its bucket. When a bucket is full, all are split
- * in two by one more bit, which reads and writes the table in order.
+ * The set is a hash table of 128-bit digests. The first bits of a digest choose its bucket.
+ * When one bucket is full, every bucket is split in two by the next bit. A split reads and writes the table sequentially.
  */
 
 import { hash } from "node:crypto";
@@ -23,16 +23,16 @@ export class NameSet {
   #table: Table = createMemoryTable(BUCKET_BYTES);
   #bucketCount = 1;
 
-  /** @param besidePath a file whose directory takes the table when it outgrows `memoryBytes`. */
+  /** @param besidePath the hash table spills to this file's directory when it outgrows `memoryBytes`. */
   constructor(besidePath: string, memoryBytes = MEMORY_BYTES) {
     this.#besidePath = besidePath;
     this.#memoryBytes = memoryBytes;
   }
 
-  /** False where it has the name already. @throws OperatingError `NotWritten` */
+  /** Returns false if the set already has the name. @throws OperatingError `NotWritten` */
   add(name: Buffer): boolean {
     const digest = hash("sha256", name, "buffer").subarray(0, DIGEST_BYTES);
-    // A last byte of 0 marks a free place.
+    // Make the digest's last byte non-zero, because 0 marks a free entry in a bucket.
     digest[DIGEST_BYTES - 1] = (digest[DIGEST_BYTES - 1] as number) | 1;
     const bucket = this.#bucket;
     for (;;) {

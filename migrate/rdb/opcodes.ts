@@ -1,7 +1,7 @@
 /** The first bytes of the records of an RDB file that are not keys. docs/formats/rdb-file.md has their layouts. */
 
 export const OPCODE = {
-  /** Written by Redis Enterprise, as is the next. */
+  /** Redis Enterprise writes `ramLru` and `slotNumber`. */
   ramLru: 107,
   slotNumber: 121,
   noEviction: 241,

@@ -18,7 +18,7 @@ const MAX_COUNT = 0xffffffff;
 
 export class OutputFile {
   readonly path: string;
-  /** Takes the next fields. `flushIfFull` must follow before it grows far. */
+  /** The buffer for the next fields. Callers must call `flushIfFull` regularly to keep it small. */
   readonly fields = new RdbWriter();
   readonly #file: TemporaryFile;
   #checksum: FileChecksum;
@@ -26,7 +26,7 @@ export class OutputFile {
   #flushedBytes = 0;
 
   constructor(path: string) {
-    // The rename would replace a link, a device or a pipe, instead of writing to it.
+    // Accept only a regular file. The final rename would replace a link, a device or a pipe instead of writing to it.
     if (path === "" || path === "-" || path.endsWith("/") || isSomethingElse(path)) {
       throw new OperatingError("NotWritten", `'${path}' is not a regular file: name a file such as dump.rdb`);
     }
@@ -44,7 +44,7 @@ export class OutputFile {
     return this.#version;
   }
 
-  /** Writes the header, or raises its version. That changes settled bytes, so the checksum begins again. */
+  /** Writes the header, or raises its RDB version. The checksum then starts over, because it covers the header. */
   requireVersion(version: number): void {
     if (version <= this.#version) return;
     const header = Buffer.from(`${MAGIC}${String(version).padStart(4, "0")}`);
@@ -71,7 +71,7 @@ export class OutputFile {
     }
   }
 
-  /** Writes a count or a length that is known later. Returns the function that sets it. */
+  /** Writes a placeholder for a count or a length. Returns the function that fills it in. */
   beginCount(): (count: number) => void {
     this.fields.length(MAX_COUNT);
     const offset = this.offset - 4;
@@ -96,7 +96,7 @@ export class OutputFile {
     this.#file.write(bytes, offset);
   }
 
-  /** Drops all from `offset` on. */
+  /** Discards the bytes from `offset` on. */
   truncate(offset: number): void {
     assert(offset >= this.#checksum.offset, "settled bytes do not change");
     this.#flush();
@@ -108,13 +108,13 @@ export class OutputFile {
     if (this.fields.bytes.length >= BUFFER_BYTES) this.#flush();
   }
 
-  /** Adds all that was written to the checksum. */
+  /** Adds all written bytes to the checksum. They can then no longer be overwritten or truncated. */
   async settle(signal: AbortSignal): Promise<void> {
     this.#flush();
     await this.#checksum.advance(this.#flushedBytes, signal);
   }
 
-  /** Ends the file and gives it its name. */
+  /** Writes the end mark and the checksum, and renames the file to its final path. */
   async finish(signal: AbortSignal): Promise<void> {
     this.fields.bytes.u8(OPCODE.end);
     await this.settle(signal);
@@ -123,7 +123,7 @@ export class OutputFile {
     await this.#file.publish(signal);
   }
 
-  /** Deletes it unless it is finished. */
+  /** Closes the file, and deletes it unless `finish` has succeeded. */
   close(): void {
     this.#file.close();
   }
@@ -136,7 +136,7 @@ export class OutputFile {
   }
 }
 
-/** If the path cannot be examined, creating the file says why. */
+/** Returns whether the path exists and is not a regular file. It ignores errors, because creating the file reports them. */
 function isSomethingElse(path: string): boolean {
   try {
     return !lstatSync(path).isFile();

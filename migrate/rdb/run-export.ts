@@ -22,7 +22,7 @@ import { NameSet } from "./name-set.ts";
 import { OPCODE } from "./opcodes.ts";
 import { OutputFile } from "./output-file.ts";
 
-/** Tries for a key that is refused or changes, since its type may just have changed. */
+/** The number of attempts to export a key. A failure can be transient, because the key or its type may have just changed. */
 const TRIES = 3;
 const NAMED_PROBLEMS = 100;
 const NEWER_FORMAT =
@@ -31,8 +31,8 @@ const NEEDS_JSON = "the file has JSON documents, so a server without the JSON mo
 const KEY_FAILURES = ["Refused", "Changed", "TooLarge"];
 
 /**
- * Returns whether the file has all that the source has. After a failure, a file that was at the path is unchanged.
- * @throws OperatingError where the export could not begin or go on, or the signal's reason.
+ * Returns whether the file has all of the source's data. A failure leaves an existing file at the path unchanged.
+ * @throws OperatingError if the export could not begin or continue, or the signal's reason.
  */
 export async function runExport(options: ExportOptions, deps: ImportDeps): Promise<boolean> {
   const { signal } = deps;
@@ -61,7 +61,7 @@ class Export {
   readonly #patience: Patience;
   readonly #servers: Server[] = [];
   readonly #counts = { written: 0, gone: 0, failed: 0 };
-  /** The first ones; `#problemCount` has all. */
+  /** The first NAMED_PROBLEMS messages. `#problemCount` counts all problems. */
   readonly #problems: string[] = [];
   #problemCount = 0;
   #hasDocuments = false;
@@ -126,7 +126,7 @@ class Export {
     return server;
   }
 
-  /** The databases after 0 that have keys and that the user may select, in ascending order. */
+  /** Returns the databases other than 0 that have keys and that the user may select, in ascending order. */
   async #chooseOtherDatabases(source: Server, facts: ServerFacts): Promise<number[]> {
     const chosen: number[] = [];
     for (const [database, keyCount] of await this.#patience.insist(() => findDatabases(source, facts))) {
@@ -153,7 +153,7 @@ class Export {
     }
   }
 
-  /** Returns their number. */
+  /** Returns the number of function libraries that it wrote. */
   async #writeLibraries(source: Server, facts: ServerFacts): Promise<number> {
     const { libraries, failures } = await this.#patience.insist(() => readLibraries(source, facts));
     for (const failure of failures) this.#noteProblem(`not written: ${failure}`);
@@ -212,7 +212,7 @@ class Export {
     }
   }
 
-  /** Returns the keys that are left for `#writeLarge`, which also tries again those that were refused here. */
+  /** Writes the small values. Returns the keys for `#writeLarge`: those with large values, and those that failed here. */
   async #writeSmall(exporter: KeyExporter, all: readonly Buffer[]): Promise<readonly Buffer[]> {
     const large: Buffer[] = [];
     const write = async (key: Buffer) => {

@@ -36,13 +36,13 @@ import { type ImportedFile, InputFile } from "./input-file.ts";
 import { isGzip, UnpackedFile } from "./unpacked-file.ts";
 
 const NOTHING_WRITTEN = "Nothing was written to the target";
-/** Offsets in what follows this refer to the unpacked contents. */
+/** A prefix for messages whose offsets refer to the unpacked contents of a gzip file. */
 const UNPACKED = "(unpacked)";
 
 /**
- * Returns whether the target has all that the file has. Unless a database is named at either end, each one goes to the
- * target's of the same number.
- * @throws OperatingError where the import could not begin or go on, or the signal's reason.
+ * Returns whether the target has all of the file's data. Unless the user names a source or target database, each database is
+ * copied under the same number.
+ * @throws OperatingError if the import could not begin or continue, or the signal's reason.
  */
 export async function runFileImport(options: FileImportOptions, deps: ImportDeps): Promise<boolean> {
   const { signal } = deps;
@@ -69,9 +69,9 @@ class FileImport {
   readonly #file: ImportedFile;
   readonly #deps: ImportDeps;
   readonly #patience: Patience;
-  /** With the database that the URL names. */
+  /** The connection to the database that the target's URL names. */
   readonly #target: Server;
-  /** With the database that is being copied. */
+  /** The connection to the target database that is being written. */
   #current: Server | undefined;
   readonly #room: RoomWatch;
 
@@ -94,7 +94,7 @@ class FileImport {
     const plan = await preflightTarget(this.#target);
     const survey = await this.#check();
     output.line(`source: ${path}, ${describe(survey, this.#file.sizeBytes)}`);
-    // The checksum keeps another file of the same name from being resumed at this one's offset.
+    // The job's name includes the checksum, so that a different file at the same path is not resumed at this file's offset.
     const source = `${resolve(path)} (${survey.checksum.toString(16)})${database === undefined ? "" : `/${database}`}`;
     const journal = new Journal(`${source} to ${this.#address.label}${isReplacing ? ", replacing" : ""}`, stateFile);
     const { copied, leftOut } = await this.#chooseDatabases(survey, plan);

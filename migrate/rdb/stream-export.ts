@@ -1,7 +1,8 @@
 /**
- * Writes a large stream to an RDB file in pieces, in the encoding of Redis 7.0 (docs/formats/dump.md). The stream may change
- * meanwhile, and the result is still one that Redis loads: the counts are those of what was written, and each pending entry
- * is read once and so has exactly one consumer. Memory holds one piece and the consumers of one group.
+ * Writes a large stream to an RDB file in pieces, in the encoding of Redis 7.0 (docs/formats/dump.md).
+ * Memory holds one piece and the consumers of one group.
+ * Redis can load the result even if the stream changes meanwhile. The counts are taken from the written data.
+ * Each pending entry is read once, so it has exactly one consumer.
  */
 
 import { RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
@@ -31,7 +32,7 @@ export interface StreamExport extends StreamKey {
 }
 
 export interface StreamOutcome {
-  /** Whether it has an entry that newer servers cannot read in this encoding. */
+  /** Whether the stream has an entry that newer servers misread in this encoding. */
   readonly isDisputed: boolean;
   readonly hasProducers: boolean;
 }
@@ -43,13 +44,13 @@ interface Consumer {
   pendingCount: number;
 }
 
-/** A pending entry waits in a temporary file as its consumer's index and its id. */
+/** The size of a pending entry in the temporary file `owners`: its consumer's index, then its id. */
 const OWNER_BYTES = 4 + RAW_ID_BYTES;
 const SORTED_OWNERS = 16_384;
 
 export async function exportStream(stream: StreamExport): Promise<StreamOutcome> {
   const { source, key, file } = stream;
-  // The groups are read first, so that none has read more than the stream has.
+  // Read the groups first, so that no group is ahead of the exported entries.
   const groups = await readGroups(stream);
   const info = fieldsOf(await source.call(["XINFO", "STREAM", key], LARGEST_REPLY_BYTES));
   const lastId = toId(info.get("last-generated-id"));
@@ -133,7 +134,7 @@ async function exportPending(
   return [...consumers.values()];
 }
 
-/** Leaves room for the ids of each consumer, and then sorts the ids into those places. */
+/** Writes the consumers, and leaves room after each for its pending ids. Then fills in those ids from `owners`. */
 function exportConsumers(file: OutputFile, consumers: readonly Consumer[], owners: TemporaryFile): void {
   file.fields.length(consumers.length);
   const offsets = consumers.map(({ name, seenMs, pendingCount }) => {

@@ -13,7 +13,10 @@ const MIN_INDEX_STRIDE = 16;
 const PENDING_WINDOW_BYTES = 4096;
 const NO_CONSUMER = Buffer.alloc(0);
 
-/** @param cursor stands before the value, and is used by the stream's walks. @param version the stream's encoding, from 1 to 5. */
+/**
+ * @param cursor must be at the start of the value. The returned stream's iterators keep using it.
+ * @param version the stream's encoding, from 1 to 5.
+ */
 export function readFileStream(cursor: FileCursor, version: number): SourceStream {
   const start = cursor.offset;
   for (let stringsLeft = 2 * cursor.length(); stringsLeft > 0; stringsLeft--) cursor.skipString();
@@ -38,7 +41,7 @@ function* readEntries(cursor: FileCursor, offset: number): Generator<SourceEntry
   }
 }
 
-/** Moves `cursor` behind the group. */
+/** Reads a consumer group, and moves `cursor` past it. */
 function readGroup(cursor: FileCursor, version: number): SourceGroup {
   const name = cursor.string();
   const lastId = readId(cursor);
@@ -47,7 +50,10 @@ function readGroup(cursor: FileCursor, version: number): SourceGroup {
   let unownedCount = 0;
   for (const _ of readPendingIds(cursor)) unownedCount++;
   const ownersStart = cursor.offset;
-  /** Each consumer, and then the entries that XNACK has released. The cursor stands at the owner's ids meanwhile. */
+  /**
+   * Yields each consumer, and then NO_CONSUMER for the entries that XNACK has released.
+   * At each yield, the cursor is at that owner's pending ids.
+   */
   function* readOwners(): Generator<{ readonly consumer: Buffer; readonly count: number }> {
     cursor.offset = ownersStart;
     for (let left = cursor.length(); left > (version >= 5 ? -1 : 0); left--) {
@@ -95,15 +101,15 @@ function* readPendingIds(cursor: FileCursor): Generator<StreamId> {
 }
 
 /**
- * Finds a pending entry of a group in the file. The file has the time and the count of each delivery in one list, sorted by
- * id, and later only the ids of each consumer. Memory holds the offset of every n-th entry.
+ * Looks up a group's pending entries in the file by id. The file lists only ids under each consumer. Delivery times and counts
+ * are in an earlier list, sorted by id. This index keeps the offset of every n-th entry of that list.
  */
 class PendingIndex {
   readonly #cursor: FileCursor;
   readonly #end: number;
   readonly #marks: { readonly id: bigint; readonly offset: number }[] = [];
 
-  /** Moves `cursor` behind the list. */
+  /** Indexes the list of pending entries at `cursor`, and moves `cursor` past it. */
   constructor(cursor: FileCursor) {
     const count = cursor.length();
     const stride = Math.max(MIN_INDEX_STRIDE, Math.ceil(count / MAX_INDEX_ENTRIES));

@@ -4,11 +4,11 @@ import { refuseUnless } from "../../node/datatypes/dump/rdb-reader.ts";
 import type { FileCursor, StringHead } from "./file-cursor.ts";
 
 export const STRING_PIECE_BYTES = 1024 * 1024;
-/** How far back a token of LZF reaches, and how much it gives at most (node/datatypes/dump/lzf.ts has the tokens). */
+/** The limits of an LZF back-reference: its distance and its length (node/datatypes/dump/lzf.ts). */
 const HISTORY_BYTES = 8192;
 const LONGEST_RUN_BYTES = 264;
 
-/** Gives at least one piece. @throws RefusedPayload */
+/** Yields at least one piece. @throws RefusedPayload */
 export function* readStringPieces(cursor: FileCursor): Generator<Buffer> {
   const start = cursor.offset;
   const head = cursor.stringHead();
@@ -26,7 +26,7 @@ function* unpackPieces(cursor: FileCursor, { storedBytes, sizeBytes }: StringHea
   const end = cursor.offset + storedBytes;
   const out = Buffer.allocUnsafe(HISTORY_BYTES + STRING_PIECE_BYTES + LONGEST_RUN_BYTES);
   let leftBytes = sizeBytes;
-  // What lies before `pieceStart` was given already, and is kept for tokens that refer to it.
+  // The bytes of `out` before `pieceStart` were already yielded. They are kept for back-references.
   let pieceStart = 0;
   while (cursor.offset < end) {
     let to = pieceStart;
@@ -40,7 +40,7 @@ function* unpackPieces(cursor: FileCursor, { storedBytes, sizeBytes }: StringHea
   refuseUnless(leftBytes === 0);
 }
 
-/** Returns where the next token's bytes go. */
+/** Decodes one LZF token into `out` at `start`. Returns the offset after its output. */
 function unpackToken(cursor: FileCursor, { out, end }: { out: Buffer; end: number }, start: number): number {
   const token = cursor.u8();
   let to = start;

@@ -1,4 +1,4 @@
-/** A file beside the one that an export writes, which is read and written at any offset. Failures are OperatingErrors `NotWritten`. */
+/** A temporary file with random access, in the directory of an export's output. Failures are OperatingErrors `NotWritten`. */
 
 import { randomBytes } from "node:crypto";
 import { closeSync, fsync, ftruncateSync, openSync, readSync, renameSync, rmSync, writeSync } from "node:fs";
@@ -20,7 +20,7 @@ export class TemporaryFile {
     this.#fd = this.#attempt(() => openSync(this.path, "wx+", 0o600));
   }
 
-  /** Removes its name, so that it disappears with this process, however that ends. */
+  /** Unlinks the open file, so that it disappears with the process, even after a crash. */
   unlink(): this {
     this.#attempt(() => rmSync(this.path));
     return this;
@@ -47,7 +47,7 @@ export class TemporaryFile {
     this.#attempt(() => ftruncateSync(this.#fd, sizeBytes));
   }
 
-  /** Makes it the file at the path that it was created for. */
+  /** Syncs the file, and renames it to its final path. */
   async publish(signal: AbortSignal): Promise<void> {
     await promisify(fsync)(this.#fd).catch((error: unknown) => Promise.reject(this.#failure(error)));
     signal.throwIfAborted();
@@ -57,7 +57,7 @@ export class TemporaryFile {
     });
   }
 
-  /** Deletes it unless it was published. */
+  /** Closes the file, and deletes it unless it was published. */
   close(): void {
     if (this.#isOpen) closeSync(this.#fd);
     this.#isOpen = false;

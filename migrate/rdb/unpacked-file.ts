@@ -26,7 +26,7 @@ export function isGzip(file: ByteSource): boolean {
 
 export class UnpackedFile implements ImportedFile {
   sizeBytes = 0;
-  /** Why the contents end early or may be wrong. It continues the name of the file. */
+  /** Why the contents end early or may be wrong. It is printed after the file's name. */
   damage: string | undefined;
   readonly #packed: ImportedFile;
   #file: TemporaryFile | undefined;
@@ -52,7 +52,7 @@ export class UnpackedFile implements ImportedFile {
     }
     const source = Readable.from(readSteps(), { highWaterMark: 1 });
     const gunzip = createGunzip({ chunkSize: STEP_BYTES });
-    // A listener gets all that precedes the damage. An iterator would drop what it has buffered.
+    // Use a `data` listener, which receives all bytes before any damage. An async iterator would drop its buffer on an error.
     gunzip.on("data", (bytes: Buffer) => {
       try {
         this.#append(bytes);
@@ -86,7 +86,7 @@ export class UnpackedFile implements ImportedFile {
     this.#file?.read(out, offset);
   }
 
-  /** Nobody else can reach the contents. */
+  /** Does nothing, because no other process can open the unlinked temporary file. */
   refuseChange(): void {}
 
   close(): void {
@@ -98,7 +98,7 @@ export class UnpackedFile implements ImportedFile {
     this.#file ??= new TemporaryFile(join(tmpdir(), "pika-import")).unlink();
     this.#file.write(bytes, offset);
     this.sizeBytes += bytes.length;
-    // Another kind of file is refused before it fills the disk.
+    // Check the RDB header early, so that a file in another format is refused before it fills the disk.
     if (offset < HEAD_BYTES && this.sizeBytes >= HEAD_BYTES) readDialect(this);
   }
 }

@@ -13,23 +13,26 @@ import { DOCUMENT_TOO_LARGE, isDocumentId } from "../../operator/redis/writer/do
 import type { ValueType } from "../../operator/redis/writer/values.ts";
 import { damageAt, type FileCursor } from "./file-cursor.ts";
 
-/** What the header says. */
+/** The product and the RDB version from the file's header. */
 export interface Dialect {
   readonly isValkey: boolean;
   readonly version: number;
 }
 
-/** Where the field names of each hash template are, by its id. */
+/** Maps each hash template's id to the location of its field names in the file. */
 export type Templates = Map<number, { readonly offset: number; readonly fieldCount: number }>;
 
 export interface CollectionLayout {
   readonly kind: "collection";
   readonly type: ValueType;
-  /** The type whose decoder reads it, if that is another. */
+  /** The RDB type whose decoder reads this value, if that is not the value's own type. */
   readonly decodeAs?: number;
-  /** Whether the time of the first expiry of a field comes first. */
+  /** Whether the value begins with the earliest expiry time of its fields. */
   readonly hasTime?: boolean;
-  /** Passes one of the items that follow a count. Without it, the value is one pack. */
+  /**
+   * Skips one item, for a value that is a count followed by items. If absent, the value is a single packed string, such as a
+   * listpack.
+   */
   readonly skipItem?: (cursor: FileCursor) => void;
 }
 
@@ -39,7 +42,7 @@ export interface TemplateLayout {
   readonly type: "hash";
   /** Whether the values are in a listpack, after the template's id. */
   readonly isPacked: boolean;
-  /** Whether the names come first, instead of being those of a template of the file. */
+  /** True if the value begins with its own field names. Otherwise it refers to a template elsewhere in the file. */
   readonly hasNames: boolean;
 }
 
@@ -48,19 +51,19 @@ export type Layout =
   | TemplateLayout
   | { readonly kind: "string"; readonly type: "string" }
   | { readonly kind: "stream"; readonly type: "stream"; readonly version: number }
-  /** `skipValue` refuses every module's value that is no JSON document. */
+  /** A module's value. `skipValue` refuses it unless it is a JSON document. */
   | { readonly kind: "module"; readonly type: "document" }
-  /** `skip` returns why it is not imported. */
+  /** An unsupported type. `skip` moves past the value, and returns the reason why it is not imported. */
   | { readonly kind: "foreign"; readonly skip: (cursor: FileCursor) => Steps<string> };
 
 export const TIME_BYTES = 8;
-/** This size of a score's text and the two above it stand for NaN and the infinities. */
+/** In a score's length byte, 253 to 255 stand for NaN and the infinities. No text follows them. */
 const SCORE_WITHOUT_TEXT = 253;
 const MODULE_STRING_TAG = 5;
 /** The name of Valkey's type of Bloom filters. */
 const VALKEY_BLOOM_TYPE_NAME = "bloomfltr";
 
-/** A field is a string, a length, or so many bytes. */
+/** A field to skip: an RDB string, an RDB length, or a fixed number of bytes. */
 type Field = "string" | "length" | number;
 
 function skipper(...fields: readonly Field[]): (cursor: FileCursor) => void {
@@ -126,7 +129,7 @@ const COMMON: Readonly<Record<number, Layout>> = {
 };
 
 const OF_REDIS: Readonly<Record<number, Layout>> = {
-  // The release candidates of Redis 7.4 wrote these two.
+  // The release candidates of Redis 7.4 wrote the types 22 and 23.
   22: collection("hash", { decodeAs: RDB_TYPE.hashWithExpiries, skipItem: skipFieldBehindExpiry }),
   23: collection("hash", { decodeAs: RDB_TYPE.hashListpackWithExpiries }),
   [RDB_TYPE.hashWithExpiries]: collection("hash", { hasTime: true, skipItem: skipFieldBehindExpiry }),
@@ -150,16 +153,16 @@ const OF_VALKEY: Readonly<Record<number, Layout>> = {
   23: foreign("path hashes are", skipPathHash),
 };
 
-/** Undefined for a type that this dialect does not have. */
+/** Returns undefined for a type that this dialect does not have. */
 export function layoutOf(type: number, { isValkey, version }: Dialect): Layout | undefined {
   if (isValkey && type > RDB_TYPE.stream3) return OF_VALKEY[type];
   const streamVersion = STREAM_VERSIONS[type];
   if (streamVersion !== undefined) return { kind: "stream", type: "stream", version: streamVersion };
-  // Version 15 had the rate limiters under the number that bitmaps took later.
+  // In RDB version 15, type 33 is a rate limiter. Later versions use 33 for bitmaps, and 36 for rate limiters.
   return COMMON[type] ?? OF_REDIS[type === 33 && version === 15 ? 36 : type];
 }
 
-/** Moves the cursor behind a value. Returns why it cannot be imported, if its type alone says so. */
+/** Moves the cursor past a value. Returns the reason why it cannot be imported, if that is known without decoding it. */
 export function* skipValue(cursor: FileCursor, layout: Layout, templates: Templates): Steps<string | undefined> {
   if (layout.kind === "foreign") return yield* layout.skip(cursor);
   if (layout.kind === "module") return yield* skipModuleValue(cursor);
@@ -211,7 +214,7 @@ function* skipTemplateHash(cursor: FileCursor, layout: TemplateLayout, templates
   yield* skipItems(cursor, layout.isPacked ? 1 : fieldCount, skipString);
 }
 
-/** By the header of their listpack. */
+/** Returns the number of field names, from the header of their listpack. */
 function countPackedNames(cursor: FileCursor): number | undefined {
   const pack = cursor.stringUpTo(64 * 1024 * 1024);
   return pack !== undefined && pack.length > 6 ? pack.readUInt16LE(4) : undefined;
@@ -237,7 +240,7 @@ function* skipPathHash(cursor: FileCursor): Steps {
   }
 }
 
-/** Returns why the value cannot be imported, unless it is the text of a JSON document. */
+/** Skips a module's value. Returns the reason why it cannot be imported, or undefined for an importable JSON document. */
 function* skipModuleValue(cursor: FileCursor): Steps<string | undefined> {
   const { name, version } = decodeModuleId(cursor.exact());
   const start = cursor.offset;
@@ -264,10 +267,10 @@ export function readModuleName(cursor: FileCursor): string {
   return decodeModuleId(cursor.exact()).name;
 }
 
-/** By their tags from 1 on: a signed and an unsigned number, a float, a double, a string. */
+/** The skip functions for the module field tags 1 to 5: signed integer, unsigned integer, float, double and string. */
 const MODULE_FIELDS = [skipper("length"), skipper("length"), skipper(4), skipper(8), skipString];
 
-/** What a module saves is a row of tagged fields, up to the tag 0. */
+/** Skips a module's data, which is a sequence of tagged fields that ends with the tag 0. */
 export function* skipModuleFields(cursor: FileCursor): Steps {
   for (let tag = cursor.length(); tag !== 0; tag = cursor.length()) {
     const skipField = MODULE_FIELDS[tag - 1];

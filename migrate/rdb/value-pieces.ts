@@ -1,6 +1,7 @@
 /**
- * Decodes any value but a stream of an RDB file in pieces. Memory holds one piece, and one pack or element
- * if that is larger. The decoders are those of RESTORE, which are given a long value as a row of short ones.
+ * Decodes a value of an RDB file in pieces. It does not decode streams.
+ * Memory holds one piece, or one packed string or element if that is larger.
+ * It reuses the decoders of RESTORE, by splitting a long value into several short values.
  */
 
 import { present } from "../../node/base/assert.ts";
@@ -24,7 +25,7 @@ const PIECE_BYTES = 1024 * 1024;
 const BATCH_BYTES = 128 * 1024;
 const SMALL_TEMPLATE_BYTES = 512;
 
-/** A stream or a foreign value has no such pieces. @throws RefusedPayload where the value is damaged. */
+/** Yields the value's pieces, or nothing for a stream or an unsupported type. @throws RefusedPayload if the value is damaged. */
 export function* readValuePieces(file: ByteSource, record: KeyRecord, templates: Templates): Generator<Elements> {
   const { layout, valueStart, end } = record;
   const cursor = new FileCursor(file, valueStart, end - valueStart);
@@ -32,7 +33,7 @@ export function* readValuePieces(file: ByteSource, record: KeyRecord, templates:
   else if (layout.kind === "collection") yield* gather(readElements(cursor, layout, record.type));
   else if (layout.kind === "template") yield* gather(readTemplateHash(cursor, layout, templates));
   else if (layout.kind === "module") {
-    // The module's id and the tag of the document's text.
+    // Skip the module's id, and the tag before the document's text.
     cursor.skipLengths(2);
     yield [cursor.string()];
   }
@@ -58,7 +59,7 @@ function* gather(elements: Iterable<Elements>): Generator<Elements> {
   if (piece.length > 0) yield finish();
 }
 
-/** One element at a time. */
+/** Yields a collection's elements one at a time. */
 function* readElements(cursor: FileCursor, layout: CollectionLayout, type: number): Generator<Elements> {
   const { walk } = present(COLLECTION_ENCODINGS[layout.decodeAs ?? type], "a decoder for each collection");
   const element = new RdbElement();
@@ -78,9 +79,9 @@ function* readElements(cursor: FileCursor, layout: CollectionLayout, type: numbe
   }
 }
 
-/** Each is a whole value of the same encoding. */
+/** Splits a collection into batches. Each batch is a complete value in the same encoding. */
 function* readBatches(cursor: FileCursor, { hasTime, decodeAs, skipItem }: CollectionLayout): Generator<Buffer> {
-  // The release candidates of Redis 7.4 wrote absolute times, which are the distances from 1.
+  // The default base time for field expiries is 1. That decodes the absolute times that release candidates of Redis 7.4 wrote.
   const time = Buffer.alloc(TIME_BYTES);
   time[0] = 1;
   if (hasTime) {
@@ -121,7 +122,10 @@ function* readTemplateHash(cursor: FileCursor, layout: TemplateLayout, templates
   refuseUnless(packed?.next().done !== false);
 }
 
-/** Moves the cursor behind them at once. They are a listpack after a 0, or a count and strings. */
+/**
+ * Returns the field names stored in a template hash, and moves the cursor past them at once.
+ * After a leading 0 they are a listpack; otherwise they are a count and strings.
+ */
 function readOwnNames(cursor: FileCursor): Iterable<Buffer> {
   if (cursor.length() === 0) return readPack(cursor.string());
   const count = cursor.length();

@@ -6,19 +6,22 @@
 
 import type { Info } from "./master-state.ts";
 
-/** The flag of each class, with the names of its commands and events. The first match counts. */
+/** The `notify-keyspace-events` flag of each event class, with a pattern for its commands and events. The first match wins. */
 const CLASSES: readonly (readonly [flag: string, names: RegExp])[] = [
   ["g", /^(del|delex|delifeq|unlink|p?expire(at)?|persist|getdel|getex|migrate|(rename|move|copy|restore)[\w-]*)$/],
   ["e", /^evicted$/],
   ["$", /^([mp]?set\w*|getset|(incr|decr)\w*|append|bitop|bitfield|pfadd|pfmerge)$/],
   ["l", /^(b?[lr](push|pop|move|mpop|insert|rem|set|trim)\w*|sort|sortstore)$/],
   ["s", /^s(add|rem|pop|move|interstore|unionstore|diffstore)$/],
-  // Valkey sends `hexpired` in the class of expired keys.
+  // Exclude `hexpired`, which Valkey sends in the class of expired keys.
   ["h", /^h(?!expired$)\w+$/],
   ["z", /^(b?z|geo)\w+$/],
   ["t", /^x[\w-]+$/],
 ];
-/** Writes that need no event: they cause a full pass, or change only what the final steps copy. */
+/**
+ * Write commands that need no keyspace event. Each either triggers a full pass, or changes only data that the import's final
+ * steps copy.
+ */
 const COVERED_OTHERWISE = /^(flushall|flushdb|swapdb|pfdebug|function|xack|xclaim|xautoclaim|xreadgroup)$/;
 /** After this many writes without any event, the events are taken to be off. */
 const MAX_SILENT_WRITES = 1000;
@@ -26,7 +29,10 @@ const MAX_SILENT_WRITES = 1000;
 export class EventCoverage {
   readonly #writeCommands: ReadonlySet<string>;
   readonly #proven = new Set<string>();
-  /** For each class that was needed, a command that needed it. The empty flag stands for writes of no known class. */
+  /**
+   * Maps the flag of each event class that writes have needed to an example command.
+   * The empty flag stands for writes of no known class.
+   */
   readonly #needed = new Map<string, string>();
   #calls: ReadonlyMap<string, number> | undefined;
   #evictedCount = 0;
@@ -41,7 +47,7 @@ export class EventCoverage {
     return this.#proven.size === 0 && this.#writeCount >= MAX_SILENT_WRITES;
   }
 
-  /** Describes writes that may have had no event. */
+  /** A message about writes that may have produced no keyspace event. Undefined if the events cover all writes. */
   get gap(): string | undefined {
     const [flag, command] = [...this.#needed].find(([needed]) => !this.#proven.has(needed)) ?? [];
     if (flag === undefined) return undefined;
@@ -54,7 +60,7 @@ export class EventCoverage {
     if (flag !== "") this.#proven.add(flag);
   }
 
-  /** Takes the counters of a poll. The first call only sets the baseline. */
+  /** Records a poll's command counters, to learn which event classes are needed. The first call only sets the baseline. */
   noteCounters(calls: ReadonlyMap<string, number>, info: Info): void {
     const before = this.#calls;
     const evictedCount = Number(info.get("evicted_keys") ?? 0);
@@ -69,13 +75,13 @@ export class EventCoverage {
   #noteCalls(name: string, count: number): void {
     if (count <= 0) return;
     const [command = ""] = name.split("|");
-    // The events may have been switched off for a while. Before Redis 7.0, CONFIG GET and SET share one counter.
+    // CONFIG SET may have switched the events off for a while. Before Redis 7.0, CONFIG GET and SET share the counter `config`.
     if (name === "config|set" || name === "config") this.#needed.set("", "a write after CONFIG SET");
-    // PFCOUNT stores its result in the value.
+    // Treat PFCOUNT like a write, because it caches its result in the value.
     if (command !== "pfcount" && (!this.#writeCommands.has(command) || COVERED_OTHERWISE.test(command))) return;
     this.#writeCount += command === "pfcount" ? 0 : count;
     this.#needed.set(classOf(command), command.toUpperCase());
-    // Commands of many classes can delete a key with no other event than `del`, such as SINTERSTORE.
+    // Every write also needs the class `g`. Commands such as SINTERSTORE can delete a key, and then send only the event `del`.
     this.#needed.set("g", "a deletion");
   }
 }

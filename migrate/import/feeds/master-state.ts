@@ -1,4 +1,7 @@
-/** What INFO says about a master at one moment, and what two such moments reveal that no announcement does. Pure. */
+/**
+ * A master's state according to INFO. Comparing two polls reveals changes that the source does not announce, such as a restart.
+ * Pure.
+ */
 
 import type { SlotMap } from "./slot-map.ts";
 
@@ -15,9 +18,9 @@ export interface MasterState extends KeyCounts {
   readonly name: string;
   readonly runId: string;
   readonly replicationId: string;
-  /** The history that a promoted replica continues. */
+  /** The previous replication id. After a replica's promotion, this is the id of its former master. */
   readonly formerReplicationId: string;
-  /** Whether it is known to have loaded no data when it started. */
+  /** True if the master is known to have loaded no data at startup. */
   readonly hasStartedEmpty: boolean;
   /** The number of calls by command. Undefined if the server does not report them. */
   readonly calls: ReadonlyMap<string, number> | undefined;
@@ -33,16 +36,19 @@ export interface Loss {
 }
 
 const FLUSHES = ["flushall", "flushdb", "sflush", "trimslots", "cluster|flushslot"];
-/** Commands that can change keys without naming them to us. DEBUG has no counters for its subcommands, such as RELOAD. */
+/**
+ * Commands that can change keys without announcing them. Any DEBUG counts, because subcommands such as RELOAD have no counters of
+ * their own.
+ */
 const UNANNOUNCED = [...FLUSHES, "swapdb", "debug", "pfdebug"];
-/** These also move keys past a SCAN of a cluster. */
+/** In a cluster, MIGRATE and RESTORE-ASKING count too. They move keys between masters, so a SCAN can miss those keys. */
 const UNANNOUNCED_IN_CLUSTER = [...UNANNOUNCED, "migrate", "restore-asking"];
 /**
- * Ordinary writes that can change one key without an announcement. BITFIELD with OVERFLOW FAIL creates or extends a string even if
- * it then writes nothing. They may be called all the time, so one pass at the end must do.
+ * Ordinary writes that can change one key without an announcement. For example, BITFIELD with OVERFLOW FAIL creates or extends a
+ * string even if it then writes nothing. Applications may call them constantly, so they trigger only one full pass, at the end.
  */
 const SILENT_WRITES = ["bitfield", "xcfgset", "xidmprecord"];
-/** A smaller number of keys halves too easily in normal use. */
+/** The loss of half of the keys counts as data loss only from this key count. Smaller counts often halve in normal use. */
 const MIN_HALVED_KEYS = 100;
 
 export function parseInfo(text: string): Info {
@@ -74,7 +80,7 @@ export function sumOf(counts: readonly KeyCounts[]): KeyCounts {
   };
 }
 
-/** Compares all masters at two polls, and says why a full pass is needed, if it is. */
+/** Compares all masters at two polls. Returns the reason why a full pass is needed, or undefined. */
 export function findChange(before: readonly MasterState[], now: readonly MasterState[]): string | undefined {
   const reasons = now.map((state) => {
     const former = findPredecessor(before, state);
@@ -83,7 +89,10 @@ export function findChange(before: readonly MasterState[], now: readonly MasterS
   return reasons.find(Boolean);
 }
 
-/** The least number of changes that clients have made between two polls. A save hides some. Undefined if a master does not count them. */
+/**
+ * Returns a lower bound on the clients' changes between two polls. An RDB save resets the counter, and so hides some changes.
+ * Returns undefined if a master has no such counter.
+ */
 export function countChanges(before: readonly MasterState[], now: readonly MasterState[]): number | undefined {
   let count = 0;
   for (const { runId, name, unsavedCount } of now) {
@@ -126,12 +135,12 @@ function findUnannounced(before: MasterState, now: MasterState): string | undefi
   return wasReset ? `the command statistics of ${name} were reset, which could hide a SWAPDB` : undefined;
 }
 
-/** Names a command that has run between the two states, and may have changed a key silently. */
+/** Returns a command of SILENT_WRITES that ran between the two states, if any. */
 export function findSilentWrite(before: MasterState, now: MasterState): string | undefined {
   return findCalled(before, now, SILENT_WRITES)?.toUpperCase();
 }
 
-/** The earlier state of the same process, or else of the master that had its slots. */
+/** Returns the earlier state of the same process. Falls back to the master that owned the same slots. */
 function findPredecessor(before: readonly MasterState[], now: MasterState): MasterState | undefined {
   return (
     before.find(({ runId }) => runId === now.runId && runId !== "") ??
@@ -150,10 +159,14 @@ function hasLostData(before: MasterState, now: MasterState): boolean {
   return hasShrunk(before, now) || (now.hasStartedEmpty && !isSuccessor && before.keyCount > 0);
 }
 
-/** An application begins to refill an empty server at once, so the loss of half of the keys counts too. */
+/**
+ * Returns whether all keys, or more than half of them, are gone. Half is enough, because applications start to refill an empty
+ * server at once.
+ */
 export function hasShrunk(before: KeyCounts, now: KeyCounts): boolean {
   if (now.keyCount === 0) return before.keyCount > 0;
-  // Keys with an expiry may have expired during the outage, so they count only if there are hardly any others.
+  // Count only keys without an expiry, because the others may have expired during the outage.
+  // If there are too few, count all keys.
   const measure = before.lastingCount >= MIN_HALVED_KEYS ? "lastingCount" : "keyCount";
   return before[measure] >= MIN_HALVED_KEYS && 2 * now[measure] < before[measure];
 }

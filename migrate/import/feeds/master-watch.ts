@@ -1,7 +1,8 @@
 /**
- * Listens to the changes of one master, or of a whole table through one of its nodes. One connection is subscribed and receives the
- * announcements. The other has tracking switched on, and asks the questions. Both lead to the same process, and if either fails,
- * the watch is over. If the server cannot redirect announcements, the first has tracking itself, in RESP3. No command here writes.
+ * Listens to the changes of one master, or of a whole table through one of its nodes. It never writes.
+ * It uses two connections to the same process. `listener` subscribes, and receives the announcements of changed keys.
+ * `control` enables CLIENT TRACKING and polls the server's state. If either connection fails, the watch ends.
+ * If the server cannot redirect tracking messages, `listener` enables tracking itself, in RESP3.
  */
 
 import { randomUUID } from "node:crypto";
@@ -25,21 +26,24 @@ export interface WatchDeps {
   readonly kind: SourceKind;
   readonly clock: Clock;
   onKeys(keys: readonly Buffer[], database: number | undefined): void;
-  /** Any key may have changed. */
+  /** Called when any key may have changed without being named, as after a flush or a lost connection. */
   onDoubt(reason: string): void;
 }
 
 interface Pair {
   readonly control: Connection;
   readonly listener: Connection;
-  /** INFO server */
+  /** The reply to INFO server. */
   readonly info: Info;
 }
 
 const REPLY_BYTES = 16 * 1024 * 1024;
-/** Redis names all keys of one event-loop iteration in one message. This has room for about half a million. */
+/**
+ * The size limit of an invalidation message, enough for about half a million keys.
+ * Redis puts all keys of one event-loop iteration in one message.
+ */
 const MESSAGE_BYTES = 64 * 1024 * 1024;
-/** Behind a load balancer with N nodes, two of N + 1 connections lead to the same node. */
+/** The most connections to open in search of two that reach the same process. Behind a load balancer with N nodes, N + 1 suffice. */
 const MAX_CONNECTIONS = 256;
 const MAX_COUNT_ATTEMPTS = 10;
 const TRACKING_CHANNEL = "__redis__:invalidate";
@@ -52,12 +56,12 @@ export class MasterWatch {
   readonly #deps: WatchDeps;
   readonly #connections = new Set<Connection>();
   #pair: Pair | undefined;
-  /** Undefined while tracking is used. */
+  /** Set only if the watch uses keyspace events instead of CLIENT TRACKING. */
   #coverage: EventCoverage | undefined;
   /** The connection that has tracking switched on. */
   #tracking: Connection | undefined;
   #trackingRefusal = "";
-  /** The user may read only some keys, and tracking names no others. */
+  /** True if the user's ACL allows only some keys. Tracking then does not announce the other keys. */
   #hidesKeys = false;
   #hasStartedEmpty = false;
   #hasCounters = true;
@@ -107,13 +111,17 @@ export class MasterWatch {
     this.#hasStartedEmpty = ["aof_enabled", "rdb_last_load_keys_loaded", "rdb_last_load_keys_expired"].every(
       (field) => persistence.get(field) === "0",
     );
-    // No pattern but `*` matches a random name. A cluster checks the rights before it redirects.
+    // Test whether the ACL allows all keys: only the pattern `*` matches a random name.
+    // This works in a cluster too, because it checks permissions before it redirects.
     const probe = await control.send(["EXISTS", `\u0001${randomUUID()}`], REPLY_BYTES);
     this.#hidesKeys = probe instanceof ErrorReply && probe.text.startsWith("NOPERM");
     if (!(await this.#track(pair)) && !(await this.#trackInResp3(pair))) await this.#listenToEvents(pair);
   }
 
-  /** Resolves when every change that was acknowledged before the call has been announced, or shows in the returned state. */
+  /**
+   * Returns the master's state. By then, every change that was acknowledged before the call has been announced, or shows in that
+   * state.
+   */
   async poll(): Promise<MasterState> {
     const { control, listener } = this.#pair as Pair;
     const [state] = await Promise.all([this.#readState(control), this.#ask(listener, ["PING"])]);
@@ -146,7 +154,10 @@ export class MasterWatch {
     return connection;
   }
 
-  /** A reply on one connection says something about the other only if both lead to the same process. */
+  /**
+   * Opens connections until two have the same `run_id`. The state read on one connection applies to the other only if both reach
+   * the same process.
+   */
   async #connectPair(): Promise<Pair> {
     const byProcess = new Map<string | undefined, Connection>();
     while (byProcess.size < MAX_CONNECTIONS) {
@@ -177,7 +188,7 @@ export class MasterWatch {
     }
   }
 
-  /** Returns false if that is refused too. The connection then speaks RESP2 again. */
+  /** Enables tracking on `listener` itself, in RESP3. Returns false if the server refuses, and leaves the connection in RESP2. */
   async #trackInResp3({ listener }: Pair): Promise<boolean> {
     // Before Redis 6, HELLO is an unknown command.
     if ((await unlessRefused(this.#ask(listener, ["HELLO", 3]))) === undefined) return false;
@@ -191,7 +202,7 @@ export class MasterWatch {
   }
 
   async #listenToEvents({ control, listener }: Pair): Promise<void> {
-    // A table loses events between its nodes without saying so.
+    // Keyspace events are no fallback for a table, which can silently lose events between its nodes.
     if (this.#deps.kind === "table") throw this.#noFeed("is a table, whose keyspace events cannot replace that");
     try {
       const rows = itemsOf(await this.#ask(control, ["COMMAND"])).map(itemsOf);
@@ -224,7 +235,7 @@ export class MasterWatch {
     if (head === undefined) return;
     const rest = channel.subarray(head.length);
     const [key, event] = form === "space" ? [rest, String(payload)] : [payload, String(rest)];
-    // The import's own read of a deleted key would otherwise announce that key again, for ever.
+    // Ignore `keymiss`. Otherwise the import's own read of a deleted key would announce that key again, in an endless loop.
     if (event === "keymiss") return;
     this.#coverage?.noteEvent(event);
     this.#deps.onKeys([key], Number(database));
@@ -247,14 +258,14 @@ export class MasterWatch {
       formerReplicationId: info.get("master_replid2") ?? "",
       hasStartedEmpty: this.#hasStartedEmpty,
       calls,
-      // Changes of hidden keys would count too.
+      // Omit the counter if the ACL hides some keys, because it also counts changes to those keys.
       unsavedCount: unsaved === undefined || this.#hidesKeys ? undefined : Number(unsaved),
       slotMap,
     };
   }
 
   async #readMasterInfo(control: Connection): Promise<Info> {
-    // The counters are read after the keys are counted, so that they show any flush that the count shows.
+    // Read `commandstats` after `keyspace`. If a flush has lowered the key count, the command counters then show that flush too.
     const sections = ["replication", "keyspace", "commandstats", "persistence", ...(this.usesEvents ? ["stats"] : [])];
     const parts = await Promise.all(sections.map((section) => this.#readInfo(control, section)));
     return new Map(parts.flatMap((part) => [...part]));
@@ -272,8 +283,10 @@ export class MasterWatch {
   }
 
   /**
-   * DBSIZE goes to every leader of a table, and each reply follows that leader's earlier invalidations on the same link.
-   * Returns INFO keyspace. That is empty if a leader is slow, so an empty one is believed only the second time, and if DBSIZE agrees.
+   * Waits for the invalidations of all leaders of a table, and returns INFO keyspace.
+   * DBSIZE does the waiting: it goes to every leader, and each reply follows that leader's earlier invalidations on the same
+   * link.
+   * INFO keyspace is empty if a leader is slow. So an empty reply is accepted only on a retry, and only if DBSIZE is 0.
    */
   async #askLeaders(control: Connection): Promise<Info> {
     for (let attempt = 0; attempt < MAX_COUNT_ATTEMPTS; attempt++) {
@@ -294,7 +307,10 @@ export class MasterWatch {
     }
   }
 
-  /** A connection in RESP2 is not notified when its redirection breaks. Redis 6.0 has no TRACKINGINFO. */
+  /**
+   * Throws if tracking has stopped. This must be polled, because a RESP2 connection is not notified of a broken redirect.
+   * The check is skipped on Redis 6.0, which has no TRACKINGINFO.
+   */
   async #checkTracking(): Promise<void> {
     const reply = this.#tracking && (await unlessRefused(this.#ask(this.#tracking, ["CLIENT", "TRACKINGINFO"])));
     if (reply === undefined) return;
@@ -308,7 +324,7 @@ export class MasterWatch {
     return parseSlotMap(String(await this.#ask(connection, ["CLUSTER", "NODES"])), this.#node);
   }
 
-  /** A section that is refused is empty. */
+  /** Reads one section of INFO. Returns an empty map if the server refuses. */
   async #readInfo(connection: Connection, section: string): Promise<Info> {
     return parseInfo(String((await unlessRefused(this.#ask(connection, ["INFO", section]))) ?? ""));
   }

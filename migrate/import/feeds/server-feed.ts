@@ -1,10 +1,11 @@
 /**
- * The changes of a live Redis, Valkey, Redis Cluster or table. It watches every master, and polls them all once a second and for
- * each barrier. A poll is the heartbeat of the connections, and finds the changes that no master announces.
+ * The change feed of a live Redis, Valkey, Redis Cluster or table. It watches every master, and polls them all once a second and
+ * for each barrier. A poll is the heartbeat of the connections, and finds the changes that no master announces.
+ * After a missed change, the feed reports a reset (`onReset`), which starts a full pass.
  *
  * Invariants
  * 1. From the first sign of a missed change until the reset is reported, the feed is not intact and no barrier resolves.
- * 2. A reset is reported only after a poll that began after the last such sign, and found the source's data still there.
+ * 2. A reset is reported only after a poll has found the source's data still there. That poll began after the last such sign.
  */
 
 import { backoffMs } from "../../../node/base/backoff.ts";
@@ -26,9 +27,9 @@ export interface ServerFeedDeps {
 
 const POLL_MS = 1000;
 const BACKOFF = { initialMs: 50, maxMs: 1000 };
-/** A source that has not answered a poll for this long may be another one when it does. */
+/** A poll that takes longer than this counts as an outage, during which the source may have been replaced. */
 const SLOW_POLL_MS = 3000;
-/** After a failover, a host name may lead to the old master for a while. */
+/** How long the source may be a replica before the import fails. After a failover, DNS may point to the old master for a while. */
 const REPLICA_MS = 60_000;
 
 /** The feed covers all databases, and has connections of its own. If `start` fails with `Interrupted`, it may be called again. */
@@ -50,14 +51,14 @@ class ServerFeed implements ChangeFeed {
   #watches: readonly MasterWatch[] = [];
   /** The masters at the last poll that succeeded. */
   #states: readonly MasterState[] = [];
-  /** The reason for the reset that is due. */
+  /** The reason why changes may have been missed. It is set until the feed reports it through `onReset`. */
   #doubt: string | undefined;
   #doubtCount = 0;
   #pollFailure: string | undefined;
   #failureCount = 0;
   #pollingSinceMs: number | undefined;
   #replicaSinceMs: number | undefined;
-  /** Whether the source has been out of sight since the last reset. */
+  /** Whether the source has been unreachable at any time since the last reset. */
   #wasUnseen = false;
   /** Shared by the barriers that wait for the next poll to begin. */
   #nextBarrier: PromiseWithResolvers<void> | undefined;
@@ -163,7 +164,7 @@ class ServerFeed implements ChangeFeed {
     if (reason !== undefined) this.#listener?.onReset(reason);
   }
 
-  /** @throws the error, unless a later try may succeed. */
+  /** Records a failed poll. @throws the error if a retry cannot succeed. */
   #noteFailure(error: unknown): void {
     const nowMs = this.#deps.clock.monotonicMs();
     if (codeOf(error) === "Replica") {
@@ -171,7 +172,7 @@ class ServerFeed implements ChangeFeed {
       if (this.#kind === "server" && nowMs - this.#replicaSinceMs > REPLICA_MS) throw replicaError(error);
     } else if (codeOf(error) !== "Interrupted") throw error;
     this.#pollFailure = messageOf(error);
-    // A long script only delays the announcements.
+    // BUSY needs no reset. A long script delays the announcements, but loses none.
     if (this.#doubt === undefined && errorReplyOf(error).startsWith("BUSY")) return;
     this.#doubt ??= this.#pollFailure;
     this.#wasUnseen = true;
@@ -179,7 +180,7 @@ class ServerFeed implements ChangeFeed {
   }
 
   async #openWatches(): Promise<void> {
-    // Every second try goes to the given address, which may be the only one that can be reached from here.
+    // Alternate between the user's address and the cluster's other nodes. The user's address may be the only reachable one.
     const turn = Math.floor(this.#failureCount / 2) % Math.max(1, this.#otherNodes.length);
     const entry = (this.#failureCount % 2 === 0 && this.#failureCount > 0 && this.#otherNodes[turn]) || this.#address;
     const masters = this.#kind === "cluster" ? await this.#findMasters(entry) : [entry];
@@ -238,7 +239,8 @@ class ServerFeed implements ChangeFeed {
       refuseLoss(findLoss(this.#states, states));
       return findChange(this.#states, states);
     }
-    // A table announces everything. Only an outage distinguishes the loss of its data from a flush.
+    // A table announces every change, so only data loss is checked. A drop in keys counts as a loss only after an outage, and
+    // otherwise as a flush.
     const [before, now] = [sumOf(this.#states), sumOf(states)];
     if (this.#wasUnseen && hasShrunk(before, now)) refuseLoss({ who: "the source", before, now });
     return undefined;
@@ -268,7 +270,7 @@ class ServerFeed implements ChangeFeed {
   }
 }
 
-/** @throws OperatingError `Interrupted` unless the watched masters are those that have the slots, and no slot is moving. */
+/** @throws OperatingError `Interrupted` if a slot is moving, or the watched masters are not exactly the slots' owners. */
 function checkSlots(states: readonly MasterState[]): void {
   for (const { name, slotMap } of states) {
     if (slotMap === undefined) continue;

@@ -6,12 +6,12 @@ import type { ClusterNode } from "../../../operator/redis/link.ts";
 export interface SlotMap {
   /** All nodes, including replicas, at the addresses that they announce. */
   readonly nodes: readonly ClusterNode[];
-  /** The masters that have slots. The node that has answered has the address at which it was asked. */
+  /** The masters that own slots. The queried node is listed under the address used to reach it, not its announced address. */
   readonly masters: readonly ClusterNode[];
-  /** Equal for two nodes exactly if they agree on the master of each slot. */
+  /** A fingerprint of slot ownership. Two nodes have the same fingerprint exactly if they agree on the master of each slot. */
   readonly owners: string;
   readonly ownSlots: string;
-  /** Grows when the node takes over a slot, so it also shows a slot that has left and come back. */
+  /** The node's config epoch. It grows when the node takes over a slot, so it also reveals a slot that moved away and back. */
   readonly ownEpoch: string;
   /** A slot that the node is importing or migrating. */
   readonly openSlot: number | undefined;

@@ -1,6 +1,7 @@
 /**
- * Judges the keys that a target has announced during a watch. A server announces an expiry as it does a write, and names no
- * database. So each name is a proven write, or is explained by an expiry or another database, or stays unexplained.
+ * Decides whether the keys that the target announced during a watch were written by a client.
+ * An announcement alone does not prove a write: a server also announces expiries, and does not name the database.
+ * So each key is classified as a proven write, as explained (by an expiry or another database), or as unexplained.
  */
 
 import { hash } from "node:crypto";
@@ -13,32 +14,35 @@ import { type KeyShape, NO_KEY, showsWrite } from "./core/key-shape.ts";
 import type { ServerKeyspaces, TargetSurvey } from "./server-keyspaces.ts";
 
 export interface Announcements {
-  /** The first distinct keys, as latin1. */
+  /** The first MAX_KEYS distinct announced keys, as latin1. */
   readonly keys: Set<string>;
-  /** The announcements that found no room there. */
+  /** The number of announcements that did not fit into `keys`. */
   moreCount: number;
 }
 
 export interface WatchFacts extends Omit<TargetSurvey, "keyCount"> {
-  /** By how much the count of keys has fallen. */
+  /** By how much the target's key count fell during the watch. */
   readonly expiredKeyCount: number;
-  /** Undefined if the target shows no such count. */
+  /** How many hash fields expired during the watch. Undefined if the target does not report that. */
   readonly expiredFieldCount: number | undefined;
 }
 
 export interface Judgement {
   readonly written?: KeyName | undefined;
   readonly unexplained?: KeyName | undefined;
-  /** A hash that was either written or lost an expired field, in a target that does not count those. */
+  /** A hash that was either written or lost an expired field. Set only if the target does not count expired fields. */
   readonly undecided?: KeyName | undefined;
 }
 
 interface Sighting extends KeyShape {
-  /** Of the whole value, if that is small and the announcement may have been meant for a database that is not imported. */
+  /** A hash of the key's DUMP. It is set only for a small value, and only if the target has databases that are not imported. */
   readonly digest: string | undefined;
 }
 
-/** `gone`, `hash` and `namesake` are harmless only as far as the server has counted expiries. */
+/**
+ * The classification of an announced key. `gone`: the key may have expired. `hash`: a field may have expired. `namesake`: the
+ * same name may have expired in another database. These three are harmless only if the server has counted enough expiries.
+ */
 type Kind = "written" | "explained" | "gone" | "hash" | "namesake";
 
 const MAX_KEYS = 2000;
@@ -48,9 +52,9 @@ const PROBED = { keyCount: 100, fieldCount: 20 };
 export class AnnouncedKeys {
   readonly #keyspaces: ServerKeyspaces;
   #announced: Announcements = { keys: new Set(), moreCount: 0 };
-  /** What the earlier watches have read. */
+  /** The state of each announced key when it was last read. */
   readonly #sightings = new Map<KeyName, Sighting>();
-  /** A name stays in these sets until a later sighting explains it. A quiet watch explains nothing. */
+  /** A key stays in these two sets until a later reading explains its announcement. A watch without announcements clears nothing. */
   readonly #unexplained = new Set<KeyName>();
   readonly #undecided = new Set<KeyName>();
 
@@ -96,7 +100,7 @@ export class AnnouncedKeys {
       this.#unexplained.delete(name);
       this.#undecided.delete(name);
     }
-    // Only a second sighting shows whether a key that still exists has changed.
+    // On the first watch, existing keys stay unexplained. Only a second reading shows whether they change.
     const seenOnce = isFirst ? namesOf("hash", "namesake") : [];
     return {
       written: namesOf("written")[0],
@@ -105,7 +109,10 @@ export class AnnouncedKeys {
     };
   }
 
-  /** Whether this hash, or one among random keys of its database, has an expiring field. Only then can expiries explain its change. */
+  /**
+   * Returns whether this hash, or a random key of its database, has a field with an expiry.
+   * Only then can an expiry explain the hash's change.
+   */
   async findsExpiringFields(name: KeyName): Promise<boolean> {
     const { key, database } = fromName(name);
     const drawn = await Promise.all(Array.from({ length: PROBED.keyCount }, () => this.#ask(database, ["RANDOMKEY"])));
@@ -118,7 +125,7 @@ export class AnnouncedKeys {
     return (await Promise.all([key, ...drawn.filter((one) => Buffer.isBuffer(one))].map(probe))).includes(true);
   }
 
-  /** Returns the most suspicious finding among the imported databases. */
+  /** Classifies the key in each imported database, and returns the most suspicious result. */
   async #judge(key: Buffer, facts: WatchFacts): Promise<{ readonly name: KeyName; readonly kind: Kind }> {
     const names = this.#keyspaces.numbers.map((database) => toName(key, database));
     const kinds = await Promise.all(names.map((name) => this.#classify(name, facts)));
@@ -143,7 +150,7 @@ export class AnnouncedKeys {
     return "hash";
   }
 
-  /** Undefined if the command is refused, or its reply is large. */
+  /** Sends a command to the target. Returns undefined if it is refused, or its reply is too large. */
   async #ask(database: number, command: Command): Promise<Reply | undefined> {
     try {
       return await this.#keyspaces.at(database).ends.target.call(command);

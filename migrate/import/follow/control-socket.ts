@@ -1,7 +1,8 @@
 /**
- * The Unix socket beside the state file. `pika import finish` reaches the running import through it, and a second import
- * finds the first by it. Unlike a lock file, it shows at once whether its process lives, from any container that has the
- * volume. The messages are lines of JSON (docs/formats/import-state.md).
+ * The Unix socket beside the state file. `pika import finish` uses it to reach the running import.
+ * A second import uses it to detect the first.
+ * Unlike a lock file, a socket shows at once whether its process is alive, to any container that mounts the volume.
+ * The messages are lines of JSON (docs/formats/import-state.md).
  */
 
 import { hash } from "node:crypto";
@@ -31,7 +32,7 @@ export interface FinishRequest {
   readonly signal: AbortSignal;
 }
 
-/** The limit of macOS. That of Linux is 107. */
+/** The longest path of a Unix socket on macOS. Linux allows 107 bytes. */
 const MAX_PATH_BYTES = 103;
 
 function socketPathOf(stateFile: string): string {
@@ -40,7 +41,7 @@ function socketPathOf(stateFile: string): string {
   return join(tmpdir(), `pika-import-${hash("sha256", path).slice(0, 16)}.sock`);
 }
 
-/** Undefined if no import runs with this state file. @throws OperatingError `StateFile` */
+/** Returns undefined if no import runs with this state file. @throws OperatingError `StateFile` */
 export async function connectToImport(stateFile: string): Promise<Socket | undefined> {
   const path = socketPathOf(stateFile);
   const socket = connect(path);
@@ -89,7 +90,8 @@ export class ControlSocket {
   }
 
   /**
-   * An import that started at the same moment, or on another machine that shares the volume, may have replaced the socket.
+   * Checks that the socket is still this import's. Another import can replace it if both started at the same moment, or if they
+   * share the volume from different machines.
    * @throws OperatingError `StateFile`
    */
   checkOwnership(): void {
@@ -100,7 +102,7 @@ export class ControlSocket {
   /** @param last is sent to every `finish` that still waits. */
   stop(last: ControlReply): void {
     for (const client of this.#clients) send(client, last);
-    // Closing deletes the path, which may be another import's by now.
+    // Closing the server deletes the socket file, so skip that if the file now belongs to another import.
     if (this.isOwned) this.#server.close();
     else this.#server.unref();
   }
@@ -137,7 +139,7 @@ export class ControlSocket {
 }
 
 function send(client: Socket, message: ControlReply): void {
-  // A reader that is stopped must not fill the import's memory.
+  // Drop status messages while the client is not reading, so that they do not pile up in memory.
   if (!client.writable || (message.kind === "status" && client.writableNeedDrain)) return;
   client.write(`${JSON.stringify(message)}\n`);
   if (message.kind === "finished" || message.kind === "failed") client.destroySoon();

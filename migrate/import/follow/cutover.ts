@@ -1,8 +1,8 @@
 /**
- * The import's side of `pika import finish`. One round is: a barrier, an empty backlog, the final steps, and a last barrier
- * that brings no write.
+ * Runs `pika import finish` inside the import's process. A round has four steps: wait for the feed to catch up (a barrier), empty
+ * the backlog, run the final steps, and check with a last barrier that no client has written.
  *
- * A difference in the counts or the sample that nothing explains is evidence about all other keys, so it starts a full pass.
+ * An unexplained difference in the key counts or the sample means that any key may differ, so it starts a full pass.
  */
 
 import { delay } from "../../../node/base/clock.ts";
@@ -25,7 +25,7 @@ export type CutoverResult =
 
 export interface CutoverDeps extends Omit<FollowerDeps, "output" | "fail"> {
   readonly follower: Follower;
-  /** Gets a line for each step. */
+  /** Prints a progress line for each step. */
   readonly report: (text: string) => void;
 }
 
@@ -34,7 +34,7 @@ export const QUIET_MS = 500;
 const POLL_MS = 5;
 const FEED_PATIENCE_MS = 30_000;
 const MAX_ROUNDS = 5;
-/** How often the keys that the final steps find different are copied again. */
+/** The maximum number of times that a round copies keys again after the final steps found them different. */
 const MAX_REPAIRS = 4;
 const NAMED_WRITES = 10;
 const NAMED_LOSSES = 20;
@@ -44,7 +44,7 @@ export class Cutover {
   readonly #writes: SourceWrites;
   #hasFinalPass = false;
 
-  /** @param deps its signal also aborts when the user gives up, and the import then keeps following. */
+  /** @param deps `deps.signal` also aborts when the user cancels `finish`. The import then keeps following. */
   constructor(deps: CutoverDeps) {
     this.#deps = deps;
     this.#writes = new SourceWrites(deps);
@@ -58,7 +58,7 @@ export class Cutover {
       const result = await this.#runHurried();
       if (result === undefined) continue;
       if (result.kind === "refused") return result;
-      // Evictions explain any difference, and another pass would only cause more of them.
+      // Ignore unexplained differences if the target has evicted keys. Another full pass would only cause more evictions.
       const suspicion = follower.eviction === undefined ? follower.suspicion : undefined;
       const reason = suspicion ?? feed.finalPassReason;
       if (reason === undefined) return result;
@@ -88,7 +88,7 @@ export class Cutover {
     }
   }
 
-  /** Undefined if a full pass has become necessary. */
+  /** Runs one round of `finish`. Returns undefined if a full pass has become necessary. */
   async #runRound(): Promise<CutoverResult | undefined> {
     const { clock, follower, feed, keyspaces, steps, patience, report, signal } = this.#deps;
     const down = feed.problem === undefined ? undefined : await this.#passBarrier();
@@ -98,7 +98,8 @@ export class Cutover {
     if (silent !== undefined) return silent;
     const quietUntilMs = clock.monotonicMs() + QUIET_MS;
     follower.hold = (name) => this.#writes.hold(name);
-    // A feed that needs the final pass may have missed a write that was made while it ran.
+    // Reset the baseline of the source's write counters, except after a final pass that the feed required.
+    // Such a feed may have missed a write during that pass, and the old baseline reveals it.
     if (!this.#hasFinalPass || feed.finalPassReason === undefined) await this.#writes.beginCounting();
     for (const name of [...follower.sync.failures.reasons.keys()]) follower.add(name);
     report(`copying the last changes: ${formatKeys(follower.backlog.waitingCount)}`);
@@ -111,7 +112,7 @@ export class Cutover {
       await follower.sync.removeStale();
       outcome = await patience.insist(() => steps.run());
       const { reasons } = follower.sync.failures;
-      // A key that has failed is known to differ.
+      // Leave out the keys whose copy failed. They are already known to differ.
       const hasNotFailed = ({ key, database }: FinalOutcome["differing"][number]) =>
         !reasons.has(toName(key, database));
       const differing = outcome.differing.filter(hasNotFailed);
@@ -148,7 +149,10 @@ export class Cutover {
     return { kind: "finished", verdict };
   }
 
-  /** Copies the sample's unequal keys again. A key that the source has not announced meanwhile raises a suspicion first. */
+  /**
+   * Queues the sample's unequal keys to be copied again. Sets `follower.suspicion` if the source has announced no change for one
+   * of them.
+   */
   async #repairSample(unequal: readonly KeyName[]): Promise<CutoverResult | undefined> {
     const { follower } = this.#deps;
     const silent = unequal.length === 0 ? undefined : await this.#passBarrier();
@@ -159,10 +163,13 @@ export class Cutover {
     return undefined;
   }
 
-  /** Counts that differ before the final pass are a `mismatch`. After that pass the names decide, because counts can mislead. */
+  /**
+   * Checks that source and target have the same keys. Before the final pass, different key counts are returned as `mismatch`.
+   * After that pass, they lead to a comparison of all key names, because counts can mislead.
+   */
   async #takeCensus(): Promise<{ readonly census: Check; readonly mismatch?: string | undefined }> {
     const { follower, feed, steps, report } = this.#deps;
-    // The verdict already says that an unknown number of keys is missing.
+    // Skip the check after evictions or scan gaps. The verdict already reports an unknown number of missing keys.
     if (follower.eviction !== undefined || follower.gaps.length > 0) return { census: PASSED };
     const deps = { ...this.#deps, failures: follower.sync.failures };
     const counts = await compareCounts(deps);
@@ -172,24 +179,25 @@ export class Cutover {
     if (isPassDue || reason === undefined) return { census: PASSED, mismatch };
     report(`${reason}, so each key is looked up`);
     const census = await compareNames(deps);
-    // The names replace a missing count, so a difference in them starts the final pass too.
+    // If the names were compared because a key count is unavailable, a difference starts the final pass, as unequal counts do.
     const needsPass = counts !== undefined && !this.#hasFinalPass && census !== PASSED;
     return { census, mismatch: needsPass ? "the ends may have different keys" : undefined };
   }
 
-  /** Watches the keys that were announced more than once for another quiet time. */
+  /** Watches the keys that were announced more than once for another QUIET_MS. Returns a refusal if one is written. */
   async #watchRepeated(): Promise<CutoverResult | undefined> {
     const { clock, signal } = this.#deps;
     const shapes = await this.#writes.readRepeated();
     if (shapes.size === 0) return undefined;
-    // Announcements up to this barrier may be of expiries that the shapes already show.
+    // Handle the announcements up to this barrier without `shapes`. They may be for expiries that happened before `shapes` was
+    // read.
     const early = (await this.#passBarrier()) ?? (await this.#settle());
     if (early !== undefined) return early;
     await delay(clock, QUIET_MS, signal);
     return (await this.#passBarrier()) ?? (await this.#settle(shapes));
   }
 
-  /** Refuses if the feed does not work for too long. */
+  /** Waits for the feed to catch up with the source. Returns a refusal if the feed is still broken after FEED_PATIENCE_MS. */
   async #passBarrier(): Promise<CutoverResult | undefined> {
     const { clock, feed } = this.#deps;
     const endMs = clock.monotonicMs() + FEED_PATIENCE_MS;
@@ -204,7 +212,7 @@ export class Cutover {
     return undefined;
   }
 
-  /** Empties the backlog, and then refuses if a held name stands for a write. */
+  /** Empties the backlog. Then returns a refusal if a client wrote one of the keys that were announced during this round. */
   async #settle(earlier?: Shapes): Promise<CutoverResult | undefined> {
     await this.#drain();
     const written = this.#deps.follower.needsPass ? [] : await this.#writes.examine(earlier);

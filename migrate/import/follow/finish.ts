@@ -7,7 +7,7 @@ import type { ImportDeps } from "../../../operator/redis/patience.ts";
 import { connectToImport, FINISH_REQUEST, replySchema } from "./control-socket.ts";
 import { DEFAULT_STATE_FILE, readState } from "./follow-state.ts";
 
-/** The import sends its status every second. */
+/** `finish` gives up after this long without a message. A running import sends its status every second. */
 const SILENCE_MS = 30_000;
 
 /**

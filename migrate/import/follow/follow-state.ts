@@ -8,19 +8,25 @@ import { writeStateFile } from "../journal.ts";
 
 export const DEFAULT_STATE_FILE = "pika-import-follow.json";
 
-/** The file is written before the first key, and only if the import may delete the keys that only the target has. */
+/**
+ * The state file is written before the first key is copied. It is written only if the import may delete keys that only the
+ * target has.
+ */
 const stateSchema = z.object({
   kind: z.literal("follow"),
   version: z.literal(1),
   /** Both URLs, without passwords. */
   job: z.string(),
-  /** The processes of the source's masters at the last start. Empty if they cannot be distinguished from others. */
+  /** Identifies the processes of the source's masters when the import last started. Empty if the source has no reliable identity. */
   sourceIdentity: z.string(),
-  /** Part of the names of the target's markers. It is the source's first URL, which is also the default. */
+  /**
+   * A part of the names of the marker keys in the target. It is the source's URL in the first run.
+   * If absent, the URL in `job` is used.
+   */
   markerSalt: z.string().optional(),
-  /** Names the last run in its claims. */
+  /** The id of the last run, which that run wrote into its claim keys in the target (target-claim.ts). */
   runId: z.string().optional(),
-  /** The target's logs after the last write of a run that has stopped. */
+  /** The target's log positions when the last run stopped. The next run uses them to detect other clients' writes. */
   targetLogs: logReadingSchema.optional(),
   isFinished: z.boolean(),
   /** The import has stopped because the source lost its data. */
@@ -31,7 +37,7 @@ const stateSchema = z.object({
 
 export type FollowState = Omit<z.infer<typeof stateSchema>, "kind" | "version">;
 
-/** Undefined if there is no file. @throws OperatingError `StateFile` */
+/** Returns undefined if there is no file. @throws OperatingError `StateFile` */
 export function readState(path: string): FollowState | undefined {
   try {
     return stateSchema.parse(JSON.parse(readFileSync(path, "utf8")));
@@ -43,7 +49,7 @@ export function readState(path: string): FollowState | undefined {
   }
 }
 
-/** A crash leaves the old file or the new one. @throws OperatingError `StateFile` */
+/** Replaces the state file atomically. @throws OperatingError `StateFile` */
 export function writeState(path: string, state: FollowState): void {
   writeStateFile(path, { kind: "follow", version: 1, ...state });
 }

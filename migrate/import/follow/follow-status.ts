@@ -18,19 +18,19 @@ interface StatusDeps {
   readonly feed: Pick<ChangeFeed, "problem" | "finalPassReason" | "silentWriteReason">;
   readonly keyspaces: Pick<Keyspaces, "losses">;
   readonly steps: Pick<FinalSteps, "expectedMs" | "mayMissEvictions">;
-  /** A phrase for the user if an end does not count its keys. */
+  /** A message for the user, set if the source or the target reports no key count. */
   readonly missingCount?: string | undefined;
   /** The number of keys in the source, as last seen. */
   readonly countKeys: () => number;
-  /** As the user gave it. */
+  /** The value of `--state-file`, as the user gave it. */
   readonly stateFile?: string | undefined;
 }
 
-/** The import is in sync if the waiting keys that are not delayed take less than this. */
+/** The import counts as in sync if copying the backlog would take less than this. Delayed large keys are left out. */
 const IN_SYNC_MS = 1000;
-/** The weight that the measured rate keeps from one status to the next. */
+/** The decay factor of the copy rate's moving average, applied at each status update. */
 const DECAY = 0.8;
-/** Each large or failed key is named once, up to this many. */
+/** The output names at most this many large or failed keys, each once. */
 const MAX_NAMED_KEYS = 40;
 
 export class FollowStatus {
@@ -89,7 +89,7 @@ export class FollowStatus {
       this.#hasWarnedOfLookup = true;
       output.line(`finish will look up every key: ${lookupReason}`);
     }
-    // The look-up scans both ends, as a pass does.
+    // Looking up every key scans both source and target, so it takes about as long as a full pass.
     const lookupMs = lookupReason === undefined ? 0 : follower.expectedPassMs;
     const largeMs = delayed.reduce((sum, { durationMs }) => sum + durationMs, 0);
     const roundMs = Math.max(QUIET_MS, backlogMs + largeMs + steps.expectedMs);
@@ -100,7 +100,7 @@ export class FollowStatus {
     return `following: ${parts.join(", ")}, expected pause ${(pauseMs / 1000).toFixed(1)} s`;
   }
 
-  /** The user must not learn of them first from `finish`, when the writers have stopped. */
+  /** Prints newly known data that cannot be copied. The user must learn of it before stopping the writers for `finish`. */
   #sayLosses(): void {
     const { follower, feed, keyspaces, output } = this.#deps;
     const lines = [...keyspaces.losses, ...follower.gaps, ...follower.losses].map((loss) => `not copied: ${loss}`);
@@ -111,7 +111,7 @@ export class FollowStatus {
       this.#saidLosses.add(line);
       output.line(line);
     }
-    // The number of evicted keys grows, so this line would be new each time.
+    // Print the eviction line only once. It contains a growing count, so `#saidLosses` would not recognize it.
     if (follower.eviction === undefined || this.#hasSaidEviction) return;
     this.#hasSaidEviction = true;
     output.line(`not copied: ${follower.eviction}`);
@@ -130,7 +130,7 @@ export class FollowStatus {
     return this.#recent.busyMs / Math.max(1, this.#recent.keyCount);
   }
 
-  /** False if no more keys are named. */
+  /** Prints a line about a key, unless it was printed before. Returns false once MAX_NAMED_KEYS is reached. */
   #nameOnce(what: string, name: KeyName, detail: string): boolean {
     const subject = `${what} ${describeName(name)}`;
     if (this.#named.size >= MAX_NAMED_KEYS) return false;

@@ -1,9 +1,12 @@
 /**
- * Keeps the target following the source: copies the keys that the feed names, and runs a full pass whenever changes were
- * missed. Both go on at once, through one backlog.
+ * Keeps the target following the source. It copies the keys that the feed announces, and runs a full pass whenever changes were
+ * missed. Both run concurrently, and share one backlog.
  *
- * Invariant: every key that differs is waiting, in flight, held, noted as failed, ahead of a pass, or yet to be reported by
- * the feed or the final steps.
+ * Invariant: every key that differs is in one of these states:
+ * - waiting or in flight in the backlog;
+ * - held back by `finish`, or recorded as failed;
+ * - not yet reached by a full pass;
+ * - still to be reported by the feed or the final steps.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -21,7 +24,7 @@ import type { ChangeFeed, FeedListener, FinalOutcome, FinalSteps } from "./ports
 import type { SharedPatience } from "./shared-patience.ts";
 
 export interface FollowerOptions {
-  /** The limit for the names of changed keys. */
+  /** The memory limit for the names of changed keys. */
   readonly maxBacklogBytes: number;
 }
 
@@ -39,11 +42,11 @@ export interface FollowerDeps {
 }
 
 const MAX_CHANGES_IN_FLIGHT = 1000;
-/** Changes gather for this long, so that they share round trips and a hot key is not copied without a break. */
+/** Changes are batched for this long. That saves round trips, and keeps a hot key from being copied continuously. */
 const GATHER_MS = 20;
 const HURRY_MS = 2;
 const MAINTAIN_MS = 1000;
-/** About how much longer a pass takes if it also scans the target. */
+/** The approximate factor by which a full pass takes longer if it also scans the target. */
 const WITH_TARGET_SCAN = 1.5;
 
 export class Follower implements FeedListener {
@@ -56,21 +59,21 @@ export class Follower implements FeedListener {
   extraCount = 0;
   /** How long a pass over all databases would take, judging by the last one. */
   expectedPassMs = 0;
-  /** Damaged parts that the passes since the last reset could not list. */
+  /** Messages about damaged data that SCAN could not list. A new pass over all databases clears them. */
   gaps: readonly string[] = [];
-  /** What the final steps are already known to leave out. */
+  /** Messages about data that the final steps are already known to be unable to copy. */
   losses: readonly string[] = [];
   /** Set once the target has evicted keys. */
   eviction: string | undefined;
-  /** An unexplained difference that `finish` has found since the last full pass began. It outlasts a `finish` that fails. */
+  /** An unexplained difference that `finish` has found. It stays set if that `finish` fails, until the next full pass begins. */
   suspicion: string | undefined;
-  /** The changed keys that are done, and the time in which some were in flight. */
+  /** For the copy rate: how many changed keys were processed, and the total time in which any was in flight. */
   readonly work = { keyCount: 0, busyMs: 0 };
-  /** While it is set, large keys are not delayed. */
+  /** True during a round of `finish`. Large keys are then copied without delay. */
   isHurried = false;
   /** Whether the feed has announced a key without its database. */
   hasOmittedDatabase = false;
-  /** While it is set, it gets the names from the feed instead of the backlog. */
+  /** While this callback is set, announced keys go to it and not to the backlog. `finish` uses it to look for writes. */
   hold: ((name: KeyName) => void) | undefined;
   readonly #deps: FollowerDeps;
   #nextPass: PassRequest | undefined;
@@ -105,7 +108,7 @@ export class Follower implements FeedListener {
     if (sourceDatabase === undefined) this.hasOmittedDatabase = true;
     for (const database of this.#deps.keyspaces.affectedBy(sourceDatabase)) {
       for (const key of keys) {
-        // The source may be the target of another import.
+        // Skip work keys. The source has some if it is the target of another import.
         if (isWorkKey(key.toString("latin1"))) continue;
         if (this.hold === undefined) this.add(toName(key, database));
         else this.hold(toName(key, database));
@@ -143,7 +146,7 @@ export class Follower implements FeedListener {
     if (resetReason !== undefined) this.requestPass({ reason: resetReason });
   }
 
-  /** Schedules a pass for the databases that have got their first keys. Only within `exclusively`. */
+  /** Schedules a full pass for the source's newly used databases. Call it only within `exclusively`. */
   async discoverDatabases(): Promise<void> {
     const { keyspaces, patience } = this.#deps;
     const databases = await patience.insist(() => keyspaces.discover());
@@ -190,7 +193,8 @@ export class Follower implements FeedListener {
   #syncListed(key: Buffer, database: number): Promise<void> | undefined {
     const name = toName(key, database);
     if (this.backlog.acquire(name)) return this.sync.run({ name, key, database }).catch(this.#deps.fail);
-    // A copy in flight may have read the key before the change that this pass is for.
+    // The key is waiting or in flight. Queue it anyway, because a copy in flight may predate the missed change that caused this
+    // pass.
     this.add(name);
     return undefined;
   }
@@ -225,7 +229,7 @@ export class Follower implements FeedListener {
     for (;;) {
       await delay(clock, MAINTAIN_MS, signal);
       await this.exclusively(async () => {
-        // At `finish` the final steps run anyway, and must not wait for this.
+        // Skip maintenance during `finish`, which runs the final steps itself and must not be delayed.
         if (this.isHurried) return;
         await this.discoverDatabases();
         const outcome = await patience.insist(() => steps.maintain());
@@ -235,7 +239,10 @@ export class Follower implements FeedListener {
     }
   }
 
-  /** A source that has restarted empty may answer before the feed notices the restart, so the feed is asked afterwards. */
+  /**
+   * Checks that a key is really missing in the source. A source that restarted empty can answer before the feed notices the
+   * restart. So the result is `doubtful` unless the feed confirms afterwards that it missed nothing.
+   */
   async #checkAbsence(isMissing: () => Promise<boolean>): Promise<"missing" | "present" | "doubtful"> {
     const { feed } = this.#deps;
     const resetCount = this.#resetCount;

@@ -9,11 +9,11 @@ import type { ChangeFeed } from "./ports.ts";
 import type { SharedPatience } from "./shared-patience.ts";
 
 export interface PassRequest {
-  /** A phrase for the user. */
+  /** Why the pass is needed, as a message for the user. */
   readonly reason: string;
   /** Undefined for all databases. */
   readonly databases?: readonly number[] | undefined;
-  /** The target has no key that the import has not written since the feed began. */
+  /** Skips the scan for extra keys. Set if this import has written all of the target's keys since the feed started. */
   readonly skipsTarget?: boolean;
 }
 
@@ -30,12 +30,12 @@ const MAX_NAMED_GAPS = 20;
 
 export class FullPass {
   readonly request: PassRequest;
-  /** The end that is being scanned, and how many of its keys are done. */
+  /** The side that is being scanned. `doneCount` counts its processed keys. */
   side: Side = "source";
   doneCount = 0;
   /** The keys that only the target had. */
   extraCount = 0;
-  /** Damaged parts of either end that could not be listed. */
+  /** Messages about damaged data in the source or the target that SCAN could not list. */
   readonly gaps: string[] = [];
   /** Set to end the pass early, because another one must follow anyway. */
   isAbandoned = false;
@@ -66,7 +66,7 @@ export class FullPass {
     return sourceCount;
   }
 
-  /** Keeps two pages in flight, so that neither end is idle between them. */
+  /** Visits every key of one database. It keeps two pages in flight, so that the servers are not idle between pages. */
   async #scan(database: number, visit: (key: Buffer) => Promise<void> | undefined): Promise<void> {
     const { keyspaces, feed, patience, signal } = this.#deps;
     let position: ScanPosition = START_OF_PASS;
@@ -81,7 +81,7 @@ export class FullPass {
       const current = Promise.all(page.keys.map(visit)).then(() => {
         this.doneCount += page.keys.length;
       });
-      // Its failure is thrown when it is awaited, one page later.
+      // Avoid an unhandled rejection. The error is thrown one page later, when this promise is awaited.
       current.catch(() => {});
       await previous;
       previous = current;

@@ -1,4 +1,7 @@
-/** Checks at `finish` that both ends have the same keys: quickly by their counts, or exactly by their names. It only reads. */
+/**
+ * Checks during `finish` that source and target have the same keys: quickly by key counts, or exactly by key names.
+ * It only reads.
+ */
 
 import { delay } from "../../../node/base/clock.ts";
 import { type Check, checkNone, notMade, PASSED } from "../../../node/meta/safety/verdict.ts";
@@ -17,11 +20,17 @@ export interface CensusDeps extends Pick<FollowerDeps, "clock" | "keyspaces" | "
   readonly failures: KeyFailures;
 }
 
-/** A hash whose last field has expired is counted until its server collects it, so a difference may pass by itself. */
+/**
+ * How often unequal key counts are read again. A difference can be transient: a hash whose last field has expired is counted
+ * until the server removes it.
+ */
 const RECOUNTS = 3;
 const RECOUNT_MS = 100;
 
-/** Each field is a phrase for the user. A count that is missing is no evidence of a difference. */
+/**
+ * The result of comparing key counts, as messages for the user. `missingCount` means that a side reports no count, not that the
+ * sides differ.
+ */
 export interface CountFinding {
   readonly mismatch?: string;
   readonly missingCount?: string;
@@ -29,7 +38,7 @@ export interface CountFinding {
 
 export const HIDDEN_EVICTIONS = "the target does not show whether it evicts keys";
 
-/** Returns a phrase for the user if an end does not count its keys. */
+/** Returns a message for the user if the source or the target reports no key count. */
 export async function findMissingCount({
   keyspaces,
   patience,
@@ -69,7 +78,7 @@ async function compareIn(
   };
 }
 
-/** Looks for every key of each end in the other. It ends at the first key that only one end has. */
+/** Looks up every key of each side in the other side. Stops at the first key that only one side has. */
 export async function compareNames(deps: CensusDeps): Promise<Check> {
   for (const side of SIDES) {
     for (const database of deps.keyspaces.numbers) {

@@ -18,7 +18,7 @@ export interface KeySyncDeps {
   readonly patience: SharedPatience;
   /** Runs `isMissing`, and returns `doubtful` if the source that answered may have lost its data. */
   readonly checkAbsence: (isMissing: () => Promise<boolean>) => Promise<"missing" | "present" | "doubtful">;
-  /** Makes the name wait again. */
+  /** Puts the key back into the backlog. */
   readonly postpone: (name: KeyName) => void;
 }
 
@@ -31,11 +31,11 @@ export interface FlyingKey {
 /** Why the target's key is not equal. */
 interface Failure {
   readonly reason: string;
-  /** The target has not got the value, and may have an older one. */
+  /** True if the value was not written, so the target may have an older value. */
   readonly isStale: boolean;
 }
 
-/** Tries for a key that is refused, since its type may just have changed. */
+/** The number of attempts to copy a key. A refusal can be transient, because the key's type may have just changed. */
 const TRIES = 3;
 
 export class KeySync {
@@ -47,11 +47,11 @@ export class KeySync {
     this.#deps = deps;
   }
 
-  /** The name must be in flight, and is released. Rejects only if the import cannot go on. */
+  /** Syncs a key that the backlog has marked as in flight, and then releases it. Rejects only if the import cannot continue. */
   async run(flying: FlyingKey): Promise<void> {
     const { backlog } = this.#deps;
     let failure = await this.#try(flying);
-    // A key that has changed again gets its next try from the backlog, which delays it if it is large.
+    // Do not retry a key that has changed again. The backlog retries it, with a delay if it is large.
     for (let tries = 1; failure !== undefined && tries < TRIES && !backlog.isWaiting(flying.name); tries++) {
       failure = await this.#try(flying);
     }
@@ -59,7 +59,7 @@ export class KeySync {
     backlog.release(flying.name);
   }
 
-  /** Deletes the old values of the keys that could not be copied, which would pass for current ones. No key may be in flight. */
+  /** Deletes the target's old values of keys whose copy failed, so that nobody mistakes them for current. No key may be in flight. */
   async removeStale(): Promise<void> {
     const { keyspaces, observer, patience } = this.#deps;
     const remove = async (name: KeyName) => {
@@ -95,7 +95,8 @@ export class KeySync {
   async #delete({ name, key, database }: FlyingKey): Promise<string | undefined> {
     const { keyspaces, backlog, observer, patience, checkAbsence, postpone } = this.#deps;
     const keyspace = keyspaces.at(database);
-    // A key also counts as gone if it expired in transit, and the source may have renewed or created it since.
+    // Check the source again before deleting. The key may have expired in transit, and been extended or recreated in the source
+    // since.
     const state = await checkAbsence(async () => !(await patience.insist(() => keyspace.isInSource(key))));
     if (state === "present") return backlog.isWaiting(name) ? undefined : "it expired before its copy was complete";
     if (state === "doubtful") postpone(name);

@@ -1,4 +1,4 @@
-/** What a following import does with one database of the source and its counterpart in the target. */
+/** The interfaces through which a following import accesses the databases of the source and the target. */
 
 import type { Side } from "../../../operator/redis/address.ts";
 import type { LogReading } from "../../../operator/redis/table-logs.ts";
@@ -9,7 +9,7 @@ import type { KeyShape } from "./core/key-shape.ts";
 export interface CopyResult {
   /** The source lacks the key, or it expired in transit. The target is then unchanged. */
   readonly isGone: boolean;
-  /** What was sent, also if the copy failed. */
+  /** The size of the copied value. It is set even if the copy failed. */
   readonly sizeBytes: number;
   /** How long a large key had left until its expiry, if it has one. */
   readonly lifeMs?: number | undefined;
@@ -19,11 +19,14 @@ export interface CopyResult {
   readonly isWritten: boolean;
 }
 
-/** Every call may be repeated, and rejects like the commands of a Server. */
+/**
+ * One database of the source and its counterpart in the target. Calls reject with the errors of a Server's commands, and are safe
+ * to retry.
+ */
 export interface Keyspace {
-  /** Whether a name that the source announces may be meant for another database. */
+  /** Whether an announced key may belong to another database of the source. Tracking does not name the database. */
   readonly isAmbiguous: boolean;
-  /** Undefined after the last page. */
+  /** Returns the next page of keys, or undefined after the last page. */
   readPage(side: Side, position: ScanPosition): Promise<KeyPage | undefined>;
   copy(task: KeyTask): Promise<CopyResult>;
   isInSource(key: Buffer): Promise<boolean>;
@@ -34,26 +37,32 @@ export interface Keyspace {
   readShape(side: Side, key: Buffer): Promise<KeyShape>;
   /** Deletes the key in the target. */
   remove(key: Buffer): Promise<unknown>;
-  /** For a key that was announced although the writes should have stopped: whether more than an expiry has changed it. */
+  /**
+   * Returns whether a client wrote a key that was announced during `finish`.
+   * Returns false if an expiry explains the announcement.
+   */
   wasWritten(key: Buffer): Promise<boolean>;
 }
 
 export interface Keyspaces {
   /** The databases that are imported. The list only grows. 0 stands for the database that the URLs name. */
   readonly numbers: readonly number[];
-  /** A phrase for each database that has keys and is not imported although the user has not excluded it. */
+  /** Messages about source databases that have keys but are not imported. Databases that the user excluded are not listed. */
   readonly losses: readonly string[];
-  /** Whether the source has no keys in other databases. */
+  /** Whether all of the source's keys are in imported databases. */
   readonly isWholeSource: boolean;
   /** The keys in the imported databases of the source, as of the last `discover`. */
   readonly sourceKeyCount: number;
-  /** Undefined unless the side is a table that shows its logs to this user. */
+  /** Returns a table's log positions. Returns undefined if the side is not a table, or does not show them to this user. */
   readLogs(side: Side): Promise<LogReading | undefined>;
   at(database: number): Keyspace;
-  /** The imported databases in which a change of the source's database of this number counts. */
+  /** Returns the imported databases that a change in `sourceDatabase` affects. With undefined, it returns all of them. */
   affectedBy(sourceDatabase: number | undefined): readonly number[];
-  /** In an import of all databases: those that others have begun to use in the target, and that the import leaves alone. */
+  /**
+   * Returns the target's databases that other clients have begun to use. The import leaves them alone.
+   * Empty unless it imports all databases.
+   */
   findForeignDatabases(): Promise<readonly number[]>;
-  /** Adds the databases that have got their first keys, and returns them. Calls must not overlap. */
+  /** Adds the source's newly used databases to the import, and returns them. Calls must not overlap. */
   discover(): Promise<readonly number[]>;
 }

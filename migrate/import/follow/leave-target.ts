@@ -1,4 +1,7 @@
-/** The last steps of a following import that stops unfinished. They let its next run see whether others have written since. */
+/**
+ * Cleans up when a following import stops before it has finished. It reads the target's log positions, so that the next run can
+ * detect other clients' writes.
+ */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { Server } from "../../../operator/redis/server.ts";
@@ -17,8 +20,9 @@ export interface Leaving {
 const LEAVE_MS = 5000;
 
 /**
- * Stops the writes in the same tick, waits for their replies, releases the claims and reads the logs. It never rejects.
- * There is no reading if a write stays unanswered, because it could arrive later and pass for another client's.
+ * Stops the import's writes synchronously, waits for their replies, and releases the claims.
+ * Returns the target's log positions, and never rejects.
+ * Returns undefined if a write stays unanswered. That write could be applied later, and be mistaken for another client's.
  */
 export async function leaveTarget(
   { runId, keyspaces, writers, reason }: Leaving,
@@ -37,7 +41,7 @@ export async function leaveTarget(
     await releaseClaims(fresh, runId);
     return await readLogs(fresh[0] as Server, plan.target);
   } catch {
-    // The next run then says that it could not check the time in between.
+    // Without log positions, the next run warns that it could not check for writes since this stop.
     return undefined;
   } finally {
     deadline.cancel();

@@ -1,6 +1,7 @@
 /**
- * The parts that `pika import --follow` is made of. It copies state and replays nothing: a feed names the keys that have
- * changed, the follower copies each of them again, and the final steps copy what no feed announces.
+ * The interfaces between the parts of `pika import --follow`. The import copies values, and does not replay commands.
+ * A feed announces the changed keys. The follower copies each of them again.
+ * The final steps copy the data that no feed announces.
  */
 
 import type { OperatingError } from "../../../node/base/errors.ts";
@@ -12,8 +13,8 @@ export interface FeedListener {
    */
   onKeys(keys: readonly Buffer[], database: number | undefined): void;
   /**
-   * Changes were missed, so only a full pass makes the target equal again. It is called when the feed works again, so a pass
-   * that begins after the call misses nothing.
+   * Reports that changes were missed, so a full pass is needed. The feed calls this only once it works again, so a pass that
+   * begins afterwards misses nothing.
    * @param reason a phrase for the user, such as "the connection to 10.0.0.7:6379 was lost".
    */
   onReset(reason: string): void;
@@ -22,20 +23,20 @@ export interface FeedListener {
 }
 
 export interface ChangeFeed {
-  /** For the user, such as "CLIENT TRACKING on 3 masters". Known after `start`. */
+  /** How the feed works, for display, such as "CLIENT TRACKING on 3 masters". `start` sets it. */
   readonly description: string;
   /**
-   * False while the feed cannot vouch for the source, for example between a lost connection and the check of what came back.
-   * A key that is found missing in the source meanwhile must not be deleted in the target.
+   * False while the source may have lost data unnoticed, such as from a lost connection until the source is checked again.
+   * While it is false, a key that is missing in the source must not be deleted in the target.
    */
   readonly isIntact: boolean;
-  /** Why the feed is not intact, so that `barrier` waits. A phrase for the user. */
+  /** Why `isIntact` is false, as a message for the user. `barrier` waits while this is set. */
   readonly problem?: string | undefined;
   /** Set if the feed may miss changes without noticing, so that `finish` needs a full pass. A phrase for the user. */
   readonly finalPassReason?: string | undefined;
   /** Set if ordinary writes may go unannounced. A phrase for the user. */
   readonly silentWriteReason?: string | undefined;
-  /** Grows with the writes of clients in any database, as of the last barrier, and never with expiries. It may miss some. */
+  /** A count of the clients' writes in all databases, as of the last barrier. It may miss some writes, but never counts expiries. */
   readonly changeCount?: number | undefined;
   /** Resolves when every later change will reach the listener, as keys or as a reset. @throws OperatingError `Unfit` */
   start(listener: FeedListener): Promise<void>;
@@ -44,7 +45,10 @@ export interface ChangeFeed {
    * reset. It waits while the source is down, and rejects after `stop` or a failure.
    */
   barrier(): Promise<void>;
-  /** Takes the place of `barrier` before a deletion, if that is too slow: afterwards `isIntact` is up to date. */
+  /**
+   * Brings `isIntact` up to date before a key is deleted in the target.
+   * A feed provides this if its `barrier` is too slow for that.
+   */
   confirmSource?(): Promise<void>;
   /** Called just before a changed key is read from the source. */
   noteRead?(key: Buffer, database: number): void;
@@ -56,7 +60,7 @@ export interface ChangeFeed {
 
 /** What the follower reports about its work, for the final steps. Each call must be cheap. */
 export interface CopyObserver {
-  /** The source has a stream of this name. It is reported for every copy of one. */
+  /** Called each time that a stream is copied. */
   noteStream(key: Buffer, database: number): void;
   /** The target has acknowledged a copy or a deletion of this key. */
   noteWritten(key: Buffer, database: number): void;
@@ -67,13 +71,13 @@ export interface FinalOutcome {
   readonly differing: readonly { readonly key: Buffer; readonly database: number }[];
   /** The keys of a sample that differ although the target has not failed over. They must be copied again too. */
   readonly unequal?: FinalOutcome["differing"];
-  /** Set if the target has evicted keys. It is printed as a loss is. */
+  /** A message, set if the target has evicted keys. It is printed like an entry of `losses`. */
   readonly eviction?: string | undefined;
-  /** Set if the target may have lost writes that cannot be named, so that a full pass is needed. A phrase for the user. */
+  /** A message for the user, set if the target may have lost writes to unknown keys. A full pass is then needed. */
   readonly resetReason: string | undefined;
-  /** What the target lacks for good. Each is printed after "not copied: ", and gives exit code 3. */
+  /** Messages about data that cannot be copied. Each is printed after "not copied: ", and causes exit code 3. */
   readonly losses: readonly string[];
-  /** Some streams whose consumers still work. The source then still takes writes, and the import must not report success. */
+  /** Some of the streams that still have active consumers. Their reads change the source, so the import must not report success. */
   readonly busyKeys?: FinalOutcome["differing"];
 }
 
@@ -83,8 +87,8 @@ export interface FinalSteps extends CopyObserver {
   /** Whether the target may have evicted keys without showing it. */
   readonly mayMissEvictions: boolean;
   /**
-   * Called about once a second while following, also during a full pass. It returns the keys that a failover of the target may
-   * have lost and the losses that are known already, and does what it can to keep `run` short.
+   * Called about once a second while following, also during a full pass. It does work in advance to keep `run` short.
+   * Returns the keys that a failover of the target may have lost, and the data already known not to be copied.
    */
   maintain(): Promise<FinalOutcome>;
   /**

@@ -29,7 +29,7 @@ import { checkStart, splitJob } from "./start-checks.ts";
 import { TargetClaim } from "./target-claim.ts";
 
 export interface FollowDeps extends ImportDeps {
-  /** Creates a feed other than the source's own announcements. */
+  /** Overrides the change feed. The default feed listens to the source's own announcements. */
   readonly createFeed?: ((source: Address) => ChangeFeed) | undefined;
 }
 
@@ -62,7 +62,7 @@ class FollowingImport {
   readonly #runId = randomUUID();
   /** These close the connections, once the target has answered the last writes. */
   readonly #closers: ((reason: unknown) => void)[] = [];
-  /** Set once the import may have written to the target. It saves the state of an import that stops. */
+  /** Releases the target and saves the state when the import stops unfinished. Set once the import may have written to the target. */
   #leave: ((reason: unknown) => Promise<void>) | undefined;
   #closed: Promise<void> | undefined;
   #following: Following | undefined;
@@ -99,7 +99,7 @@ class FollowingImport {
     if (this.#isComplete !== undefined) return this.#isComplete;
     const state = this.#following?.state;
     if (state === undefined) throw signal.reason;
-    // A Job that is started again must not pass the loss on to the target.
+    // Record the source's data loss. Otherwise a restarted Kubernetes Job would delete the lost keys in the target too.
     if (codeOf(signal.reason) === "SourceLost") writeState(this.#stateFile, { ...state, isSourceLost: true });
     else if (codeOf(signal.reason) !== "TakenOver") output.line("not finished: run the same command again to continue");
     throw signal.reason;
@@ -107,7 +107,7 @@ class FollowingImport {
 
   readonly #end = (reason: unknown): void => this.#ending.abort(reason);
 
-  /** `stop` runs in the same tick as the failure, so that nothing more reaches the target. */
+  /** Registers `stop` to run synchronously when the import ends, so that no further write reaches the target. */
   #atEnd(stop: (reason: unknown) => void): void {
     const signal = this.#signal;
     if (signal.aborted) stop(signal.reason);
@@ -186,7 +186,8 @@ class FollowingImport {
       this.#leave = (reason) =>
         this.#saveStop(state, { runId, keyspaces, writers: [...keyspaces.targets, ...steps.targets], reason });
     };
-    // The saved reading must go before the first marker is written, which would pass for another client's write.
+    // When resuming, drop the saved `targetLogs` before writing the first marker key.
+    // Otherwise a later run would mistake that write for another client's.
     if (isResumed) saveState();
     await patience.insist(() => steps.start());
     if (!isResumed) saveState();
@@ -211,7 +212,7 @@ class FollowingImport {
     };
     const left = leaveTarget(leaving, this.#deps.clock);
     const isTakenOver = codeOf(leaving.reason) === "TakenOver";
-    // A Job that is started again must not delete the other import's keys.
+    // Record the takeover. Otherwise a restarted Kubernetes Job would delete the other import's keys.
     if (isTakenOver) save({ isTakenOver });
     const targetLogs = await left;
     if (targetLogs !== undefined && !isTakenOver) save({ targetLogs });

@@ -1,4 +1,4 @@
-/** One database of a real source and of a real target. */
+/** Implements Keyspace for real servers: one database of the source and its counterpart in the target. */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
@@ -19,22 +19,22 @@ import type { CopyResult, Keyspace } from "./keyspaces.ts";
 
 export interface KeyspaceDeps {
   readonly clock: Clock;
-  /** Also for the scan of the target, because each of its keys is looked up in the source. */
+  /** The scan's rate limit. It also applies to the target's scan, because each key found there is looked up in the source. */
   readonly pace: ScanPace;
   readonly onStream: (key: Buffer) => void;
   /** Whether an announced name may be meant for another database. */
   readonly isAmbiguous: () => boolean;
 }
 
-/** A copy expires later than its original, by the time that it was in transit. */
+/** How much later a key may expire in the target than in the source. The copy's transit time extends its TTL. */
 const EXPIRY_LAG_MS = 2000;
-/** After a write that took longer, the expiry is set again, at most MAX_CORRECTIONS times. */
+/** If a copy takes longer than this, its expiry is set again, at most MAX_CORRECTIONS times. */
 const LATE_WRITE_MS = 1000;
 const MAX_CORRECTIONS = 3;
-/** A server collects expired fields within this time. */
+/** A server is expected to remove expired hash fields within this time. */
 const COLLECTION_MS = 200;
 const SHAPE_BYTES = 256;
-/** A pass has two pages in flight. The garbage collector's work for each key grows with the keys in flight. */
+/** The keys per scan page; a pass has two pages in flight. More keys in flight would raise the garbage collection cost per key. */
 const PAGE_KEYS = 500;
 
 export class ServerKeyspace implements Keyspace {
@@ -44,7 +44,7 @@ export class ServerKeyspace implements Keyspace {
   readonly #pages: Readonly<Record<Side, KeyPages>>;
   readonly #copier: KeyCopier;
   readonly #comparer: KeyComparer;
-  /** What the copier has reported about the copies in flight, by the buffer of their task. */
+  /** The copier's reports about the copies in flight. Both maps are keyed by the identity of the `task.key` buffer. */
   readonly #sizes = new Map<Buffer, number>();
   readonly #lostParts = new Map<Buffer, string>();
 
@@ -88,7 +88,8 @@ export class ServerKeyspace implements Keyspace {
       return { isGone, isWritten: !isGone, sizeBytes, lifeMs, failure: this.#lostParts.get(key) ?? lateExpiry };
     } catch (error) {
       if (!["Refused", "Changed", "TooLarge"].includes(codeOf(error) ?? "")) throw error;
-      // A large list that keeps changing never gets through, and must be delayed like any other large key.
+      // Report the size of a failed copy too, so that the backlog delays the retry.
+      // A large list that keeps changing fails every time.
       const sizeBytes = Number(await unlessRefused(this.ends.source.call(["MEMORY", "USAGE", key]))) || 0;
       return { isGone: false, isWritten: false, sizeBytes, failure: messageOf(error) };
     } finally {
@@ -106,7 +107,7 @@ export class ServerKeyspace implements Keyspace {
     const leftMs = Number(await this.ends[side].call(["PTTL", key]));
     if (leftMs !== -1) return leftMs > EXPIRY_LAG_MS;
     if (String(await this.ends[side].call(["TYPE", key])) !== "hash") return true;
-    // A hash whose last field has just expired shows no expiry, and may not have been collected yet.
+    // Wait and check again. A hash whose last field has just expired has no TTL, but the server will soon remove it.
     await delay(this.#deps.clock, EXPIRY_LAG_MS);
     return (await this.ends[side].call(["EXISTS", key])) !== 0;
   }
@@ -126,10 +127,11 @@ export class ServerKeyspace implements Keyspace {
       unlessRefused(target.call(["PTTL", key])).then(Number),
     ]);
     if (type === "none") return leftMs === -1 || leftMs > EXPIRY_LAG_MS;
-    // The source also announces a hash whose fields expire, and a key of this name that expires in another database.
+    // The key exists, so its announcement usually proves a write. Compare the values only if a hash field, or the same name in
+    // another database, may have expired.
     if (type !== "hash" && !this.isAmbiguous) return true;
     if (!(await this.#differs(key))) return false;
-    // The source may not yet have collected a hash whose last field has expired.
+    // Wait and compare again. The source may not yet have removed a hash whose last field has expired.
     await delay(this.#deps.clock, COLLECTION_MS);
     return await this.#differs(key);
   }
@@ -146,19 +148,22 @@ export class ServerKeyspace implements Keyspace {
     return { type, length: Number(length), fingerprint: `${expiry} ${head}` };
   }
 
-  /** A key that has expired during the comparison does not differ. */
+  /** Returns whether the key differs in the target. Returns false if it expired in the source during the comparison. */
   async #differs(key: Buffer): Promise<boolean> {
     if ((await this.#comparer.compare(key)).kind === "equal") return false;
     return (await unlessRefused(this.isInSource(key))) !== false;
   }
 
-  /** Undefined if the copy does not expire. */
+  /** Returns the key's TTL in the target, or undefined if it has no expiry. */
   async #readLifeMs(key: Buffer): Promise<number | undefined> {
     const leftMs = Number((await unlessRefused(this.ends.target.call(["PTTL", key]))) ?? -1);
     return leftMs === -1 ? undefined : Math.max(0, leftMs);
   }
 
-  /** An expiry that is read as the time left is extended by any delay. Returns a failure if it stays late. */
+  /**
+   * Sets the expiry again after a slow copy, because any delay extends a relative TTL.
+   * Returns a failure message if it cannot be corrected.
+   */
   async #correctExpiry(key: Buffer, copyStartMs: number): Promise<string | undefined> {
     const { clock } = this.#deps;
     let startMs = copyStartMs;
@@ -166,7 +171,7 @@ export class ServerKeyspace implements Keyspace {
       const lateMs = clock.monotonicMs() - startMs;
       startMs = clock.monotonicMs();
       const leftMs = Number(await unlessRefused(this.ends.source.call(["PTTL", key])));
-      // The source announces a key that has gone or lost its expiry since the copy.
+      // If the key was deleted or persisted since the copy, do nothing. The source announces that change.
       if (!(leftMs > 0)) return undefined;
       const correct = () =>
         unlessRefused(this.ends.target.call(["PEXPIRE", key, Math.min(leftMs, Number.MAX_SAFE_INTEGER)]));

@@ -1,7 +1,8 @@
 /**
- * The databases of a following import. If neither URL names one, each database that has keys at either end is imported
- * into the target's of the same number, also if it gets its first key later. Such a late database is left out
- * while others use it in the target, because the checks at the start did not cover their keys.
+ * The databases of a following import. If neither URL names a database, every database with keys on either side is imported,
+ * under the same number.
+ * A database that gets its first key after the start is imported too, unless other clients use it in the target.
+ * The startup checks did not cover those clients' keys.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -29,7 +30,7 @@ export interface TargetSurvey {
   readonly isAmbiguous: boolean;
   /** All databases that have keys are imported. */
   readonly isWhole: boolean;
-  /** In all databases, including the expired keys that the server has yet to collect. */
+  /** The keys in all databases, including expired keys that the server has not removed yet. */
   readonly keyCount: number;
 }
 
@@ -40,7 +41,7 @@ export class ServerKeyspaces implements Keyspaces {
   losses: readonly string[] = [];
   isWholeSource = true;
   sourceKeyCount = 0;
-  /** Set once the import has begun. It claims a late database of the target, and returns false if another import has it. */
+  /** Claims a newly discovered database in the target, and returns false if another import has it. Set once the import has begun. */
   claim: ((target: Server) => Promise<boolean>) | undefined;
   readonly #addresses: Readonly<Record<Side, Address>>;
   readonly #deps: KeyspacesDeps;
@@ -62,7 +63,7 @@ export class ServerKeyspaces implements Keyspaces {
     this.#add(0, new ServerKeyspace(ends, await preflight(ends), this.#depsOf(0)));
   }
 
-  /** Opens the databases in which the target has keys, since those keys may be extra. */
+  /** Adds the databases in which the target has keys, because the import must delete any that the source lacks. */
   async addTargetDatabases(): Promise<void> {
     for (const database of await this.findForeignDatabases()) this.#open(database, this.at(0).plan);
   }
@@ -98,7 +99,7 @@ export class ServerKeyspaces implements Keyspaces {
     return readLogs(ends[side], plan[side]);
   }
 
-  /** In the imported databases. */
+  /** Counts the target's keys in the imported databases. */
   async countTargetKeys(): Promise<number> {
     const keyspaces = [...this.#keyspaces.values()];
     const counts = await Promise.all(keyspaces.map(({ ends, plan }) => countKeys(ends.target, plan.target)));
@@ -129,7 +130,7 @@ export class ServerKeyspaces implements Keyspaces {
       else if (await this.#tryClaim(database, plan)) found.push(database);
       else occupied.push(database);
     }
-    // Nothing can fail from here on, so the caller learns of each database that is added.
+    // Add the databases only now, when nothing can fail any more. So every added database is also returned to the caller.
     for (const database of found) this.#open(database, plan);
     this.sourceKeyCount = [...counts].reduce((sum, [database, count]) => sum + (isNew(database) ? 0 : count), 0);
     const leftOut = [...counts.keys()].filter(isNew);
@@ -196,7 +197,7 @@ export class ServerKeyspaces implements Keyspaces {
     return server;
   }
 
-  /** For commands that change the database of their connection, and for a database that is not open. */
+  /** Runs `work` on a temporary connection. Use it for work that sends SELECT, or for a database that is not open. */
   async #withOwn<Result>(side: Side, work: (server: Server) => Promise<Result>, database = 0): Promise<Result> {
     const server = this.#connect(side, database);
     try {

@@ -1,4 +1,4 @@
-/** Lets thousands of concurrent calls wait out an interruption together, as one series of tries. */
+/** Retries interrupted calls with one shared backoff, so that thousands of concurrent calls count as one series of attempts. */
 
 import { codeOf } from "../../../node/base/errors.ts";
 import type { Patience } from "../../../operator/redis/patience.ts";
@@ -11,12 +11,18 @@ export class SharedPatience {
     this.#patience = patience;
   }
 
-  /** Rejects with any error other than an interruption, and with OperatingError `GaveUp` in the end. */
+  /**
+   * Runs `work`, and retries it after `Interrupted`. Rejects with any other error, or with OperatingError `GaveUp` when time runs
+   * out.
+   */
   insist<Result>(work: () => Promise<Result>): Promise<Result> {
     return work().catch((error: unknown) => this.#retry(work, error));
   }
 
-  /** Only an answer to a call that had failed ends the series: calls to the healthy servers succeed all the time. */
+  /**
+   * Retries a failed call. Only an answer to a retry resets the backoff, because other calls may keep succeeding on healthy
+   * servers.
+   */
   async #retry<Result>(work: () => Promise<Result>, firstError: unknown): Promise<Result> {
     for (let error = firstError; ; ) {
       if (codeOf(error) !== "Interrupted") throw error;

@@ -1,7 +1,7 @@
 /**
- * Finds out during `finish` whether clients still write to the source. It holds back the announced names and examines them,
- * because the source also announces keys that merely expire. A table's logs, or Redis's count of changes, cover the writes
- * that leave nothing to examine.
+ * Detects during `finish` whether clients still write to the source.
+ * It holds announced keys back from the backlog and examines them, because the source also announces expiries.
+ * Some writes leave no trace in the keys. A table's logs, or Redis's change counter, reveal those.
  */
 
 import { type Check, notMade, PASSED } from "../../../node/meta/safety/verdict.ts";
@@ -27,36 +27,39 @@ export class SourceWrites {
   readonly #deps: SourceWritesDeps;
   #held = new Set<KeyName>();
   #heldBytes = 0;
-  /** Some names that were announced more than once. A key's expiry is announced only once. */
+  /** Some of the keys that were announced more than once. That suggests writes, because a key's expiry is announced only once. */
   readonly #repeated = new Set<KeyName>();
   #firstChangeCount: number | undefined;
   #firstLogs: LogReading | undefined;
   #firstKeyCount = 0;
-  /** The announced keys of this round that no imported database of the source has, as latin1. */
+  /** The keys that were announced in this round but exist in no imported database of the source, as latin1. */
   readonly #vanished = new Set<string>();
 
   constructor(deps: SourceWritesDeps) {
     this.#deps = deps;
   }
 
-  /** Call it before the first barrier of a round, so that the count includes each key whose expiry is announced later. */
+  /**
+   * Records the source's key count. Call it before a round's first barrier, so that the count includes every key whose expiry is
+   * announced later.
+   */
   async beginRound(): Promise<void> {
     await this.#deps.follower.discoverDatabases();
     this.#firstKeyCount = this.#deps.keyspaces.sourceKeyCount;
     this.#vanished.clear();
   }
 
-  /** Call it after a barrier. Later changes count as writes. */
+  /** Records the baseline of the source's write counters. Call it after a barrier. */
   async beginCounting(): Promise<void> {
     this.#firstChangeCount = this.#deps.feed.changeCount;
     this.#firstLogs = await this.#readLogs();
   }
 
-  /** Returns the evidence of writes that the source's counts give. Call it after the last `examine` of a round. */
+  /** Returns a message if the source's counters show writes. Call it after the last `examine` of a round. */
   async findCounted(): Promise<string | undefined> {
     const { follower, keyspaces } = this.#deps;
     await follower.discoverDatabases();
-    // These counts include the databases that are not imported, whose clients may go on.
+    // Use the server-wide counters only if all databases are imported. Clients of the other databases may keep writing.
     if (keyspaces.isWholeSource) {
       const logged = compareLogs(this.#firstLogs, await this.#readLogs());
       const changeCount = logged?.writeCount ?? this.#countChanges() ?? 0;
@@ -64,7 +67,7 @@ export class SourceWrites {
       if (logged?.isComplete) return undefined;
     }
     if (this.#mayHoldForeignNames) return undefined;
-    // Each expiry lowers the count of keys. A key that is created and deleted again does not.
+    // Each expiry lowers the key count. If more keys vanished than the count fell, clients have created and deleted keys.
     const unexplainedCount = this.#vanished.size - Math.max(0, this.#firstKeyCount - keyspaces.sourceKeyCount);
     return unexplainedCount > 0 ? `${formatKeys(unexplainedCount)} came and went` : undefined;
   }
@@ -73,7 +76,7 @@ export class SourceWrites {
     return this.#held.has(name);
   }
 
-  /** The result if no write was found. */
+  /** Returns the check's result after no write was found. It is inconclusive if writes may have gone unnoticed. */
   conclude(): Check {
     const reason = this.#deps.feed.silentWriteReason;
     if (reason === undefined || this.#countChanges() === 0) return PASSED;
@@ -90,14 +93,15 @@ export class SourceWrites {
     else this.#deps.follower.requestPass({ reason: "too many keys changed during finish" });
   }
 
-  /** Gives the held names to the follower. */
+  /** Moves the held keys to the follower's backlog. */
   release(): void {
     for (const name of this.#takeHeld()) this.#deps.follower.add(name);
   }
 
   /**
-   * Returns some of the held names that stand for writes, and releases all. The backlog must be empty.
-   * @param earlier shapes from before the barrier that preceded these announcements.
+   * Returns some of the held keys that a client has written. Moves all held keys to the backlog, which must be empty before the
+   * call.
+   * @param earlier the keys' previous shapes. They must have been read before the barrier that preceded these announcements.
    */
   async examine(earlier: Shapes = new Map()): Promise<KeyName[]> {
     const names = this.#takeHeld();
@@ -121,7 +125,10 @@ export class SourceWrites {
     }
   }
 
-  /** A comparison shows no write in a queue that a worker keeps empty, or in a hash whose expiry is renewed. Their names recur. */
+  /**
+   * Returns the shapes of the keys that were announced repeatedly. This catches writes that a comparison with the target misses,
+   * such as a queue that a worker keeps empty, or a hash whose TTL is refreshed.
+   */
   async readRepeated(): Promise<Shapes> {
     const names = [...this.#repeated];
     this.#repeated.clear();
@@ -147,7 +154,10 @@ export class SourceWrites {
     await Promise.all([...new Set(names.map((name) => fromName(name).key.toString("latin1")))].map(note));
   }
 
-  /** A table needs a final pass only if it hides keys from the user. Its logs would count the writes to those keys too. */
+  /**
+   * Returns the source table's log positions, unless its ACL hides keys from the user.
+   * The logs would count writes to hidden keys too. For a table, `finalPassReason` is set only in that case.
+   */
   async #readLogs(): Promise<LogReading | undefined> {
     const { feed, keyspaces, patience } = this.#deps;
     return feed.finalPassReason === undefined ? await patience.insist(() => keyspaces.readLogs("source")) : undefined;

@@ -1,6 +1,7 @@
 /**
- * The plan of a following import, and whether it may begin. It deletes the keys that only the target has, so it refuses a target
- * whose keys may be somebody else's, and a source that seems to have lost its data. Refusals are OperatingErrors `Unfit` or `StateFile`.
+ * Plans a following import, and checks whether it may begin. Refusals are OperatingErrors `Unfit` or `StateFile`.
+ * The import deletes the keys that only the target has. So it refuses a target whose keys may belong to somebody else.
+ * It also refuses a source that seems to have lost its data.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -41,7 +42,7 @@ interface Sample {
   readonly targetCount: number;
   readonly sharedCount: number;
   readonly isSourceEmpty: boolean;
-  /** Whether a database of the target has keys, and not this import's marker. */
+  /** Whether a database of the target has keys but lacks this import's marker key. */
   readonly lacksMarker: boolean;
 }
 
@@ -54,7 +55,7 @@ export async function checkStart(
 ): Promise<Start> {
   const { job, stateFile, saved, runId, markerSalt } = request;
   const isResumed = saved !== undefined && !saved.isFinished;
-  // After a failover the source has another address.
+  // Compare only the targets, because a failover may have changed the source's address.
   if (isResumed && splitJob(saved.job).target !== splitJob(job).target) {
     const remedy = "delete it, or pass another --state-file";
     throw new OperatingError("StateFile", `${stateFile} belongs to another import (${saved.job}): ${remedy}`);
@@ -65,7 +66,7 @@ export async function checkStart(
   if (!isTargetEmpty) refuseEndedImport(request);
   if (!isTargetEmpty && isResumed) refuseOtherDatabase(saved.job, request);
   const { source, target } = splitJob(job);
-  // Some servers do not count their keys, and some users may not ask.
+  // A count below the sample's size means "unknown". Some servers do not count their keys, and some users may not read the count.
   const counted = await keyspaces.countTargetKeys();
   const keyCount = isTargetEmpty ? 0 : counted < sample.targetCount ? undefined : counted;
   const rival = await findRival(saved?.runId, { ...deps, keyspaces });
@@ -73,7 +74,8 @@ export async function checkStart(
     rival !== undefined || isTargetEmpty ? { writes: rival } : await findTargetWrites(keyspaces, deps);
   const laterWrites = isResumed && !isTargetEmpty && (await findWritesSinceStop(saved, keyspaces));
   const lostMarker = isResumed && sample.lacksMarker && "it has keys, and the import's marker is gone";
-  // The fields that the import has copied keep expiring, and it must resume without a person.
+  // When resuming, ignore changes that may be expiries of hash fields.
+  // The copied fields keep expiring, and the import must resume unattended.
   const doubt = isResumed && use.mayBeExpiry ? undefined : use.doubt;
   const victim = {
     name: target,
@@ -101,13 +103,16 @@ export async function checkStart(
   return { state, plan, isTargetEmpty };
 }
 
-/** Both parts are URLs, which have no spaces. */
+/** Splits a job's name, `SOURCE to TARGET`. Both parts are URLs, which have no spaces. */
 export function splitJob(job: string): Readonly<Record<Side, string>> {
   const [source = "", , target = ""] = job.split(" ");
   return { source, target };
 }
 
-/** Returns the evidence, false if the target's logs prove that there were none, and undefined if that is not known. */
+/**
+ * Returns a message if the target has logged writes since the import stopped.
+ * Returns false if it provably has not, and undefined if that is unknown.
+ */
 async function findWritesSinceStop(
   { targetLogs }: FollowState,
   keyspaces: ServerKeyspaces,
@@ -120,7 +125,7 @@ async function findWritesSinceStop(
   return `it has logged ${writes} since the import stopped`;
 }
 
-/** A failover changes the source's address, but never its database. */
+/** Refuses to resume from another source database. A failover can change the source's address, but never its database number. */
 function refuseOtherDatabase(savedJob: string, { job, stateFile }: StartRequest): void {
   const [before, now] = [savedJob, job].map((one) => Number(URL.parse(splitJob(one).source)?.pathname.slice(1) ?? 0));
   if (before === now) return;
@@ -180,7 +185,10 @@ function describeStartOver(stateFile: string): string {
   return `delete ${stateFile} and pass --delete-extra`;
 }
 
-/** A table keeps its identity when it loses data, so it has none here. */
+/**
+ * Returns the identities of the source's master processes. Returns "" for a table, whose identity stays the same even if it loses
+ * data.
+ */
 async function identifySource({ ends, plan }: ServerKeyspace): Promise<string> {
   if (plan.source.product === "Pika cluster" || !plan.source.info.has("run_id")) return "";
   const identities = (await findMasters(ends.source, plan.source)).map(({ identity }) => identity.trim());

@@ -1,8 +1,9 @@
 /**
- * Keeps two following imports out of one database of a target, since each would delete the other's keys. A running import
- * rewrites a *claim* in each of its databases once a second (docs/formats/import-state.md).
+ * Keeps two following imports out of the same database of a target, since each would delete the other's keys.
+ * A running import rewrites a *claim* key in each of its databases once a second (docs/formats/import-state.md).
  *
- * The markers cannot serve for this. Another import does not know their names, and they stand still while the source is down.
+ * The import's marker keys cannot serve as claims. Another import does not know their names, and they are not updated while the
+ * source is down.
  */
 
 import { type Clock, delay, every, type RepeatingTimer } from "../../../node/base/clock.ts";
@@ -20,12 +21,12 @@ export interface ClaimDeps {
 
 const RENEW_MS = 1000;
 const CLAIM_SECONDS = 60;
-/** An import whose claim stays the same for this many polls is dead. No clock of the target takes part in that. */
+/** An import counts as dead if its claim is unchanged for this many polls. This does not depend on the target's clock. */
 const DEAD_POLLS = 50;
 const POLL_MS = 100;
 
 /**
- * Returns the evidence that another import is alive in one of the databases.
+ * Returns a message if another import is running into one of the target's databases.
  * @param formerRunId the last run with this state file, which is known to have ended.
  */
 export async function findRival(
@@ -57,7 +58,10 @@ export async function releaseClaims(targets: readonly Server[], runId: string): 
 export class TargetClaim {
   readonly #runId: string;
   readonly #deps: ClaimDeps;
-  /** This run and those that it has replaced, whose claims can return with a failover of the target. */
+  /**
+   * The run ids whose claims do not mean a takeover: this run, and the runs that it replaced.
+   * A failover of the target can bring an old claim back.
+   */
   readonly #harmless: Set<string | undefined>;
   #renewalCount = 0;
   #timer: RepeatingTimer | undefined;
@@ -68,7 +72,7 @@ export class TargetClaim {
     this.#harmless = new Set([runId, undefined]);
   }
 
-  /** Replaces any other claim, and renews this one until the signal aborts. It may be called again if it rejects. */
+  /** Writes this run's claims over any others, and renews them until the signal aborts. Safe to retry after a rejection. */
   async start(fail: (error: unknown) => void): Promise<void> {
     const { clock, signal, keyspaces } = this.#deps;
     for (const claim of await settleAll(keyspaces.targets.map(readClaim))) this.#harmless.add(runIdOf(claim));
@@ -92,7 +96,7 @@ export class TargetClaim {
     return true;
   }
 
-  /** It may be repeated. @throws OperatingError `TakenOver` */
+  /** Stops renewing the claims, and deletes them. Safe to retry. @throws OperatingError `TakenOver` */
   async end(): Promise<void> {
     await this.#timer?.stop();
     await this.#renew();
@@ -112,7 +116,10 @@ export class TargetClaim {
   }
 }
 
-/** The name has the database's number, so a SWAPDB moves no claim. */
+/**
+ * Returns the claim's key. It depends on the database number, so a claim that SWAPDB has moved does not count in its new
+ * database.
+ */
 function nameClaim({ address }: Server): Buffer {
   return workKeyOf(Buffer.from("0"), undefined, `claim ${address.database ?? 0}`).name;
 }

@@ -22,22 +22,25 @@ export interface TargetWritesDeps {
   readonly signal: AbortSignal;
 }
 
-/** It is empty if the target cannot be watched. */
+/** Whether other clients write to the target. No field is set if the target cannot be watched. */
 export interface TargetUse extends Pick<Victim, "writes" | "doubt"> {
-  /** The only doubt is about hashes whose fields may have expired. */
+  /** True if the only suspicious changes are to hashes whose fields may have expired. */
   readonly mayBeExpiry?: boolean;
 }
 
 interface Counters extends TargetSurvey {
   readonly logs: LogReading | undefined;
   readonly importedKeyCount: number;
-  /** Redis's changes since its last save, without expiries. 0 if it does not show them. */
+  /** Redis's `rdb_changes_since_last_save`, which does not count expiries. 0 if it is not reported. */
   readonly unsavedCount: number;
-  /** Undefined for a table, and if INFO refuses to show it. */
+  /** The server's count of expired hash fields. Undefined for a table, or if INFO stats is refused. */
   readonly expiredFieldCount: number | undefined;
 }
 
-/** Long enough to see the marker of an import of an earlier release, which has no claim. */
+/**
+ * The duration of one watch. It is long enough to see an older release's import update its marker key.
+ * Such an import writes no claim.
+ */
 const WATCH_MS = 1500;
 const MAX_WATCHES = 3;
 
@@ -80,7 +83,7 @@ class WriteWatch {
     }
   }
 
-  /** The two readings of the counters enclose the announcements, so they count every expiry among those. */
+  /** Collects announcements for WATCH_MS. It reads the counters before and after, so that they include every announced expiry. */
   async #watch(): Promise<TargetUse> {
     const before = await this.#readCounters();
     await this.#useFeed(() => this.#feed.barrier());
@@ -102,7 +105,7 @@ class WriteWatch {
     });
     const changeCount = logged?.writeCount ?? now.unsavedCount - before.unsavedCount;
     const isCounted = isWhole && changeCount > 0;
-    // A key's name helps the user to find the client.
+    // Prefer a message that names a key, which helps the user to find the writing client.
     const named = written ?? (isCounted ? unexplained : undefined);
     if (named !== undefined) return { writes: `${describeName(named)} has just changed` };
     if (isCounted) return { writes: `it has just counted ${formatNumber(changeCount)} changes` };
@@ -123,7 +126,7 @@ class WriteWatch {
     return isWhole && changeCount < 0 ? { doubt: "its saves keep resetting its count of changes" } : {};
   }
 
-  /** A target that refuses to announce its changes still has its counters watched. */
+  /** Runs a step of the feed. If the target refuses to announce its changes, the watch continues with the counters alone. */
   async #useFeed(step: () => Promise<void>): Promise<void> {
     try {
       if (this.#hasFeed) await step();
@@ -136,7 +139,7 @@ class WriteWatch {
   async #readCounters(): Promise<Counters> {
     const keyspaces = this.#keyspaces;
     const { ends, plan } = keyspaces.at(0);
-    // A node's INFO counts for all of its tables.
+    // Skip INFO for a table, because a node's counters cover all of its tables.
     const masters = plan.target.product === "Pika cluster" ? [] : await findMasters(ends.target, plan.target);
     const sum = async (section: string, fields: readonly string[]) => {
       const infos = await Promise.all(masters.map(({ node }) => unlessRefused(readInfo(ends.target, node, section))));

@@ -1,6 +1,6 @@
 /**
- * What a following import does beside copying the announced keys: it copies consumer groups and functions, and makes sure
- * that the target still has what it has acknowledged. It has its own connections, because WAIT blocks one.
+ * The work of a following import besides copying announced keys. It copies consumer groups and functions, and checks that the
+ * target has not lost acknowledged writes. It uses its own connections, because WAIT blocks a connection.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -21,10 +21,13 @@ import { settleAll } from "./target-markers.ts";
 import { TargetWatch } from "./target-watch.ts";
 
 export interface FinalStepsOptions {
-  /** As the user gave them. */
+  /** The addresses as the user gave them. */
   readonly addresses: { readonly source: Address; readonly target: Address };
   readonly plan: Plan;
-  /** 0 stands for the database of the address, and comes first. The caller may append more between calls. */
+  /**
+   * The imported databases. The first is 0, which stands for the database in the address.
+   * The caller may append more between calls.
+   */
   readonly databases: readonly number[];
   readonly skipsFunctions: boolean;
   /** The user has passed --delete-extra. */
@@ -32,26 +35,29 @@ export interface FinalStepsOptions {
   readonly isResumed: boolean;
   /** Distinguishes this import's markers from those of another import into the same target. Default: the source's URL. */
   readonly markerSalt?: string;
-  /** The memory for the names of unconfirmed writes, and separately for the names of streams. */
+  /** The memory limit for each of two lists of names: keys with unconfirmed writes, and streams. */
   readonly maxNameBytes?: number;
 }
 
-/** Its calls reject as the commands of a Server do, and may then be repeated. They must not overlap. */
+/**
+ * FinalSteps with lifecycle methods. Calls must not overlap. They reject with the errors of a Server's commands, and are safe to
+ * retry.
+ */
 export interface OwnedFinalSteps extends FinalSteps {
   /** Must precede the first write to the target. @throws OperatingError `Unfit` */
   start(): Promise<void>;
   /** Deletes the work keys in the target. Call it after the last `run`. */
   end(): Promise<void>;
-  /** The connections through which it writes. */
+  /** The connections through which the final steps write to the target. */
   readonly targets: readonly Server[];
   /** Closes the connections. Idempotent. */
   stop(reason: unknown): void;
 }
 
 const NAME_BYTES = 32 * 1024 * 1024;
-/** The round trips that every `run` takes, and the comparison of the sample. */
+/** The estimated fixed cost of `run`: its round trips and the comparison of the sample. */
 const FIXED_MS = 300;
-/** Libraries are copied this often while following, so that a refusal is known before the pause. */
+/** Function libraries are copied this often while following, so that the user sees a refusal before stopping the writers. */
 const FUNCTIONS_MS = 60_000;
 
 export function createFinalSteps(options: FinalStepsOptions, deps: { readonly clock: Clock }): OwnedFinalSteps {
@@ -69,7 +75,7 @@ class ServerFinalSteps implements OwnedFinalSteps {
   readonly #watch: TargetWatch;
   readonly #room: RoomWatch;
   readonly #clock: Clock;
-  /** Kept once found, because a failover or a restart of the target resets its count. */
+  /** The message about the target's evictions. It is never cleared, because a failover or restart resets the target's counter. */
   #eviction: string | undefined;
   #functionLosses: readonly string[] = [];
   #functionsDueMs = 0;
@@ -84,7 +90,7 @@ class ServerFinalSteps implements OwnedFinalSteps {
     this.#observer = new Server(addresses.target, clock);
     this.#recent = new RecentNames(maxNameBytes);
     this.#streams = new StreamSettler({ ends: this.#ends, plan, maxNameBytes }, clock);
-    // All databases share the libraries, so an import into one of them does not own those.
+    // All databases share the function libraries, so an import into a single database must not delete unknown libraries.
     const ownsAll = deletesExtra && addresses.target.database === undefined;
     this.#functions = options.skipsFunctions
       ? undefined
@@ -121,7 +127,7 @@ class ServerFinalSteps implements OwnedFinalSteps {
 
   async start(): Promise<void> {
     this.#openDatabases();
-    // This teaches each client the other nodes of its cluster.
+    // As a side effect of `identify`, each Server learns the other nodes of its cluster.
     await settleAll(this.#listServers().map(identify));
     await this.#room.begin(this.#options.isResumed);
     await this.#functions?.begin();
@@ -134,11 +140,11 @@ class ServerFinalSteps implements OwnedFinalSteps {
   }
 
   async maintain(): Promise<FinalOutcome> {
-    // A check would take the deleted markers for a flush, and write them again.
+    // `end` has deleted the marker keys. Another check would mistake that for a flush, and write them again.
     if (this.#isEnded) return { differing: [], resetReason: undefined, losses: [] };
     this.#openDatabases();
     await settleAll([this.#check(false), this.#findEvictions()]);
-    // The target must be watched even while the source is down.
+    // Ignore interruptions here, because the target must still be watched while the source is down.
     await settleAll([this.#streams.survey(), this.#syncFunctionsIfDue()]).catch((error: unknown) => {
       if (codeOf(error) !== "Interrupted") throw error;
     });
@@ -162,7 +168,7 @@ class ServerFinalSteps implements OwnedFinalSteps {
       losses.push(...found.losses, ...((await this.#functions?.sync()) ?? []));
     };
     const streams = await this.#streams.settle(() => settleAll([compare(), this.#findEvictions()]));
-    // This comes last, so that it covers the writes and the reads of the steps above.
+    // Check the target for lost writes last, so that the check covers the writes and reads of the steps above.
     await this.#check(true);
     const doubts = this.#watch.takeDoubts();
     const { isDisturbed, resetReason } = doubts;
@@ -211,7 +217,8 @@ class ServerFinalSteps implements OwnedFinalSteps {
     await this.#watch.check(isFinal);
     if (!this.#watch.isEmptied) return;
     await this.#findEvictions();
-    // A full target evicts the markers too. Another pass would only evict more, and `run` reports the evictions.
+    // A full target also evicts the marker keys, which looks like a flush.
+    // Request no full pass then, because it would only evict more. `run` reports the evictions.
     if (this.#eviction !== undefined) this.#watch.isEmptied = false;
   }
 

@@ -1,6 +1,6 @@
 /**
- * The names of the keys that were written to the target, oldest first, each with the round in which that was acknowledged.
- * They are packed into chunks, because the first copy adds tens of thousands a second.
+ * The names of the keys that were written to the target, oldest first. Each has the round of TargetWatch in which its write was
+ * acknowledged. The names are packed into chunks, because the first copy adds tens of thousands a second.
  *
  * A record is the round, the database and the key's length, each in 4 bytes, and then the key.
  */
@@ -18,7 +18,10 @@ interface Chunk {
 
 const CHUNK_BYTES = 64 * 1024;
 const HEADER_BYTES = 12;
-/** The newest names stay although they are confirmed, for the comparison at the end and for a server that restarts. */
+/**
+ * This many bytes of the newest names are kept even after their writes are confirmed.
+ * They are needed for the final comparison, and if the target restarts.
+ */
 const KEPT_BYTES = 1024 * 1024;
 
 export class RecentNames {
@@ -27,7 +30,7 @@ export class RecentNames {
   readonly #maxBytes: number;
   readonly #chunks: Chunk[] = [];
   #sizeBytes = 0;
-  /** The last round that has lost a name. */
+  /** The latest round of which a name was dropped. */
   #droppedRound = -1;
 
   constructor(maxBytes: number) {
@@ -52,20 +55,20 @@ export class RecentNames {
     chunk.lastRound = this.round;
   }
 
-  /** Frees most names of the rounds before this one. */
+  /** Frees the chunks that hold only names from before `round`, but keeps about KEPT_BYTES. */
   forgetBefore(round: number): void {
     while (this.#sizeBytes > KEPT_BYTES && this.#chunks.length > 1 && (this.#chunks[0] as Chunk).lastRound < round) {
       this.#dropOldest();
     }
   }
 
-  /** The names of this round and the later ones, with repetitions. Undefined if some of them were dropped. */
+  /** Returns the names from `round` onwards, with duplicates. Returns undefined if some of them were dropped. */
   listSince(round: number): KeyName[] | undefined {
     if (round <= this.#droppedRound) return undefined;
     return this.#chunks.flatMap((chunk) => (chunk.lastRound < round ? [] : readChunk(chunk, round)));
   }
 
-  /** Each name once, the newest first. */
+  /** Returns up to `maxCount` distinct names, newest first. */
   listNewest(maxCount: number): KeyName[] {
     const names = new Map<string, KeyName>();
     for (const chunk of this.#chunks.toReversed()) {

@@ -1,6 +1,6 @@
 /**
- * Compares some random keys of the source, and then the keys that were written last, as far as a small budget of time goes.
- * The sample can prove that the ends differ, and never that they are equal.
+ * Compares a sample of keys within a small time budget: first random keys of the source, then the most recently written keys.
+ * The sample can prove that source and target differ, but never that they are equal.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -30,9 +30,9 @@ interface ComparedEnds {
 const BUDGET_MS = 200;
 const MAX_KEYS = 2000;
 const BATCH_KEYS = 100;
-/** For each database. They find a change of 5% of its keys in 99 of 100 cases. */
+/** The number of random keys per database. If 5% of the keys differ, the sample finds one with 99% probability. */
 const RANDOM_KEYS = 100;
-/** A larger value could take the whole budget, so only its type, length and expiry are compared. */
+/** For a value above these limits, only type, length and expiry are compared. Reading it could take the whole time budget. */
 const MAX_ELEMENTS = 1000;
 const MAX_BYTES = 256 * 1024;
 const EXPIRY_TOLERANCE_MS = 1000;
@@ -43,10 +43,10 @@ export async function compareSample(names: RecentNames, job: ComparedEnds, clock
   const findings: SampleFindings = { differing: [], losses: [] };
   const checks = new Map([...job.ends].map(([database, ends]) => [database, createCheck(ends, job.plan, findings)]));
   const checkRandom = async ([database, ends]: [number, Ends]) => {
-    // The follower reports the keys that it could not read, so they are no losses here.
+    // Discard the `losses` of random keys, because the follower already reports the keys that it could not read.
     const check = createCheck(ends, job.plan, { ...findings, losses: [] });
     const drawn = (await drawKeys(ends.source, job.plan.source)).map((key) => ({ key, database }));
-    // The stream settler checks every stream, without reading its entries.
+    // Skip streams. StreamSettler checks every stream, without reading its entries.
     const checkUnlessStream = async (name: KeyName) => {
       if (String(await unlessRefused(ends.source.call(["TYPE", name.key]))) !== "stream") await check(name);
     };
@@ -60,12 +60,12 @@ export async function compareSample(names: RecentNames, job: ComparedEnds, clock
   return findings;
 }
 
-/** For a user who may not run RANDOMKEY, it returns the first keys of a scan. */
+/** Returns random keys of the source. If the user may not run RANDOMKEY, returns the first keys of a scan. */
 async function drawKeys(source: Server, facts: ServerFacts): Promise<readonly Buffer[]> {
   const masters = await findMasters(source, facts);
   const length = Math.ceil(RANDOM_KEYS / masters.length);
   const asked = masters.flatMap(({ node }) => Array.from({ length }, () => source.callAt(node, ["RANDOMKEY"])));
-  // The caller's next commands fail too if the source is down.
+  // Failures can be ignored here. If the source is down, the next commands fail too.
   const replies = (await Promise.allSettled(asked)).flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
   if (replies.length > 0)
     return replies.filter((key) => Buffer.isBuffer(key)).filter((key) => !isWorkKey(key.toString("latin1")));

@@ -17,14 +17,14 @@ interface StreamRecord {
   pendingCount: number;
 }
 
-/** What a name takes in memory beside its bytes. */
+/** The memory overhead of each stored name. */
 const RECORD_BYTES = 160;
 const SCAN_COUNT = 1000;
 const PAGE_BYTES = 128 * 1024 * 1024;
 
 export class StreamNames {
   isOverflowed = false;
-  /** After an overflow, the number at that moment. */
+  /** The number of known streams. It stops changing once `isOverflowed` is set. */
   count = 0;
   /** The pending entries of all streams, as last reported. */
   pendingCount = 0;
@@ -51,7 +51,7 @@ export class StreamNames {
     if (this.isOverflowed) this.#records.clear();
   }
 
-  /** Forgets a key that was found to be no stream, unless it was copied as one since it was listed. */
+  /** Forgets a key that is no longer a stream. Keeps it if it was copied as a stream again since it was listed. */
   forget(stream: ListedStream): void {
     const id = idOf(stream);
     if (!stream.record?.isListed || !this.#records.delete(id)) return;
@@ -66,7 +66,7 @@ export class StreamNames {
     record.pendingCount = count;
   }
 
-  /** Continues where the last call stopped, and begins again after the last name. */
+  /** Returns the next streams in round-robin order, continuing where the last call stopped. */
   listNext(maxCount: number): ListedStream[] {
     const streams: ListedStream[] = [];
     this.#rotation ??= this.#records.entries();
@@ -101,7 +101,7 @@ async function* scanStreams(source: Server, facts: ServerFacts): AsyncGenerator<
     do {
       const scan = ["SCAN", cursor, "COUNT", SCAN_COUNT, "TYPE", "stream"];
       const [next, keys] = itemsOf(await source.callAt(node, scan, PAGE_BYTES));
-      // A server that has restarted orders its keys differently.
+      // After an interruption the cursor may be invalid, because a restarted server orders its keys differently.
       if (source.interruptionCount !== interruptionCount) throw interrupted("the connection to the source was broken");
       yield* stringsOf(keys).filter((key) => !isWorkKey(key.toString("latin1")));
       cursor = String(next);

@@ -21,9 +21,12 @@ import { settleAll } from "./target-markers.ts";
 export interface Repair {
   /** The entries differ, so the stream must be copied whole. */
   readonly hasOtherEntries: boolean;
-  /** A digest of the changes that were needed. All are sent, except a release by XNACK. Empty if the stream was equal. */
+  /**
+   * A digest of the changes that the target needed, or "" if it needed none.
+   * All were sent, except for pending entries that XNACK has released.
+   */
   readonly changes: string;
-  /** When a consumer of the source last read or claimed, in monotonic ms: no earlier than the first, no later than the second. */
+  /** Bounds on the time of the last read or claim by any consumer in the source, in monotonic ms. */
   readonly lastRead: readonly [earliestMs: number, latestMs: number];
 }
 
@@ -73,9 +76,13 @@ class StreamRepair {
     return { hasOtherEntries, changes: this.#changes?.digest("base64") ?? "", lastRead: this.#lastRead };
   }
 
-  /** This precedes the groups, because Redis 8 lowers a group's ENTRIESREAD to the stream's ENTRIESADDED. */
+  /**
+   * Sets the stream's last id and counters. Call it before repairing the groups, because Redis 8 caps a group's ENTRIESREAD at
+   * the stream's ENTRIESADDED.
+   */
   async #repairIds({ lastId, counters }: Summary, found: Summary): Promise<void> {
-    // XSETID refuses a largest deleted id above the last id, and cannot set it back to 0-0.
+    // XSETID refuses a MAXDELETEDID above the last id, so cap it. XSETID also cannot reset it to 0-0, so accept any value in that
+    // case.
     const deletedId = counters?.maxDeletedId ?? 0n;
     const maxDeletedId = deletedId < lastId ? deletedId : lastId;
     const hasDeletedId =
@@ -94,7 +101,8 @@ class StreamRepair {
       await this.#add(place);
       await this.#flush();
     } else if (hasCounters && found.entriesRead !== entriesRead) {
-      // This counts as no change: a table and Redis 8 correct a counter that does not fit the entries, and so report another.
+      // Set `entries-read`, but do not record a change. A table and Redis 8 adjust a counter that does not fit the entries, so it
+      // may never match.
       await this.#target.source.call(place);
     }
     const [consumers = [], present = []] = await settleAll([
@@ -107,9 +115,10 @@ class StreamRepair {
       if (!extra.delete(consumer.toString("latin1"))) await this.#add(commands.createConsumer(name, consumer));
     }
     await this.#repairPending(wanted, found);
-    // A whole copy gives the entries that XNACK has released to a consumer without a name.
+    // Keep the consumer with the empty name. A full copy of the stream gives it the entries that XNACK has released.
     if (this.#hasReleased) extra.delete("");
-    // Deleting a consumer deletes its pending entries, so those that have another owner now are claimed first.
+    // Send the queued claims first. Deleting a consumer deletes its pending entries, including any that should move to another
+    // consumer.
     if (extra.size > 0) await this.#flush();
     for (const row of extra.values()) await this.#add(commands.deleteConsumer(name, row.get("name") as Buffer));
   }
@@ -124,7 +133,10 @@ class StreamRepair {
     return rows;
   }
 
-  /** Merges both lists by id. It changes only ids that the target's list has passed, so its later pages are not affected. */
+  /**
+   * Makes the target's pending entries equal to the source's, by walking both lists in id order.
+   * It changes only ids that the target's cursor has reached, so later pages are not affected.
+   */
   async #repairPending(wantedGroup: Group, foundGroup: Group | undefined): Promise<void> {
     const { name } = wantedGroup;
     const wanted = new PendingCursor(this.#source, wantedGroup);
@@ -161,7 +173,7 @@ class StreamRepair {
     return this.#batch.push(command) >= BATCH_COMMANDS ? this.#flush() : undefined;
   }
 
-  /** A redirection can reorder commands, so those of one batch do not depend on each other. */
+  /** Sends the queued commands. They must not depend on each other, because a redirect can reorder them. */
   async #flush(): Promise<void> {
     const batch = this.#batch;
     this.#batch = [];
@@ -183,7 +195,7 @@ class PendingCursor {
     return this.#pages !== undefined && this.head === undefined;
   }
 
-  /** Undefined at the end, or while it needs a page. */
+  /** The current entry. Undefined at the end of the list, or while `needsPage` is true. */
   get head(): Claim | undefined {
     return this.#page[this.#index];
   }
@@ -217,7 +229,7 @@ async function readSummary(stream: StreamKey): Promise<Summary> {
   return { ...summary, groups: groupCount > 0 || stream.facts.product === "Kvrocks" ? await readGroups(stream) : [] };
 }
 
-/** Keeps nothing of the reply, which has two entries of any size. */
+/** Summarizes XINFO STREAM. The result keeps no reference to the reply, whose first and last entries can be very large. */
 async function readInfo({ source, key }: StreamKey): Promise<Omit<Summary, "groups"> & { groupCount: number }> {
   const info = fieldsOf(await source.call(["XINFO", "STREAM", key], LARGEST_REPLY_BYTES));
   const ends = ["first-entry", "last-entry"].map((name) => formatId(idOfEntry(info.get(name))));

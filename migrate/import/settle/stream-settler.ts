@@ -1,6 +1,7 @@
 /**
- * Makes the consumer groups of all streams equal, and finds consumers that still work. The source announces none of their
- * commands, so a second walk follows the repair: it must find nothing to change, and no consumer that has read since the first.
+ * Makes the consumer groups of all streams equal, and detects consumers that are still active.
+ * The source does not announce consumers' commands, so this walks over all streams twice. The first walk repairs the groups.
+ * The second must find nothing to change, and no consumer that has read since the first.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -18,7 +19,7 @@ import { settleAll } from "./target-markers.ts";
 export interface StreamFindings {
   /** Streams that must be copied whole. */
   readonly differing: KeyName[];
-  /** Some of the streams whose consumers still work. */
+  /** Some of the streams that still have active consumers. */
   readonly busyKeys: KeyName[];
   readonly losses: string[];
 }
@@ -51,7 +52,7 @@ const IDLE_TOLERANCE_MS = 20;
 const MAX_FINDINGS = 10_000;
 const NAMED_STREAMS = 20;
 const SURVEYED_STREAMS = 200;
-/** What both walks take together, for the expected pause. */
+/** The estimated costs of both walks together: per stream, per pending entry and per scanned key. `expectedMs` uses them. */
 const STREAM_MS = 0.5;
 const PENDING_ENTRY_MS = 0.03;
 const SCANNED_KEY_MS = 0.003;
@@ -61,7 +62,7 @@ export class StreamSettler {
   readonly #options: SettlerOptions;
   readonly #clock: Clock;
   readonly #names: StreamNames;
-  /** The streams that were returned as differing because a repair had no effect, with the digest of that repair. */
+  /** The streams for which a full copy was requested because a repair had no effect. The value is that repair's digest. */
   readonly #stuck = new Map<string, string>();
   #hasConsumers = false;
   #scannedKeyCount = 0;
@@ -108,10 +109,10 @@ export class StreamSettler {
     const walk: Walk = { ...findings, startMs, lastReadMs: NEVER[1], lostIds: new Set() };
     await this.#walk(walk, (stream) => this.#attempt(stream, walk));
     if (walk.busyKeys.length > 0) return findings;
-    // A stream may never become equal, so one that differs must not keep the rest from being copied and checked.
+    // Run the other work even if streams differ. A stream may never become equal, and must not block the other steps.
     await meanwhile();
     if (walk.differing.length >= MAX_FINDINGS) return findings;
-    // The second walk finds them again.
+    // Clear the list, because the second walk finds the differing streams again.
     walk.differing.length = 0;
     const leftMs = Math.min(QUIET_MS, walk.lastReadMs + QUIET_MS - this.#clock.monotonicMs());
     if (leftMs > 0) await delay(this.#clock, leftMs);
@@ -135,7 +136,10 @@ export class StreamSettler {
     await settleAll(Array.from({ length: CONCURRENT_STREAMS }, work));
   }
 
-  /** The same changes twice mean that the target does not take them. Otherwise the source has changed since the repair. */
+  /**
+   * Checks a stream in the second walk. If two repairs in a row need the same changes, the target does not apply them.
+   * If they need different changes, a consumer is still active in the source.
+   */
   async #verify(stream: ListedStream, walk: Walk): Promise<void> {
     const first = await this.#attempt(stream, walk);
     if (!first?.changes) return;
@@ -144,7 +148,7 @@ export class StreamSettler {
     else noteBusy(stream, walk);
   }
 
-  /** Undefined if the stream needs no further attempt: it is gone, or it was added to the findings. */
+  /** Repairs a stream once. Returns undefined if no further attempt is needed: the stream is gone, or was added to the findings. */
   async #attempt(stream: ListedStream, walk: Walk): Promise<Attempt | undefined> {
     const [source, target] = this.#keysOf(stream);
     let attempt: Attempt;
@@ -152,7 +156,7 @@ export class StreamSettler {
       attempt = await repairStream(source, target);
     } catch (error) {
       if (codeOf(error) !== "Refused" && codeOf(error) !== "TooLarge") throw error;
-      // The feed announces that a stream was deleted or has expired.
+      // A deleted or expired stream needs no repair, because the feed announces its removal.
       if (!(await isStream(source))) return void this.#names.forget(stream);
       const refusal = messageOf(error);
       attempt = { hasOtherEntries: !(await isStream(target)), changes: refusal, refusal, lastRead: NEVER };
@@ -165,7 +169,10 @@ export class StreamSettler {
     return undefined;
   }
 
-  /** A whole copy can do more, such as keeping a pending entry that was deleted from the stream. It is tried once. */
+  /**
+   * Handles a stream whose repair has no effect. The first time it requests a full copy, and then it reports a loss.
+   * A full copy can restore more, such as a pending entry that was deleted from the stream.
+   */
   #noteStuck({ key, database }: KeyName, { changes, refusal }: Attempt, walk: Walk): void {
     const id = idOf({ key, database });
     if (this.#stuck.get(id) !== changes && this.#stuck.size < MAX_FINDINGS) {
@@ -192,7 +199,7 @@ function noteBusy({ key, database }: KeyName, { busyKeys }: Walk): void {
   if (busyKeys.length < NAMED_STREAMS) busyKeys.push({ key, database });
 }
 
-/** A key whose type the server refuses to report counts as one. */
+/** Returns whether the key is a stream. Also returns true if the server refuses TYPE. */
 async function isStream({ source, key }: StreamKey): Promise<boolean> {
   return String((await unlessRefused(source.call(["TYPE", key]))) ?? "stream").startsWith("stream");
 }

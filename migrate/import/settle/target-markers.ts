@@ -1,6 +1,8 @@
 /**
- * One work key in each imported database of the target, and in a Redis Cluster at each master. It holds the number of the
- * last round. A marker that is missing shows a flush, and one with an earlier number shows how far the server went back.
+ * Markers are work keys that reveal lost writes in the target. Each imported database has one; in a Redis Cluster, each master
+ * does.
+ * A marker holds the number of the last round of TargetWatch. A missing marker reveals a flush.
+ * An earlier number shows how far the server has rolled back.
  */
 
 import { redisSlotOf } from "../../../node/meta/slot.ts";
@@ -26,7 +28,7 @@ interface WrittenMarker extends Marker {
 }
 
 interface MarkerOptions {
-  /** One for each database. The caller may append more between calls. */
+  /** One connection for each database. The caller may append more between calls. */
   readonly servers: readonly Server[];
   readonly facts: ServerFacts;
   /** Distinguishes this import's markers from those of another import into the same target. */
@@ -36,9 +38,9 @@ interface MarkerOptions {
 /** Room for CLUSTER SLOTS with a row for each slot. */
 export const SLOTS_BYTES = 64 * 1024 * 1024;
 
-/** A stopped import can be resumed for this long. */
+/** The TTL of a marker. A stopped import can be resumed for this long. */
 const MARKER_SECONDS = 30 * 24 * 60 * 60;
-/** Every database has the marker of this seed. */
+/** A seed is a key name that determines a marker's hash slot. Every database has a marker with this seed. */
 const FIRST_SEED = "0";
 
 /** Whether the server's database still has a marker of the import with this salt. */
@@ -63,7 +65,7 @@ export class TargetMarkers {
     this.#listener = listener;
   }
 
-  /** Checks all markers and sets them to `round`. Returns at least one for each master. */
+  /** Checks all markers and sets them to `round`. Returns at least one marker for each master. */
   async advance(round: number): Promise<readonly Marker[]> {
     const { servers, facts, salt } = this.#options;
     for (const seed of facts.isSharded ? await this.#findMissingSeeds() : [FIRST_SEED])
@@ -83,12 +85,15 @@ export class TargetMarkers {
     await settleAll([...this.#bySeed.values()].flat().map(({ server, key }) => server.call(["DEL", key])));
   }
 
-  /** The read comes first, and the write creates no marker, so that a lost reply cannot erase what the marker showed. */
+  /**
+   * Checks one marker and sets it to `round`. It reads first and writes with XX, so that a write whose reply is lost cannot erase
+   * the evidence of a rollback or a flush.
+   */
   async #advanceOne(marker: WrittenMarker, round: number): Promise<void> {
     const { server, key } = marker;
     const write = ["SET", key, round, "EX", MARKER_SECONDS];
     if (marker.round === undefined) {
-      // A new database or master had no marker for its first writes.
+      // No marker covered the first writes to a new database or master, so treat them as possibly lost.
       if (this.#lastRound !== undefined) this.#listener.onRollback(this.#lastRound);
       await server.call(write);
     } else {
@@ -102,7 +107,7 @@ export class TargetMarkers {
     marker.round = round;
   }
 
-  /** For each master without a marker, a key in one of its slots. */
+  /** Returns a seed for each master without a marker: a key name that hashes to one of that master's slots. */
   async #findMissingSeeds(): Promise<string[]> {
     const [server] = this.#options.servers as [Server];
     const rows = itemsOf(await server.call(["CLUSTER", "SLOTS"], SLOTS_BYTES)).map(itemsOf);
@@ -119,7 +124,7 @@ export class TargetMarkers {
   }
 }
 
-/** As `Promise.all`, but all work has ended when it rejects, so that the caller can start again. */
+/** Like `Promise.all`, but waits for all promises to settle before it rejects. The caller can then retry safely. */
 export async function settleAll<Result>(work: readonly Promise<Result>[]): Promise<Result[]> {
   await Promise.allSettled(work);
   return await Promise.all(work);

@@ -10,31 +10,40 @@ import { ASK_RANGES, parseReplicas } from "../../../operator/redis/table-ranges.
 import { type Marker, SLOTS_BYTES, settleAll } from "./target-markers.ts";
 
 /**
- * Who has the writes that were acknowledged before the question. `lagging`: there are replicas, and none has them.
- * `disk` and `memory`: no replica is known, and the leaders have synced the writes, or have not.
+ * How safe the target's acknowledged writes are, from least to most.
+ * `lagging`: there are replicas, but none has the writes.
+ * `memory`: no replica is known, and the leaders have not synced the writes.
+ * `disk`: no replica is known, and the leaders have synced them.
  */
 const COPIES = ["lagging", "memory", "disk", "someReplicas", "allReplicas"] as const;
 type Copies = (typeof COPIES)[number];
 
 export interface ReplicaState {
   readonly copies: Copies;
-  /** Changes when a failover or a restart may have lost writes. It is read after `copies`. */
+  /** The replication id or epoch, which changes when a failover or a restart may have lost writes. It is read after `copies`. */
   readonly history: string;
-  /** Changes when a slot of a table has another leader, so that the old leader's disk no longer counts. */
+  /** A digest of a table's slot leaders. When it changes, writes that were only on an old leader's disk may be lost. */
   readonly leaders: string;
 }
 
 export interface TargetReplicas {
-  /** @param markers just written. @param isHurried one replica ends the wait. */
+  /**
+   * Waits for the replicas, and returns their state.
+   * @param markers the marker keys, which must have just been written.
+   * @param isHurried waits for one replica instead of all.
+   */
   read(markers: readonly Marker[], isHurried: boolean): Promise<ReplicaState>;
 }
 
 const WAIT_MS = 2000;
 const OFFSET_POLL_MS = 100;
-/** The wait for a follower of a table that has never shown one. */
+/** The timeout of WAIT as long as no follower of the table has ever confirmed a write. */
 const FIRST_FOLLOWER_MS = 50;
 
-/** Redis and Valkey. WAIT counts for the last write of its connection, which is the marker's and follows all others. */
+/**
+ * TargetReplicas for Redis and Valkey. WAIT covers its connection's last write, which is the marker.
+ * A replica that has the marker also has all earlier writes.
+ */
 export class RedisReplicas implements TargetReplicas {
   async read(markers: readonly Marker[], isHurried: boolean): Promise<ReplicaState> {
     const masters = await settleAll(markers.map((marker) => this.#readMaster(marker, isHurried)));
@@ -48,14 +57,14 @@ export class RedisReplicas implements TargetReplicas {
     const replicaCount = (await readInfo()).match(/^slave\d+:.*state=online/gm)?.length ?? 0;
     const wanted = isHurried ? 1 : replicaCount;
     const wait = () => unlessRefused(server.callAt(node, ["WAIT", wanted, WAIT_MS]));
-    // Without replicas, the marker alone shows what the server has lost.
+    // Without replicas, skip WAIT. The marker key is enough to show which writes the server has lost.
     const count = replicaCount === 0 ? 0 : ((await wait()) ?? (await awaitOffsets(readInfo, wanted, server)));
     const copies = toCopies(Number(count), replicaCount);
     return { copies, history: /^master_replid:(\w+)/m.exec(await readInfo())?.[1] ?? "" };
   }
 }
 
-/** WAIT, for a user who may not run it. A replica reports its offset once a second. */
+/** Emulates WAIT for a user who may not run it, by polling the offsets in INFO. A replica reports its offset once a second. */
 async function awaitOffsets(readInfo: () => Promise<string>, wanted: number, { clock }: Server): Promise<number> {
   const endMs = clock.monotonicMs() + WAIT_MS;
   const offset = Number(/^master_repl_offset:(\d+)/m.exec(await readInfo())?.[1]);
@@ -67,8 +76,9 @@ async function awaitOffsets(readInfo: () => Promise<string>, wanted: number, { c
 }
 
 /**
- * A table. Its nodes forward, so a failover may break no connection, but it always raises the epoch. Each slot has its own log,
- * so a marker says nothing about the other slots.
+ * TargetReplicas for a table. It detects a failover by the epoch, which every failover raises.
+ * Connections can survive a failover, because nodes forward commands.
+ * A marker key covers only its own slot, because each slot has its own log.
  */
 export class TableReplicas implements TargetReplicas {
   readonly #server: Server;
@@ -77,7 +87,7 @@ export class TableReplicas implements TargetReplicas {
   #followerCount = 0;
   #last = { history: "", leaders: "" };
 
-  /** @param server nothing may be written through it: only then does its WAIT cover all writes to all slots. */
+  /** @param server must never be used for writes. Only on such a connection does WAIT cover all writes to all slots. */
   constructor(server: Server, facts: ServerFacts) {
     this.#server = server;
     this.#facts = facts;
@@ -101,7 +111,7 @@ export class TableReplicas implements TargetReplicas {
     if (this.#followerCount > 0) return toCopies(count, this.#followerCount);
     const [leaderCount] = itemsOf((await unlessRefused(server.call(["WAITAOF", 1, 0, WAIT_MS]))) ?? []);
     if (leaderCount === 1) return "disk";
-    // This fails while a leader is down, whose return will raise the epoch.
+    // Check that all leaders are up: DBSIZE fails while one is down. The epoch rises when that leader returns.
     await server.call(["DBSIZE"]);
     return "memory";
   }

@@ -1,9 +1,9 @@
 /**
- * Finds the writes that the target has acknowledged and may have lost since: by a failover, a restart or a flush.
+ * Finds acknowledged writes that the target may have lost in a failover, a restart or a flush.
  *
- * Each check begins a round. It confirms the writes of all earlier rounds if the replicas have them and the target's history is
- * the same as at the last check. Otherwise the writes since the last confirmed round are in doubt.
- * Invariant: a doubt is kept from the moment it arises until `takeDoubts` returns it, whatever fails in between.
+ * Each check begins a numbered round. It confirms the writes of all earlier rounds if the replicas have them, and
+ * `ReplicaState.history` is unchanged. If the history has changed, the writes since the last confirmed round are in doubt.
+ * Invariant: a doubt is kept until `takeDoubts` returns it, even if calls fail in between.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -17,25 +17,25 @@ import { RedisReplicas, type ReplicaState, TableReplicas, type TargetReplicas } 
 export interface Doubts {
   readonly differing: readonly KeyName[];
   readonly resetReason: string | undefined;
-  /** Whether anything may have been lost, including writes that were not noted by name. */
+  /** Whether any write may have been lost, including writes whose keys were not recorded. */
   readonly isDisturbed: boolean;
 }
 
 interface TargetWatchOptions {
-  /** One for each database. The caller may append more between checks. */
+  /** One connection for each database. The caller may append more between checks. */
   readonly servers: readonly Server[];
-  /** Nothing else uses it. */
+  /** A dedicated connection to the target, for a table's WAIT. Nothing else may use it. */
   readonly observer: Server;
   readonly facts: ServerFacts;
   readonly salt: string;
 }
 
 const NONE = Number.POSITIVE_INFINITY;
-/** A replica that lacks writes for this long is down, and the others suffice. */
+/** A replica that lags for this long counts as down. The other replicas then suffice to confirm writes. */
 const DOWN_REPLICA_MS = 10_000;
 
 export class TargetWatch {
-  /** A marker has disappeared. The caller clears it if evictions explain that. */
+  /** True if a marker key has disappeared, which suggests a flush. The caller clears this flag if evictions explain it. */
   isEmptied = false;
   readonly #names: RecentNames;
   readonly #clock: Clock;
@@ -43,13 +43,16 @@ export class TargetWatch {
   readonly #markers: TargetMarkers;
   readonly #replicas: TargetReplicas;
   #last: Omit<ReplicaState, "copies"> | undefined;
-  /** The writes before these rounds survive a failover, or only a restart of the same leaders. */
+  /** Writes before `#replicatedRound` survive a failover. Writes before `#syncedRound` survive a restart of the same leaders. */
   #replicatedRound = 0;
   #syncedRound = 0;
   /** The oldest round that only some replicas have confirmed. */
   #partial: { readonly round: number; readonly atMs: number } | undefined;
   #doubtedRound = NONE;
-  /** The reply to a lost write may arrive after the check that found the loss, so that check's round is returned once more. */
+  /**
+   * The round of the check that last found a loss. `takeDoubts` returns its keys once more, because the reply to a lost write can
+   * arrive after that check.
+   */
   #lateRound = NONE;
 
   constructor(options: TargetWatchOptions, { names, clock }: { readonly names: RecentNames; readonly clock: Clock }) {
@@ -66,11 +69,14 @@ export class TargetWatch {
     this.#replicas = facts.product === "Pika cluster" ? new TableReplicas(observer, facts) : new RedisReplicas();
   }
 
-  /** The first check must precede the first write. @param isFinal rejects with `Interrupted` unless a replica has all writes. */
+  /**
+   * Begins a round, and checks the target for lost writes. The first check must precede the import's first write.
+   * @param isFinal if true, rejects with `Interrupted` when there are replicas and none has all writes.
+   */
   async check(isFinal: boolean): Promise<void> {
     const round = ++this.#names.round;
     const { copies, leaders, ...state } = await this.#replicas.read(await this.#markers.advance(round), isFinal);
-    // After a broken connection, another server may be answering.
+    // Treat a broken connection like a failover, because another server may be answering now.
     const servers = [...this.#options.servers, this.#options.observer];
     const history = `${state.history} ${servers.reduce((sum, { interruptionCount }) => sum + interruptionCount, 0)}`;
     const last = this.#last ?? { history, leaders };
@@ -82,7 +88,10 @@ export class TargetWatch {
       throw interrupted("no replica of the target has confirmed the last writes: is one of its nodes down?");
   }
 
-  /** Call it after a check. The caller must copy the keys again, or make a full pass. */
+  /**
+   * Returns and clears the doubts. Call it after `check`. The caller must copy `differing` again, or run a full pass if
+   * `resetReason` is set.
+   */
   takeDoubts(): Doubts {
     const { round } = this.#names;
     const isDisturbed = this.isEmptied || this.#doubtedRound !== NONE;
@@ -90,7 +99,8 @@ export class TargetWatch {
     const reason = this.isEmptied
       ? "the target was flushed or replaced"
       : "the target has failed over or restarted, and may have lost more writes than the import remembers";
-    // A doubt that comes from a marker may begin later than the unconfirmed writes.
+    // Advance the confirmed round only if all unconfirmed writes will be copied again.
+    // A marker's rollback may cover only the later ones.
     const coversUnconfirmed = differing === undefined || this.#doubtedRound <= this.#confirmedRound;
     this.isEmptied = false;
     this.#doubtedRound = NONE;

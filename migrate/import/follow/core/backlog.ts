@@ -13,24 +13,24 @@ import { type KeyName, memoryBytesOf } from "./key-name.ts";
 export interface CopyCost {
   readonly sizeBytes: number;
   readonly durationMs: number;
-  /** The time until the copy expires, if it does. */
+  /** The remaining TTL of the key in the target, if it has one. */
   readonly lifeMs?: number | undefined;
 }
 
 export interface LargeKey extends CopyCost {
   readonly name: KeyName;
-  /** It is not copied again before this time, except at `finish`. */
+  /** The key is not copied again before this time, except during `finish`. */
   readonly dueMs: number;
 }
 
 export const LARGE_BYTES = 256 * 1024;
-/** What one large key that changes all the time may cost: 2 MiB a second. */
+/** The bandwidth limit for repeated copies of one large key: 2 MiB a second. */
 const LARGE_BYTES_PER_MS = (2 * 1024 * 1024) / 1000;
 const MAX_LARGE_KEYS = 1000;
 
 export class Backlog {
   readonly #maxBytes: number;
-  /** In the order of their first change. */
+  /** The changed keys, in the order of their first change. */
   readonly #waiting = new Set<KeyName>();
   readonly #inFlight = new Set<KeyName>();
   readonly #large = new Map<KeyName, LargeKey>();
@@ -58,7 +58,7 @@ export class Backlog {
     return this.#waiting.has(name);
   }
 
-  /** False if the set was full. It has then forgotten all waiting names, and only a full pass finds them again. */
+  /** Adds a changed key. Returns false on overflow. The backlog has then dropped all waiting names, so a full pass is needed. */
   add(name: KeyName): boolean {
     if (this.#waiting.has(name)) return true;
     this.#waiting.add(name);
@@ -69,7 +69,10 @@ export class Backlog {
     return false;
   }
 
-  /** Puts up to `maxCount` waiting names in flight. With `nowMs` at infinity no key is delayed. */
+  /**
+   * Marks up to `maxCount` waiting names as in flight, and returns them.
+   * Skips large keys that are not due, unless `nowMs` is Infinity.
+   */
   take(maxCount: number, nowMs: number): KeyName[] {
     const names: KeyName[] = [];
     for (const name of this.#waiting) {
@@ -82,25 +85,28 @@ export class Backlog {
     return names;
   }
 
-  /** Puts a name from a scan in flight. False if it is in flight or waiting already. */
+  /** Marks a name from a scan as in flight. Returns false if it is already in flight or waiting. */
   acquire(name: KeyName): boolean {
     if (this.#inFlight.has(name) || this.#waiting.has(name)) return false;
     this.#inFlight.add(name);
     return true;
   }
 
-  /** Ends the flight of a name. */
+  /** Marks a name as no longer in flight. */
   release(name: KeyName): void {
     assert(this.#inFlight.delete(name), "only a name in flight is released");
   }
 
-  /** Delays the next copy of a large key in proportion to its size. A renewed expiry must still arrive in time. */
+  /**
+   * Delays the next copy of a large key in proportion to its size. The delay stays under half of the key's TTL, so that an
+   * extended expiry reaches the target in time.
+   */
   noteCost(name: KeyName, cost: CopyCost, nowMs: number): void {
     if (this.#large.size > 0) this.#large.delete(name);
     if (cost.sizeBytes < LARGE_BYTES) return;
     const latestMs = (cost.lifeMs ?? Number.POSITIVE_INFINITY) / 2 - cost.durationMs;
     this.#large.set(name, { name, ...cost, dueMs: nowMs + Math.min(cost.sizeBytes / LARGE_BYTES_PER_MS, latestMs) });
-    // The key that was copied longest ago is the least likely to change all the time.
+    // Over the limit, forget the key that was copied longest ago. It is the least likely to change often.
     const [oldest] = this.#large.keys();
     if (oldest !== undefined && this.#large.size > MAX_LARGE_KEYS) this.#large.delete(oldest);
   }

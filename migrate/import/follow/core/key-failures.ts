@@ -1,14 +1,14 @@
-/** The keys whose last copy failed or lacks a part, with the reasons. Beyond its limit it only counts them. */
+/** The keys whose last copy failed or was incomplete, with the reasons. Beyond MAX_BYTES, failures are only counted. */
 
 import { type KeyName, memoryBytesOf } from "./key-name.ts";
 
 const MAX_BYTES = 4 * 1024 * 1024;
 
 export class KeyFailures {
-  /** Failures that found no room. Only a full pass can show that they are over. */
+  /** The number of failures whose keys did not fit in MAX_BYTES. Only a full pass can clear them. */
   unnamedCount = 0;
   readonly #reasons = new Map<KeyName, string>();
-  /** The named keys of which the target may still have an older value. */
+  /** The failed keys for which the target may still have an older value. */
   readonly stale = new Set<KeyName>();
   #sizeBytes = 0;
 
@@ -16,7 +16,7 @@ export class KeyFailures {
     return this.#reasons;
   }
 
-  /** @param reason undefined after a copy that is complete. */
+  /** Records the result of a key's copy. @param reason why the copy failed, or undefined if it succeeded. */
   note(name: KeyName, reason: string | undefined, isStale = false): void {
     const earlier = this.#reasons.size === 0 ? undefined : this.#reasons.get(name);
     if (earlier !== undefined) {

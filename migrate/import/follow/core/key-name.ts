@@ -18,7 +18,7 @@ export function describeName(name: KeyName): string {
   return `${quote(key)}${database === 0 ? "" : ` in database ${database}`}`;
 }
 
-/** About what a name costs in a set or a map. */
+/** Returns the approximate memory that a name takes in a Set or a Map. */
 export function memoryBytesOf(name: KeyName): number {
   return name.length + 96;
 }

@@ -1,19 +1,20 @@
 /** Distinguishes a client's write from an expiry, which a server announces in the same way. Pure. */
 
-/** What is cheap to read of any key. */
+/** A summary of a key that is cheap to read, whatever the key's size. */
 export interface KeyShape {
   /** The reply to TYPE. */
   readonly type: string;
   readonly length: number;
-  /** Changes with the key's expiry, and with the start of a string. */
+  /** Combines the key's expiry time and, for a string, its first bytes. */
   readonly fingerprint: string;
 }
 
 export const NO_KEY: KeyShape = { type: "none", length: 0, fingerprint: "" };
 
 /**
- * Whether a client has written a key that was announced between two readings. An expiry can only remove the key, or fields of a hash.
- * @param isAmbiguous the announcement may have been meant for another database, so only a change counts.
+ * Returns whether a client wrote a key that was announced between two readings.
+ * The alternative is an expiry, which can only remove the key or fields of a hash.
+ * @param isAmbiguous the announcement may be for another database. Then only a changed shape counts as a write.
  */
 export function showsWrite(before: KeyShape, now: KeyShape, isAmbiguous: boolean): boolean {
   if (now.type === NO_KEY.type) return before.type === NO_KEY.type && !isAmbiguous;
