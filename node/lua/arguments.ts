@@ -1,9 +1,9 @@
-/** The arguments of a host function, checked as Lua's own libraries check them and with their words. */
+/** Reads the arguments of a host function, with the same checks and error messages as Lua's own libraries. */
 
 import { TYPE, TYPE_NAMES } from "./lua-api.ts";
 import { LuaError, type LuaMachine } from "./machine.ts";
 
-/** An error or a status that is longer is cut. */
+/** Error and status replies are truncated to this length. */
 export const MAX_LINE_BYTES = 1024 * 1024;
 
 export function typeNameAt(lua: LuaMachine, index: number): string {
@@ -20,7 +20,7 @@ export function numberArgument(lua: LuaMachine, index: number): number {
   return value;
 }
 
-/** The whole part of a number, or `absent` where that is given and the argument is not. */
+/** Returns a number argument, truncated to an integer. `absent` is the default for a missing or nil argument. */
 export function integerArgument(lua: LuaMachine, index: number, absent?: number): number {
   return absent !== undefined && isAbsent(lua, index) ? absent : Math.trunc(numberArgument(lua, index)) || 0;
 }
@@ -30,30 +30,30 @@ export function textArgument(lua: LuaMachine, index: number): string {
   return lua.text(index);
 }
 
-/** A copy of a string's bytes, which stays valid while the machine's memory grows. */
+/** Returns a copy of a string argument's bytes. The copy stays valid when the machine's memory grows. */
 export function bytesArgument(lua: LuaMachine, index: number): Buffer {
   if (!lua.isText(index)) throw wrongType(lua, index, "string");
   const pointer = lua.pointerTo(index);
   return Buffer.from(lua.heap.subarray(pointer, pointer + lua.length));
 }
 
-/** A string for one line of a reply, which ends at a zero byte. */
+/** Returns the string at `index` for an error or status reply. It is cut at the first zero byte. */
 export function lineAt(lua: LuaMachine, index: number): string {
   return untilZero(lua.text(index, MAX_LINE_BYTES));
 }
 
-/** What C sees of a string. */
+/** Returns the text before the first zero byte, as C would read it. */
 export function untilZero(text: string): string {
   const end = text.indexOf("\0");
   return end < 0 ? text : text.slice(0, end);
 }
 
-/** A number as a processor of 64 bits makes it whole: what does not fit becomes the least value. */
+/** Truncates a number to an int64, as a cast on x86-64 does. A number out of range becomes -2^63. */
 export function toInt64(value: number): bigint {
   return Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n);
 }
 
-/** The same without a sign. Negative numbers wrap around. */
+/** Truncates a number to a uint64. Negative numbers wrap around. */
 export function toUint64(value: number): bigint {
   if (value >= 2 ** 64) return 0n;
   return value >= 0 ? BigInt(Math.trunc(value)) : BigInt.asUintN(64, toInt64(value));

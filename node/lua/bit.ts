@@ -4,7 +4,7 @@ import { numberArgument } from "./arguments.ts";
 import { TYPE } from "./lua-api.ts";
 import type { HostFunction, LuaMachine } from "./machine.ts";
 
-/** Adding this rounds to the nearest whole number, which then stands in the low bits of the double. */
+/** Adding this to a double rounds it to the nearest integer, and leaves that integer in the low bits. */
 const ROUNDER = 2 ** 52 + 2 ** 51;
 const double = new DataView(new ArrayBuffer(8));
 

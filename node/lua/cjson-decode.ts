@@ -1,6 +1,7 @@
 /**
- * `cjson.decode`: JSON as a Lua value. By default it also takes what C's `strtod` takes for a number: hexadecimal ones, `inf`
- * and `nan`. An error names what was expected and what was found, in the words of Lua CJSON, which scripts may match.
+ * `cjson.decode`: parses JSON into a Lua value. By default it also accepts hexadecimal numbers, `inf` and `nan`, as C's `strtod`
+ * does.
+ * Error messages are those of Lua CJSON, because scripts may match them.
  */
 
 import { LuaError, type LuaMachine } from "./machine.ts";
@@ -37,7 +38,7 @@ const UNICODE = /\\u(?:(d[89ab][\da-f]{2})\\u(d[c-f][\da-f]{2})|(?!d[89a-f])([\d
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 
-/** Pushes the value of a text that has one character for each byte. */
+/** Parses `text`, and pushes the value. `text` is latin1, with one character for each byte. */
 export function decodeJson(lua: LuaMachine, text: string, settings: DecodeSettings): void {
   if (text.length >= 2 && (text[0] === "\0" || text[1] === "\0")) {
     throw new LuaError("JSON parser does not support UTF-16 or UTF-32");
@@ -50,7 +51,7 @@ class Decoder {
   readonly #text: string;
   readonly #settings: DecodeSettings;
   #at = 0;
-  /** The name of the last token, or what is wrong with it, and where that is. */
+  /** The last token's name, or an error text if the token is invalid. `#tokenAt` is its offset. */
   #token = "";
   #tokenAt = 0;
   #value: string | number | boolean = 0;
@@ -141,7 +142,7 @@ class Decoder {
 
   #string(): string {
     const text = this.#text;
-    // Joining millions of short strings would take many times their size of the node's heap.
+    // Collect unescaped text in a buffer. Concatenating millions of short strings would take many times their size on the heap.
     let unescaped: Output | undefined;
     let plain = ++this.#at;
     for (let code = text.charCodeAt(plain); code !== QUOTE; code = text.charCodeAt(this.#at)) {
@@ -165,7 +166,7 @@ class Decoder {
     return "T_STRING";
   }
 
-  /** The bytes of UTF-8 for an escape, or for two that are a surrogate pair. */
+  /** Decodes a Unicode escape or a surrogate pair. Returns its UTF-8 bytes as latin1, or undefined if it is invalid. */
   #unicode(): string | undefined {
     const found = this.#match(UNICODE);
     if (found === null || found[0].includes("U")) return undefined;

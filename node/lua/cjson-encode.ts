@@ -1,4 +1,7 @@
-/** `cjson.encode`: a Lua value as JSON. A table whose keys are all positive whole numbers is an array; an empty one is not. */
+/**
+ * `cjson.encode`: encodes a Lua value as JSON. A table whose keys are all positive integers becomes an array.
+ * An empty table becomes an object.
+ */
 
 import { typeNameAt } from "./arguments.ts";
 import { TYPE } from "./lua-api.ts";
@@ -18,7 +21,7 @@ export interface EncodeSettings {
 
 const NAMED: Readonly<Record<string, string>> = { "\b": "b", "\t": "t", "\n": "n", "\f": "f", "\r": "r" };
 
-/** By byte; undefined for those that stand for themselves. */
+/** The JSON escape of each byte, or undefined if the byte needs none. */
 const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
   const character = String.fromCharCode(byte);
   if (character in NAMED || '"\\/'.includes(character)) return `\\${NAMED[character] ?? character}`;
@@ -43,7 +46,7 @@ class Encoder {
     this.output = new Output(lua);
   }
 
-  /** @param index of the value, which is on top of the stack. */
+  /** @param index the stack index of the value, which must be on top of the stack. */
   value(index: number, depth: number): void {
     const lua = this.#lua;
     const type = lua.type(index);
@@ -61,7 +64,7 @@ class Encoder {
     }
   }
 
-  /** 0 for a table that is no array. */
+  /** Returns the table's length as an array, or 0 if it must be encoded as an object. */
   #arrayLength(index: number): number {
     const lua = this.#lua;
     let count = 0;

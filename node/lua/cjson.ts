@@ -1,5 +1,5 @@
 /**
- * The library `cjson` and its settings. Each copy that `cjson.new` makes keeps its own in a userdata, which its functions
+ * The library `cjson` and its settings. Each instance from `cjson.new` keeps its settings in a userdata, which its functions
  * share as an upvalue. Source: the manual of Lua CJSON 2.1.0.
  */
 
@@ -12,7 +12,7 @@ import { type HostFunction, LuaError, type LuaMachine } from "./machine.ts";
 const MAX_INT = 2 ** 31 - 1;
 const SWITCH = ["off", "on"];
 
-/** A whole number in a range, or one of some words, of which the first two are also false and true. */
+/** A setting is either an integer in a range or one of `words`. Scripts may pass false and true for the first two words. */
 type Setting = { readonly initial: number } & (
   | { readonly least: number; readonly most: number }
   | { readonly words: readonly string[] }
@@ -41,7 +41,10 @@ function read(lua: LuaMachine, name: SettingName): number {
   return lua.heap.readInt32LE(placeOf(lua, name));
 }
 
-/** A function that changes the settings for which it gets an argument, and answers all of them. */
+/**
+ * Creates a Lua function with one optional argument for each named setting.
+ * It applies the given values, and returns all the named settings.
+ */
 function configuring(...names: SettingName[]): HostFunction {
   return (lua) => {
     if (lua.top > names.length) throw new LuaError("found too many arguments", names.length + 1);

@@ -8,7 +8,7 @@ import { TYPE } from "./lua-api.ts";
 import { LuaError, type LuaMachine } from "./machine.ts";
 import { Output } from "./output.ts";
 
-/** A table that lies deeper is packed as nil, which also ends cycles. */
+/** A table that is nested deeper than this is packed as nil. That also breaks cycles. */
 const MAX_NESTING = 16;
 const MAX_UNPACKED_NESTING = 1_000;
 const NIL = 0xc0;
@@ -20,7 +20,10 @@ const DOUBLE = 0xcb;
 const UNSIGNED = 0xcc;
 const SIGNED = 0xd0;
 
-/** How a length is written: below `smallCount` within the tag `small`, else behind the tag for its width. */
+/**
+ * The length encoding of strings, arrays or maps. A length below `smallCount` is added to the tag `small`.
+ * A larger length follows the tag for its width.
+ */
 interface Family {
   readonly small: number;
   readonly smallCount: number;
@@ -45,7 +48,7 @@ class Packer {
     this.output = new Output(lua);
   }
 
-  /** @param index counted from the bottom of the stack. */
+  /** @param index the value's index, counted from the bottom of the stack. */
   value(index: number, depth: number): void {
     const lua = this.#lua;
     const type = lua.type(index);
@@ -112,14 +115,14 @@ class Packer {
     this.output.buf.writeUIntBE(length, at, width);
   }
 
-  /** Writes a tag, and gives the place of the bytes behind it. */
+  /** Writes a tag, and reserves `sizeBytes` after it. Returns the offset of the reserved bytes. */
   #tag(tag: number, sizeBytes: number): number {
     this.output.byte(tag);
     return this.output.take(sizeBytes);
   }
 }
 
-/** Reads the string that is argument 1 where it lies. */
+/** Decodes the MessagePack string in argument 1, in place in Lua's memory. */
 class Unpacker {
   at: number;
   readonly start: number;
@@ -153,7 +156,7 @@ class Unpacker {
     if (tag === DOUBLE) return heap.readDoubleBE(this.#take(8));
     const width = 1 << (tag & 3);
     const at = this.#take(width);
-    // Redis reads an unsigned number of 64 bits as a signed one, too.
+    // Read a uint64 as signed, as Redis does.
     if (width === 8) return Number(heap.readBigInt64BE(at));
     return tag < SIGNED ? heap.readUIntBE(at, width) : heap.readIntBE(at, width);
   }
@@ -202,7 +205,10 @@ function pack(lua: LuaMachine): number {
   return 1;
 }
 
-/** Pushes up to `limit` values behind the offset of the next one, which is -1 at the end. With neither: all, and no offset. */
+/**
+ * Unpacks up to `limit` values from `offset`. Pushes the next offset (-1 at the end), and then the values.
+ * If `limit` and `offset` are both 0, it pushes all values and no offset.
+ */
 function unpackSome(lua: LuaMachine, limit: number, offset: number): number {
   const input = new Unpacker(lua);
   const length = input.end - input.start;

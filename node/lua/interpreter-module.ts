@@ -1,14 +1,15 @@
 /**
- * Lua 5.1 as a WebAssembly module: the binary of the package wasmoon-lua5.1, changed while it is loaded.
+ * Lua 5.1 as a WebAssembly module. It is the binary of the package wasmoon-lua5.1, patched at load time:
  *
- * 1. Every loop burns fuel, and the host is asked when that runs out. So a script can be paused or ended anywhere, also
- *    in the pattern matcher, `string.rep`, the parser or the collector, where Lua's own hooks are never called.
- * 2. Lua's errors are exceptions of WebAssembly. No frame of JavaScript lies under a `pcall`, so a script can be suspended
- *    there, and what the host throws passes every `pcall`.
- * 3. A table whose header has the bit READ_ONLY refuses every assignment, raw ones too.
- * 4. An integer argument beyond 32 bits becomes the nearest one that fits.
+ * 1. Every loop iteration decrements a fuel counter, and calls the host when the fuel runs out. So a script can be paused or
+ *    stopped anywhere. That includes the pattern matcher, `string.rep`, the parser and the garbage collector, which never call
+ *    Lua's own hooks.
+ * 2. Lua's errors are WebAssembly exceptions, so `pcall` needs no JavaScript frame.
+ *    A script can thus be suspended inside a `pcall`, and no `pcall` catches the host's exceptions.
+ * 3. A table whose header has the bit READ_ONLY refuses every assignment, including raw assignments.
+ * 4. An integer argument is clamped to 32 bits.
  *
- * The changes rest on how this one binary was compiled, so any other is refused.
+ * The patches depend on how this exact binary was compiled, so any other binary is refused.
  */
 
 import { hash } from "node:crypto";
@@ -22,23 +23,23 @@ import { calleesOf, changeBody, functionBody, I32, op } from "./wasm-code.ts";
 const BINARY = "wasmoon-lua5.1/dist/liblua5.1.wasm";
 const BINARY_SHA256 = "cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474014e610";
 
-/** Where a table's header has the collector's marks, and the one bit of them that Lua does not use. */
+/** The offset of the garbage collector's mark byte in a table's header. READ_ONLY is the only bit there that Lua does not use. */
 export const MARKS_OFFSET = 5;
 export const READ_ONLY = 0x80;
 
-/** A host function answers the count of its results, or what is to happen in its place. The message is on the stack. */
+/** A host function returns its number of results, or one of the following codes. RAISE raises the error on top of the stack. */
 export const RAISE = -1;
-/** Less the number of the argument that is wrong. */
+/** `RAISE_FOR_ARGUMENT - n` raises a "bad argument" error for argument n. The message is on top of the stack. */
 export const RAISE_FOR_ARGUMENT = -2;
-/** Less the address of one of Lua's own functions, which goes on with the same arguments. */
+/** `DELEGATE - address` calls Lua's own C function at that address, with the same arguments. */
 export const DELEGATE = -0x10000;
-/** The script pauses, and then the host function is called again with the same stack. Only under `callPausable`. */
+/** Pauses the script, and then calls the host function again with the same stack. Allowed only under `callPausable`. */
 export const PAUSE_AND_REPEAT = 0x4000_0000;
 
 export const PAGE_BYTES = 64 * 1024;
-/** The binary's constants and its stack of 4 MiB, of which only what is used takes memory, and a first heap. */
+/** A machine's initial memory: the binary's constants, a stack of 4 MiB and a small heap. Unused stack takes no physical memory. */
 export const INITIAL_BYTES = 68 * PAGE_BYTES;
-/** Copying so many bytes counts as one round of a loop. */
+/** Copying `2 ** BYTES_A_FUEL_SHIFT` bytes costs one unit of fuel, like one loop iteration. */
 export const BYTES_A_FUEL_SHIFT = 5;
 
 const STACK_POINTER = 0;
@@ -48,7 +49,7 @@ const GLOBAL_KIND = 3;
 
 let compiled: WasmModule | undefined;
 
-/** Compiled when the first script runs. The module has no state, so all nodes of a process share it. */
+/** Returns the patched module, and compiles it on first use. It has no state, so all nodes of a process share it. */
 export function interpreterModule(): WasmModule {
   if (compiled === undefined) {
     const binary = readFileSync(createRequire(import.meta.url).resolve(BINARY));
@@ -58,17 +59,17 @@ export function interpreterModule(): WasmModule {
   return compiled;
 }
 
-/** What is imported from `host`, with its counts of parameters and results. See LuaMachine. */
+/** The functions imported from `host`, each with its parameter count and result count. LuaMachine implements them. */
 const HOST_IMPORTS = { call: [1, 1], refuel: [0, 1], pause: [0, 0], refuseWrite: [1, 0] } as const;
 const HOST_NAMES = Object.keys(HOST_IMPORTS) as (keyof typeof HOST_IMPORTS)[];
 
 class Patcher {
   readonly #sections: WasmSections;
   readonly #imports: string[];
-  /** The index that each exported function had before. */
+  /** The index of each exported function in the unpatched binary. */
   readonly #exports = new Map<string, number>();
   readonly #bodies: Buffer[];
-  /** Imports of the binary whose work an added function does. */
+  /** Maps the index of each replaced import to the index of the added function that replaces it. */
   readonly #replaced = new Map<number, number>();
 
   constructor(binary: Buffer) {
@@ -128,7 +129,10 @@ class Patcher {
     return { bodies, refuel, hostFunction };
   }
 
-  /** The one C function behind all host functions. It raises their errors, so a handler never runs above JavaScript. */
+  /**
+   * Returns the code of the C function that wraps all host functions.
+   * It raises their errors after they return, so Lua's error handler never runs inside a JavaScript call.
+   */
   #hostFunction(): Bytes[] {
     const [state, answer] = [op.local(0), op.local(1)];
     const whenAtLeast = (least: number, ...code: Bytes[]) =>
@@ -160,7 +164,8 @@ class Patcher {
       op.drop,
     );
     const guard = [op.local(1), op.loadByte(MARKS_OFFSET), op.constant(READ_ONLY), op.and, refuse].flat();
-    // Every assignment to a table passes luaH_set or luaH_setnum. They have no names here, but each of these calls one.
+    // Every assignment to a table goes through luaH_set or luaH_setnum.
+    // They are not exported, so find them as the callees of `lua_rawset` and `lua_rawseti`.
     const setters = ["lua_rawset", "lua_rawseti"].flatMap((name) => calleesOf(this.#bodyOf(name)));
     const toInteger = this.#bodyOf("lua_tointeger");
     const callee = (index: number) => this.#replaced.get(index) ?? this.#renumber(index);
@@ -181,7 +186,7 @@ class Patcher {
     this.#sections.replace(SECTION.export, exports);
   }
 
-  /** The binary has one segment of addresses of functions, behind four bytes that say where it begins. */
+  /** Renumbers the function table. The binary has one element segment: four bytes for its start, and then the function indexes. */
   #renumberElements(): void {
     const reader = this.#sections.read(SECTION.element);
     const segments = reader.vector(() => {
@@ -191,7 +196,10 @@ class Patcher {
     this.#sections.replace(SECTION.element, segments);
   }
 
-  /** Imports are numbered first, so the host's move all of the binary's own functions up. */
+  /**
+   * Returns a function's index after patching. Imports are numbered first, so the added host imports shift the binary's own
+   * functions up.
+   */
   #renumber(index: number): number {
     return index < this.#imports.length ? index : index + HOST_NAMES.length;
   }

@@ -6,7 +6,7 @@
 import type { WasmMemory, WasmTable } from "../base/wasm/web-assembly.ts";
 
 export const TYPE = { none: -1, nil: 0, boolean: 1, pointer: 2, number: 3, string: 4, table: 5, function: 6 } as const;
-/** By type, from `none` on. */
+/** Lua's type names, indexed by the type's number plus 1. */
 export const TYPE_NAMES = "no value,nil,boolean,userdata,number,string,table,function,userdata,thread".split(",");
 
 export const REGISTRY = -10_000;
@@ -14,10 +14,10 @@ export const GLOBALS = -10_002;
 export const FIRST_UPVALUE = -10_003;
 export const SECOND_UPVALUE = -10_004;
 
-/** An option of `lua_gc`. */
+/** The option of `lua_gc` that returns the memory in use, in KiB. */
 export const COUNT_KIB = 3;
 
-/** The size of `lua_Debug`, and where it has the chunk's name and the current line. */
+/** The size of `lua_Debug`, and the offsets of its chunk name and current line. */
 export const DEBUG_RECORD = { sizeBytes: 100, source: 16, line: 20 } as const;
 
 type Names<Prefix extends string, Name extends string> = `${Prefix}${Name}`;

@@ -1,11 +1,12 @@
 /**
- * One instance of the interpreter: a memory of its own with one Lua state in it, and the way from Lua to functions here.
+ * One instance of the interpreter, with its own memory and one Lua state. Lua calls JavaScript through *host functions*.
  *
  * Invariants
- * 1. Lua reaches nothing but its own memory and the host functions that it was given.
- * 2. No Lua code runs above a host function, so a script can be paused whenever none is running.
- * 3. What a host function or the supervisor throws, other than a LuaError, cannot be caught in Lua. If a host function
- *    threw it, only the running thread is lost. Otherwise the state may be half changed, and the machine is broken.
+ * 1. Lua can access only its own memory and the host functions that it was given.
+ * 2. A host function never calls Lua code. So a script can be paused whenever no host function is running.
+ * 3. Lua can catch a LuaError, but no other exception from a host function or the supervisor. If a host function throws such an
+ *    exception, only the running Lua thread is lost. If the supervisor does, the state may be half changed, and the machine is
+ *    broken.
  */
 
 import { copyRange } from "../base/bytes/bytes.ts";
@@ -22,23 +23,26 @@ import {
 } from "./interpreter-module.ts";
 import { FIRST_UPVALUE, type LuaApi, TYPE } from "./lua-api.ts";
 
-/** Rounds of loops between two questions to the supervisor: a fraction of a millisecond. */
+/** The number of loop iterations between two calls of `wantsPause`. They take a fraction of a millisecond. */
 const FUEL = 50_000;
-/** V8 has no longer strings. */
+/** Just under V8's maximum string length. */
 const MAX_TEXT_LENGTH = 2 ** 29 - 32;
 const SCRATCH_BYTES = 16 * 1024;
-/** Memory grows by at least this share, since each growth costs new views of it. */
+/** The minimum growth factor of the machine's memory. Each growth requires new buffer views. */
 const GROWTH = 1.25;
-/** Addresses are signed numbers of 32 bits here. */
+/** The memory must stay below 2 GiB, because this code handles addresses as signed 32-bit integers. */
 const MAX_BYTES = 2 ** 31 - PAGE_BYTES;
 
-/** Gives the count of the results that it has pushed, or one of the answers of interpreter-module.ts. */
+/**
+ * A JavaScript function that Lua can call. Returns the number of results that it pushed, or a code such as RAISE
+ * (interpreter-module.ts).
+ */
 export type HostFunction = (lua: LuaMachine) => number;
 
-/** An error that Lua can catch. It is no Error, because a stack trace would cost more than most scripts. */
+/** An error that Lua can catch. It does not extend Error, because a stack trace would cost more than most scripts. */
 export class LuaError {
   readonly message: string;
-  /** The number of the argument that is wrong, if it is about one. */
+  /** For a "bad argument" error, the number of that argument. */
   readonly argument: number | undefined;
 
   constructor(message: string, argument?: number) {
@@ -47,11 +51,11 @@ export class LuaError {
   }
 }
 
-/** Says how long a machine may run and how much it may take. It ends a script by throwing. */
+/** Limits a machine's running time and memory. It stops a script by throwing. */
 export interface Supervisor {
-  /** Asked while Lua runs. True: pause, which is allowed only under `callPausable`. */
+  /** Polled while Lua runs. Returns true to pause the script, which is allowed only under `callPausable`. */
   wantsPause(): boolean;
-  /** A pause was wanted while a host function runs, which must end first. */
+  /** Called when a requested pause must wait for a running host function to return. */
   notePauseIsLate?(): void;
   /** Resolves when a paused script is to go on. */
   pause(): Promise<void>;
@@ -61,11 +65,11 @@ export interface Supervisor {
 
 export class LuaMachine {
   readonly api: LuaApi;
-  /** The thread whose stack the methods work on. */
+  /** The Lua thread (`lua_State`) whose stack the methods work on. */
   state: number;
   /** A view of the memory. Every call that allocates may replace it. */
   heap: Buffer;
-  /** The length of the string that `pointerTo` gave last. */
+  /** The length of the string from the last call of `pointerTo`. */
   length = 0;
   supervisor: Supervisor;
   isBroken = false;
@@ -95,7 +99,7 @@ export class LuaMachine {
     this.state = api.luaL_newstate();
   }
 
-  /** What it has taken beyond an empty machine. Memory never shrinks. */
+  /** How much the machine's memory has grown beyond INITIAL_BYTES. It never shrinks. */
   get grownBytes(): number {
     return this.heap.length - INITIAL_BYTES;
   }
@@ -104,7 +108,10 @@ export class LuaMachine {
     return this.api.lua_gettop(this.state);
   }
 
-  /** Calls the function that lies below its arguments, with the error handler at index 1. Gives Lua's status. */
+  /**
+   * Calls the function below the top `argumentCount` stack values. The error handler must be at index 1.
+   * Returns the status of `lua_pcall`.
+   */
   call(argumentCount: number): number {
     const { state } = this;
     const status = this.api.lua_pcall(state, argumentCount, 1, 1);
@@ -119,7 +126,7 @@ export class LuaMachine {
     return status;
   }
 
-  /** Something was thrown through Lua. The thread that ran must not be used again. */
+  /** Cleans up after a JavaScript exception has unwound through Lua. The Lua thread that was running must not be used again. */
   recover(thrown: unknown): void {
     if (!this.#isInHost || thrown instanceof RangeError || thrown instanceof webAssembly.RuntimeError)
       this.isBroken = true;
@@ -127,18 +134,18 @@ export class LuaMachine {
     this.api.stackRestore(this.#stackPointer);
   }
 
-  /** The address by which C knows an exported function. */
+  /** Adds an exported function to the function table, and returns its C function pointer. */
   addressOf(exported: unknown): number {
     return this.api.__indirect_function_table.grow(1, exported);
   }
 
-  /** The number by which `pushFunction` knows a host function. */
+  /** Returns a host function's id, and assigns one on first use. */
   register(run: HostFunction): number {
     const known = this.#functions.indexOf(run);
     return known >= 0 ? known : this.#functions.push(run) - 1;
   }
 
-  /** @param upvalueCount values on the stack that the function finds from SECOND_UPVALUE on. */
+  /** Pushes a host function as a closure. It pops `upvalueCount` values, which become its upvalues from SECOND_UPVALUE on. */
   pushFunction(run: HostFunction, upvalueCount = 0): void {
     this.pushNumber(this.register(run));
     this.api.lua_insert(this.state, -1 - upvalueCount);
@@ -155,7 +162,7 @@ export class LuaMachine {
     }
   }
 
-  /** Pushes a field of a table, without metamethods. Gives its type. */
+  /** Pushes a field of a table, without metamethods. Returns the field's type. */
   getField(index: number, name: string): number {
     this.pushText(name);
     this.api.lua_rawget(this.state, shifted(index));
@@ -182,7 +189,7 @@ export class LuaMachine {
     return this.api.lua_type(this.state, index);
   }
 
-  /** Whether the value is a string, or a number, which Lua takes for one. */
+  /** Returns whether the value is a string or a number. Lua converts numbers to strings implicitly. */
   isText(index: number): boolean {
     const type = this.type(index);
     return type === TYPE.string || type === TYPE.number;
@@ -192,7 +199,10 @@ export class LuaMachine {
     return this.api.lua_tonumber(this.state, index);
   }
 
-  /** Where the bytes of a string lie in `heap`, or 0 for another value. It sets `length`. A number becomes a string. */
+  /**
+   * Returns the offset of a string's bytes in `heap`, and sets `length`. A number is first converted to a string in place.
+   * Returns 0 for any other type.
+   */
   pointerTo(index: number): number {
     const pointer = this.api.lua_tolstring(this.state, index, this.#lengthAt);
     this.length = this.#words[this.#lengthAt >> 2] as number;
@@ -200,7 +210,7 @@ export class LuaMachine {
     return pointer;
   }
 
-  /** A string with one character for each byte. */
+  /** Returns the string at `index` as latin1, with one character for each byte. */
   text(index: number, maxLength = MAX_TEXT_LENGTH): string {
     const pointer = this.pointerTo(index);
     const length = Math.min(this.length, maxLength);
@@ -213,12 +223,12 @@ export class LuaMachine {
     this.api.lua_settop(this.state, -1 - count);
   }
 
-  /** Whether the stack can take so many more values. */
+  /** Makes room for `count` more values on the stack. Returns false if the stack cannot grow. */
   hasRoom(count: number): boolean {
     return this.api.lua_checkstack(this.state, count) !== 0;
   }
 
-  /** Pushes the next key and value of a table in place of the key on top. False at the end. */
+  /** Pops a key, and pushes the table's next key and value. Returns false at the end of the table. */
   next(index: number): boolean {
     return this.api.lua_next(this.state, index) !== 0;
   }
@@ -239,7 +249,7 @@ export class LuaMachine {
     this.api.lua_createtable(this.state, arrayCount, fieldCount);
   }
 
-  /** Pushes a string of bytes that lie outside the machine. */
+  /** Pushes a range of `buf` as a string. `buf` must not be the machine's own memory. */
   pushBytes(buf: Buffer, start: number, end: number): void {
     const at = this.#reserve(end - start);
     copyRange(buf, start, end, this.heap, at);
@@ -256,7 +266,10 @@ export class LuaMachine {
     this.#pushReserved(at, length);
   }
 
-  /** Counts work outside the machine, in bytes that could be copied meanwhile, and asks the supervisor now and then. */
+  /**
+   * Charges fuel for work in JavaScript, and polls the supervisor when enough has added up.
+   * The cost is given as an equivalent number of copied bytes.
+   */
   spend(sizeBytes: number): void {
     this.#spentBytes += sizeBytes;
     if (this.#spentBytes >> BYTES_A_FUEL_SHIFT < FUEL) return;
@@ -264,12 +277,12 @@ export class LuaMachine {
     this.#refuel();
   }
 
-  /** Makes the next round of any loop ask the supervisor. */
+  /** Empties the fuel, so that the interpreter's next loop iteration polls the supervisor. */
   askSoon(): void {
     this.api.fuel.value = 0;
   }
 
-  /** Runs work of the host on the stack. A script is not paused in it. */
+  /** Runs `work` as if it were a host function, so that the script is not paused while `work` uses the Lua stack. */
   asHost<Result>(work: () => Result): Result {
     this.#isInHost = true;
     const result = work();
@@ -334,14 +347,14 @@ export class LuaMachine {
     return argument === undefined ? RAISE : RAISE_FOR_ARGUMENT - argument;
   }
 
-  /** Pushes a message behind the place of the function at a level of the call stack. */
+  /** Pushes `message`, prefixed with the source position of the function at `level` of the call stack. */
   #pushMessage(message: string, level: number): void {
     this.api.luaL_where(this.state, level);
     this.pushText(message);
     this.api.lua_concat(this.state, 2);
   }
 
-  /** Answers 1 where the script is to be suspended. */
+  /** Refills the fuel, and polls the supervisor. Returns 1 if the script must pause now. */
   #refuel(): number {
     this.api.fuel.value = FUEL;
     this.isBroken = true;
@@ -367,7 +380,7 @@ export class LuaMachine {
   }
 }
 
-/** An index that counts from the top, once one more value lies there. Lua's pseudo-indexes stay as they are. */
+/** Adjusts a negative stack index after one value was pushed. Positive indexes and pseudo-indexes are unchanged. */
 function shifted(index: number): number {
   return index < 0 && index > -10_000 ? index - 1 : index;
 }

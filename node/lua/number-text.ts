@@ -2,10 +2,10 @@
 
 import { toInt64, toUint64 } from "./arguments.ts";
 
-/** Digits behind the first one that distinguish a tie from what is only close to one. */
+/** The number of fraction digits that are examined to distinguish an exact rounding tie from a near tie. */
 const MANY_DIGITS = 60;
 
-/** `%.{precision}g`, for a precision of at most 15. */
+/** Formats a number like `%.{precision}g`. The precision must be at most 15. */
 export function formatGeneral(value: number, precision: number): string {
   if (Number.isNaN(value)) return "nan";
   if (value < 0 || Object.is(value, -0)) return `-${formatGeneral(-value, precision)}`;
@@ -17,7 +17,7 @@ export function formatGeneral(value: number, precision: number): string {
   return `${Number(mantissa)}e${power.charAt(0)}${power.slice(1).padStart(2, "0")}`;
 }
 
-/** JavaScript rounds a tie up. */
+/** Like `toExponential`, but rounds a tie to even, as C does. JavaScript rounds a tie up. */
 function roundHalfToEven(value: number, precision: number): string {
   const exact = value.toExponential(MANY_DIGITS);
   const kept = exact.slice(0, precision + 1);

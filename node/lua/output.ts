@@ -15,7 +15,7 @@ export class Output {
     this.#lua = lua;
   }
 
-  /** Makes room for so many more bytes, and gives where they begin. It may replace `buf`. */
+  /** Reserves `sizeBytes` at the end, and returns their offset. It may replace `buf`. */
   take(sizeBytes: number): number {
     const at = this.length;
     this.#lua.spend(sizeBytes + PIECE_COST_BYTES);
@@ -29,7 +29,7 @@ export class Output {
     this.buf[at] = value;
   }
 
-  /** One byte for each character. */
+  /** Appends latin1 text, with one byte for each character. */
   text(text: string): void {
     const at = this.take(text.length);
     for (let i = 0; i < text.length; i++) this.buf[at + i] = text.charCodeAt(i);
@@ -40,7 +40,7 @@ export class Output {
     copyRange(from, start, end, this.buf, at);
   }
 
-  /** Pushes the string. */
+  /** Pushes the collected bytes onto the Lua stack as a string. */
   push(): void {
     this.#lua.pushBytes(this.buf, 0, this.length);
   }

@@ -1,4 +1,4 @@
-/** `math.random` and `math.randomseed` by the generator of POSIX's `lrand48`, so that a seed gives the numbers that it gives in Redis. */
+/** `math.random` and `math.randomseed`. They use the generator of POSIX's `lrand48`, so a seed gives the same numbers as in Redis. */
 
 import { integerArgument } from "./arguments.ts";
 import { LuaError, type LuaMachine } from "./machine.ts";
@@ -10,7 +10,7 @@ const MAX_DRAWN = 2 ** 31 - 1;
 
 export class LuaRandom {
   #seed = 0;
-  /** Made from the seed by the first draw, since most scripts draw nothing. */
+  /** The generator's state. It is derived from the seed on first use, because most scripts need no random numbers. */
   #state: bigint | undefined;
 
   reseed(seed: number): void {

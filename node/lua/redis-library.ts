@@ -14,14 +14,14 @@ import { pushErrorTable, pushReply } from "./reply-to-lua.ts";
 const LOG_LEVELS = ["debug", "verbose", "notice", "warning"] as const;
 export type ScriptLogLevel = (typeof LOG_LEVELS)[number];
 
-/** What a running script reaches of the node. Whatever a method throws ends the script, and Lua cannot catch it. */
+/** A running script's interface to the node. An exception from any method ends the script, and Lua cannot catch it. */
 export interface ScriptWorld extends Supervisor {
   /**
-   * Runs a command and writes one reply. `argv` stays valid, and may be changed. False, without a reply: the script must
-   * pause and then make the same call again.
+   * Runs a command and writes one reply. The implementation may keep and modify `argv`.
+   * Returns false, and writes no reply, if the script must pause and then repeat the call.
    */
   call(argv: Argv, reply: ReplyWriter): boolean | void;
-  /** Whether the script's client may run the command; undefined where there is no such command. */
+  /** Returns whether the script's client may run the command, or undefined if there is no such command. */
   mayCall(argv: Argv): boolean | undefined;
   log(level: ScriptLogLevel, message: string): void;
 }
@@ -29,25 +29,25 @@ export interface ScriptWorld extends Supervisor {
 const ERROR_REPLY = 45;
 const REPLICATE_ALL = 3;
 const WRONG_ARGUMENTS = "ERR wrong number or type of arguments";
-/** The arguments of commands are cut from pieces of this size, which are never written twice. */
+/** Command arguments are allocated from buffers of this size. No byte is reused, so a command may keep its arguments. */
 const PIECE_BYTES = 16 * 1024;
 
-/** Commands never run inside each other, so all scripts of a process share these. */
+/** Scratch buffers for `redis.call`. All scripts of a process can share them, because these calls never nest. */
 const scratch = { argv: new Argv(), piece: Buffer.alloc(0), usedBytes: 0, reply: undefined as ReplyWriter | undefined };
 
 export class RedisLibrary {
   /** The environment of the script that runs. */
   world: ScriptWorld;
-  /** In which the commands of that script answer. */
+  /** The RESP version in which commands reply to the running script. `redis.setresp` sets it. */
   protocol: Protocol = 2;
-  /** Set by the table whose scripts these are. */
+  /** Whether scripts see Redis 7.4 instead of 7.0. It follows the setting of the table that owns the scripts. */
   isRedis74 = false;
 
   constructor(world: ScriptWorld) {
     this.world = world;
   }
 
-  /** What a library may use while it is loaded, too. */
+  /** Returns the fields of `redis` that are also available while a function library is loading. */
   commonFields(): Record<string, HostFunction | string | number> {
     const levels = Object.fromEntries(LOG_LEVELS.map((name, level) => [`LOG_${name.toUpperCase()}`, level]));
     return { log: (lua) => this.#log(lua), ...levels, ...this.versionFields() };
@@ -78,11 +78,15 @@ export class RedisLibrary {
     };
   }
 
-  /** Pushes the reply, and gives the host function's answer, which is `onError` if the reply is an error. */
+  /**
+   * Implements `redis.call` and `redis.pcall`, and pushes the reply.
+   * Returns the host function's result code, which is `onError` for an error reply.
+   */
   #call(lua: LuaMachine, onError: number): number {
     const argv = readCommand(lua, this.isRedis74);
     if (argv === undefined) return onError;
-    // Asked before the command, so that a script whose one slow command is its last need not begin again.
+    // Poll the supervisor before the command, not after it. A script whose only slow command is its last then finishes without
+    // being restarted.
     if (lua.supervisor.wantsPause()) lua.askSoon();
     scratch.reply ??= new ReplyWriter();
     const { reply } = scratch;
@@ -136,14 +140,17 @@ function logWord(lua: LuaMachine, index: number): string {
   return lua.heap.toString("utf8", pointer, pointer + Math.min(lua.length, MAX_LOG_BYTES));
 }
 
-/** What only scripts of EVAL have. There is no debugger, and scripts are always replicated by their effects. */
+/**
+ * The fields of `redis` that only EVAL scripts have. They are stubs: there is no debugger, and scripts are always replicated by
+ * their effects.
+ */
 export const EVAL_FIELDS: Readonly<Record<string, HostFunction>> = {
   breakpoint: (lua) => answer(lua, false),
   debug: () => 0,
   replicate_commands: (lua) => answer(lua, true),
 };
 
-/** The answer of a host function that raises an error reply. */
+/** Pushes an error reply, and returns RAISE. A host function returns that code to raise the error. */
 export function raise(lua: LuaMachine, message: string): number {
   pushErrorTable(lua, `ERR ${message}`);
   return RAISE;
@@ -154,14 +161,14 @@ function answer(lua: LuaMachine, value: boolean): number {
   return 1;
 }
 
-/** The arguments as a command. Where they are none, it pushes the error. */
+/** Returns the Lua arguments as a command. If they are missing or invalid, pushes an error and returns undefined. */
 function readCommand(lua: LuaMachine, isRedis74: boolean): Argv | undefined {
   const count = lua.top;
   if (count === 0) raise(lua, "Please specify at least one argument for this redis lib call");
   let sizeBytes = 0;
   for (let index = 1; index <= count; index++) {
     if (lua.type(index) === TYPE.number) {
-      // Lua's own conversion keeps only 14 digits. Redis 7.4 passes −0 as 0.
+      // Format the number here, because Lua's own conversion keeps only 14 digits. Adding 0 turns −0 into 0, as in Redis 7.4.
       lua.pushText(isRedis74 ? formatShortestDouble(lua.number(index) + 0) : formatDouble(lua.number(index)));
       lua.api.lua_replace(lua.state, index);
     }
@@ -218,7 +225,10 @@ function statusReply(lua: LuaMachine): number {
   return 1;
 }
 
-/** Only checks its argument: the log is the data's durability too, so every write goes there. */
+/**
+ * `redis.set_repl` only validates its argument. Every write must go to the binlog, which provides durability as well as
+ * replication.
+ */
 function setReplication(lua: LuaMachine, isRedis74: boolean): number {
   if (lua.top !== 1) return raise(lua, `redis.set_repl() requires ${isRedis74 ? "one argument" : "two arguments"}.`);
   if ((lua.number(1) & ~REPLICATE_ALL) === 0) return 0;

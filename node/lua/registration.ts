@@ -14,11 +14,11 @@ import {
 } from "./script-flags.ts";
 
 export interface RegisteredFunction extends FunctionInfo {
-  /** Its key in Lua's registry. */
+  /** The function's key in Lua's registry. */
   readonly reference: number;
 }
 
-/** By name. */
+/** A library's functions, by name. */
 export type RegisteredFunctions = Map<string, RegisteredFunction>;
 
 interface Request {
@@ -28,9 +28,12 @@ interface Request {
 }
 
 const NAME = "redis.register_function";
-/** Where the function lies once the arguments are read. */
+/** The stack index of the callback, once the arguments are read. */
 const CALLBACK = 2;
-/** Names and descriptions are copied out of the machine, where its limit of memory does not count them. */
+/**
+ * These two limits bound the memory of function names and descriptions.
+ * They are stored outside Lua's memory, so its limit does not cover them.
+ */
 const MAX_FUNCTIONS = 2_000;
 const MAX_TEXT_BYTES = 8 * 1024;
 
@@ -70,7 +73,7 @@ function readNamed(lua: LuaMachine, request: Request): string | undefined {
   return lua.type(CALLBACK) === TYPE.function ? undefined : `${NAME} must get a callback argument`;
 }
 
-/** Takes the key and the value on top of the stack. */
+/** Reads one named argument, whose key and value are on top of the stack. Returns an error message if it is invalid. */
 function readField(lua: LuaMachine, request: Request): string | undefined {
   const key = untilZero(lua.text(-2)).toLowerCase();
   if (key === "function_name" || key === "description") {

@@ -1,4 +1,7 @@
-/** What a script returns, as a reply. No metamethod is called. Source: "Data type conversion" in Redis's Lua API reference. */
+/**
+ * Converts a script's return value to a reply, without calling metamethods.
+ * Source: "Data type conversion" in Redis's Lua API reference.
+ */
 
 import type { Protocol, ReplyWriter } from "../resp/reply.ts";
 import { lineAt, MAX_LINE_BYTES, toInt64 } from "./arguments.ts";
@@ -6,15 +9,15 @@ import { TYPE } from "./lua-api.ts";
 import type { LuaMachine } from "./machine.ts";
 import { trimLineEnds } from "./reply-to-lua.ts";
 
-/** What lies deeper becomes an error, which also ends a table that contains itself. */
+/** A table that is nested deeper than this becomes an error reply. That also breaks cycles. */
 const MAX_REPLY_DEPTH = 1_000;
-/** The size of a reply is compared with the script's memory each time that it has grown by so much. */
+/** The reply is checked against the script's memory limit each time that it has grown by this much. */
 const MEASURE_BYTES = 1024 * 1024;
 
 export class ReplyFromLua {
   readonly #lua: LuaMachine;
   readonly #reply: ReplyWriter;
-  /** What the script chose with `redis.setresp`. */
+  /** The RESP version that the script chose with `redis.setresp`. */
   readonly #protocol: Protocol;
   readonly #start: number;
   #grantedBytes = MEASURE_BYTES;
@@ -56,7 +59,7 @@ export class ReplyFromLua {
     }
   }
 
-  /** Writes a table that has a field which names a type of reply. False for any other. */
+  /** Writes a table whose field selects a reply type, such as `err`, `ok` or `map`. Returns false for any other table. */
   #writeMarked(index: number, depth: number): boolean {
     const lua = this.#lua;
     const reply = this.#reply;
@@ -73,7 +76,7 @@ export class ReplyFromLua {
     return true;
   }
 
-  /** Pushes the field if it has the type. */
+  /** Returns whether the table's field `name` has this type. If so, the field's value is left on the stack. */
   #has(index: number, name: string, type: number): boolean {
     if (this.#lua.getField(index, name) === type) return true;
     this.#lua.pop();

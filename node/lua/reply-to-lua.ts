@@ -5,13 +5,13 @@ import type { LuaMachine } from "./machine.ts";
 const CR = 13;
 const MINUS = 45;
 const ZERO = 48;
-/** A number of at most so many digits is exact when it is added up digit by digit. */
+/** An integer with at most this many digits can be parsed digit by digit without rounding errors. */
 const EXACT_DIGITS = 15;
-/** `txt:` */
+/** The length of a verbatim string's format prefix, such as `txt:`. */
 const FORMAT_BYTES = 4;
 const SPECIAL_DOUBLES: Readonly<Record<string, number>> = { inf: Infinity, "-inf": -Infinity };
 
-/** Pushes the reply that begins at `start`, and gives where it ends. */
+/** Pushes the reply that begins at `start`. Returns the offset after it. */
 export function pushReply(lua: LuaMachine, buf: Buffer, start: number): number {
   let lineEnd = start + 1;
   while (buf[lineEnd] !== CR) lineEnd++;
@@ -50,7 +50,7 @@ export function trimLineEnds(text: string): string {
   return text.slice(start, end);
 }
 
-/** What follows the first line of a reply. */
+/** A read position in the rest of a reply, after its first line. */
 interface Rest {
   readonly buf: Buffer;
   at: number;
@@ -66,7 +66,7 @@ function pushArray(lua: LuaMachine, rest: Rest, count: number): number {
   return rest.at;
 }
 
-/** Errors, and the types of RESP3. */
+/** Pushes an error reply or a RESP3 type. Returns the offset after the reply. */
 function pushRare(lua: LuaMachine, rest: Rest, line: string): number {
   const [type, text] = [line.charAt(0), line.slice(1)];
   if (type === "_") lua.pushNil();

@@ -1,9 +1,9 @@
 /**
- * A Lua machine with Redis's libraries, in which scripts or functions of one table run, one at a time. All globals are
- * read-only, and reading one that does not exist is an error.
+ * A Lua machine with Redis's libraries, in which the scripts or functions of one table run, one at a time.
+ * All globals are read-only, and reading an undefined global is an error.
  *
- * Scripts run on a thread of their own. Where the world throws, that thread is dropped and the sandbox stays usable, which makes
- * beginning again cheap. Where the machine is broken, so is the sandbox, and its owner makes a new one.
+ * Scripts run on a separate Lua thread, the worker. If the ScriptWorld throws, the worker is replaced and the sandbox stays
+ * usable, so restarting a script is cheap. If the machine is broken, the owner must create a new sandbox.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -30,7 +30,7 @@ export interface Invocation {
   readonly reference: number;
   /** The SHA-1 or the function's name, for errors. */
   readonly name: string;
-  /** EVAL or FCALL: the keys begin at argument 3, and the other arguments follow them. */
+  /** The EVAL or FCALL command. Its keys begin at index 3, and the script's other arguments follow them. */
   readonly argv: Argv;
   readonly keyCount: number;
   readonly seed: number;
@@ -38,12 +38,15 @@ export interface Invocation {
 
 const FIRST_KEY = 3;
 const PRELUDE_NAME = "=prelude";
-/** The worker's stack has the error handler at 1, and a function or its result here. */
+/** The index of the called function, and later of its result, on the worker thread's stack. Index 1 holds the error handler. */
 const RESULT = 2;
-/** On the main thread's stack: the worker, and for functions their globals, its metatable, and what it shows during a load. */
+/**
+ * Indexes on the main thread's stack. WORKER holds the thread that runs scripts. The others exist only for functions: their
+ * globals table, that table's metatable, and the globals that are visible while a library loads.
+ */
 const [WORKER, FUNCTION_GLOBALS, FUNCTION_METATABLE, LOAD_GLOBALS] = [1, 2, 3, 4];
 
-/** The world between two scripts, which keeps nothing of the last one alive. */
+/** The placeholder ScriptWorld while no script runs. It lets the last script's world be garbage-collected. */
 const NO_WORLD: ScriptWorld = {
   wantsPause: () => false,
   pause: () => Promise.resolve(),
@@ -85,7 +88,7 @@ export class Sandbox {
     return this.#lua.grownBytes;
   }
 
-  /** What Lua's objects take, garbage included. */
+  /** The memory of Lua's objects, including garbage. */
   get usedBytes(): number {
     return 1024 * this.#lua.api.lua_gc(this.#main, COUNT_KIB, 0);
   }
@@ -107,13 +110,13 @@ export class Sandbox {
     });
   }
 
-  /** Gives the reference of a script, or the syntax error. */
+  /** Compiles a script. Returns its reference in Lua's registry, or the syntax error. */
   compile(source: string, world: ScriptWorld): number | string {
     const lua = this.#lua;
     return this.#within(world, () => this.#pushChunk(source) ?? lua.api.luaL_ref(lua.state, REGISTRY));
   }
 
-  /** Runs the code of a library. Gives the functions that it has registered, or the error. */
+  /** Runs the code of a library. Returns the functions that it has registered, or the error message. */
   load(source: string, world: ScriptWorld): RegisteredFunctions | string {
     const functions: RegisteredFunctions = new Map();
     const error = this.#within(world, () => this.#beginLoad(source, functions) ?? this.#endLoad(this.#lua.call(0)));
@@ -121,7 +124,7 @@ export class Sandbox {
     return error ?? functions;
   }
 
-  /** As `load`, for a world that may pause the code. Nothing else may use the sandbox until it has ended. */
+  /** Like `load`, but `world` may pause the code. Nothing else may use the sandbox until the promise settles. */
   async loadPausable(source: string, world: ScriptWorld): Promise<RegisteredFunctions | string> {
     const lua = this.#lua;
     const functions: RegisteredFunctions = new Map();
@@ -142,7 +145,7 @@ export class Sandbox {
     return error ?? functions;
   }
 
-  /** Pushes a library's code, or gives its syntax error. */
+  /** Compiles a library's code and pushes it. Returns the syntax error, if any. */
   #beginLoad(source: string, functions: RegisteredFunctions): string | undefined {
     const lua = this.#lua;
     const syntaxError = this.#pushChunk(source);
@@ -163,12 +166,12 @@ export class Sandbox {
     for (const { reference } of functions.values()) this.#lua.api.luaL_unref(this.#main, REGISTRY, reference);
   }
 
-  /** Writes what the script returns, or its error. @throws what the world throws, and the machine's traps. */
+  /** Runs a script, and writes its result or its error to `reply`. @throws exceptions from `world`, and WebAssembly traps. */
   run(invocation: Invocation, world: ScriptWorld, reply: ReplyWriter): void {
     this.#within(world, () => this.#writeResult(this.#lua.call(this.#pushCall(invocation)), invocation.name, reply));
   }
 
-  /** As `run`, for a script that the world may pause. Nothing else may use the sandbox until it has ended. */
+  /** Like `run`, but `world` may pause the script. Nothing else may use the sandbox until the promise settles. */
   async runPausable(invocation: Invocation, world: ScriptWorld, reply: ReplyWriter): Promise<void> {
     const lua = this.#lua;
     this.#enter(world);
@@ -209,13 +212,13 @@ export class Sandbox {
     if (this.isBroken) return;
     const { api } = this.#lua;
     api.lua_settop(this.#worker, RESULT - 1);
-    // A script may have given its thread other globals with setfenv.
+    // Reset the worker's globals, because the script may have replaced them with `setfenv`.
     api.lua_pushvalue(this.#main, GLOBALS);
     api.lua_xmove(this.#main, this.#worker, 1);
     api.lua_replace(this.#worker, GLOBALS);
   }
 
-  /** Gives the syntax error where there is no function to push. */
+  /** Compiles `source`, and pushes the resulting function. Returns the syntax error if it does not compile. */
   #pushChunk(source: string, name = this.#chunkName): string | undefined {
     const lua = this.#lua;
     lua.pushText(source);
@@ -225,7 +228,7 @@ export class Sandbox {
     return status === 0 ? undefined : lua.text(-1);
   }
 
-  /** Pushes the function and its arguments, and gives their count. */
+  /** Pushes the function and its arguments. Returns the number of arguments. */
   #pushCall({ reference, argv, keyCount, seed }: Invocation): number {
     const lua = this.#lua;
     this.#random.reseed(seed);
@@ -265,7 +268,7 @@ export class Sandbox {
     return `ERR ${lua.isText(RESULT) ? lineAt(lua, RESULT) : typeNameAt(lua, RESULT)}`;
   }
 
-  /** The handler of errors that no `pcall` catches. It notes the innermost place in the user's code. */
+  /** The handler for errors that no `pcall` catches. It records the innermost source position in the user's code. */
   readonly #noteErrorPlace: HostFunction = (lua) => {
     const record = this.#debugRecord;
     for (let level = 1; this.#errorPlace === undefined && lua.api.lua_getstack(lua.state, level, record); level++) {
@@ -317,7 +320,10 @@ export class Sandbox {
     lua.api.lua_settop(lua.state, WORKER);
   }
 
-  /** Functions keep the globals that their library was loaded with. So those are empty, and show one table or another. */
+  /**
+   * Creates the globals table for functions, which keep the table that their library was loaded with.
+   * The table is therefore an empty proxy. Its `__index` is LOAD_GLOBALS during a load, and GLOBALS otherwise.
+   */
   #pushFunctionGlobals(): void {
     const lua = this.#lua;
     lua.pushTable();
@@ -346,7 +352,7 @@ export class Sandbox {
     lua.state = this.#worker;
   }
 
-  /** A string for C that is never freed. */
+  /** Allocates a C string that is never freed, and returns its address. */
   #constant(text: string): number {
     const pointer = this.#lua.api.malloc(text.length + 1);
     this.#lua.heap.write(`${text}\0`, pointer, "latin1");
@@ -354,7 +360,7 @@ export class Sandbox {
   }
 }
 
-/** Valkey's name for the table `redis`. */
+/** Adds the global `server`, which is Valkey's name for `redis`. */
 function aliasAsServer(lua: LuaMachine, globals: number): void {
   lua.getField(globals, "redis");
   lua.setField(globals, "server");
@@ -365,7 +371,7 @@ function refuseMissingField(lua: LuaMachine): number {
   throw new LuaError(`Script attempted to access nonexistent global variable '${lineAt(lua, 2)}'`);
 }
 
-/** Applies to the table on top of the stack. */
+/** Makes it an error to read a missing field of the table on top of the stack. */
 function refuseMissingFields(lua: LuaMachine): void {
   lua.pushTable();
   lua.setFields({ __index: refuseMissingField });

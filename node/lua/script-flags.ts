@@ -1,4 +1,4 @@
-/** What a script or a function declares about itself, and the names that functions and libraries may have. */
+/** The flags that a script or a function can declare, and the rule for function and library names. */
 
 /** In the order in which FUNCTION LIST shows them. */
 export const SCRIPT_FLAGS = ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"] as const;
@@ -8,7 +8,7 @@ export function isScriptFlag(word: string): word is ScriptFlag {
   return (SCRIPT_FLAGS as readonly string[]).includes(word);
 }
 
-/** Redis says this of the names of functions, too. */
+/** The error for an invalid library name. Redis uses the same text for an invalid function name. */
 export const BAD_NAME =
   "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
 

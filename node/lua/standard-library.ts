@@ -1,7 +1,7 @@
 /**
- * Lua's own libraries, as a script of Redis sees them: nothing that reaches files, no compiled chunks, and integers of 64 bits
- * where the interpreter, which is compiled for 32, would cut them. Most changes look at the arguments and then let the
- * original go on, so its results and errors stay what they are.
+ * Lua's standard libraries, adapted to match Redis. They have no file access, and load no bytecode.
+ * They handle 64-bit integers where this 32-bit interpreter would truncate them.
+ * Most changes only inspect the arguments and then call the original function, which keeps its results and errors.
  */
 
 import { isAbsent, untilZero } from "./arguments.ts";
@@ -11,13 +11,16 @@ import type { LuaMachine } from "./machine.ts";
 import { formatInteger } from "./number-text.ts";
 import { Output } from "./output.ts";
 
-/** `newproxy` is the only way to a finalizer, which would run one script's code in the middle of another's. */
+/**
+ * The globals that scripts do not get. `newproxy` is the only way to create a finalizer, which could run one script's code during
+ * another script.
+ */
 const REMOVED = ["dofile", "loadfile", "print", "newproxy"];
 const COMPILED_CHUNK = 27;
 const STEP_COST_BYTES = 64;
 const CONVERSION = /%(?:%|([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?(.))/gs;
 
-/** What is written in Lua because it calls Lua, which a host function must not. */
+/** Replacements for `pcall` and `load`. They are written in Lua because they call Lua code, which a host function must not do. */
 export const PRELUDE = `
 local protect, compile, type, error, concat = pcall, loadstring, type, error, table.concat
 
@@ -48,7 +51,10 @@ function load(read, name)
 end
 `;
 
-/** Looks at the arguments of one of Lua's functions first. It answers for it, or gives undefined to let it go on. */
+/**
+ * Runs before one of Lua's own functions. Returns a host function's result code to handle the call, or undefined to run the
+ * original.
+ */
 type Interceptor = (lua: LuaMachine) => number | undefined;
 
 export function openStandardLibraries(lua: LuaMachine): void {
@@ -76,7 +82,10 @@ export function intercept(lua: LuaMachine, [library, name]: readonly [string, st
   lua.pop();
 }
 
-/** A compiled chunk can break the interpreter. Behind a space it is read as text, and is a syntax error. */
+/**
+ * Prepends a space if the string at `index` is Lua bytecode, which could corrupt the interpreter.
+ * Lua then parses it as source, and reports a syntax error.
+ */
 export function spoilCompiledChunk(lua: LuaMachine, index: number): void {
   const pointer = lua.pointerTo(index);
   if (lua.heap[pointer] !== COMPILED_CHUNK) return;
@@ -116,7 +125,10 @@ function parseInBase(lua: LuaMachine): number | undefined {
   return 1;
 }
 
-/** Writes the integers that need more than 31 bits here, and hands them to the original as strings. */
+/**
+ * Intercepts `string.format`. It formats the integers that need more than 31 bits, and passes them to the original as `%s`
+ * arguments.
+ */
 function formatWideIntegers(lua: LuaMachine): undefined {
   const isWide = (index: number) => !(lua.number(index) >= 0 && lua.number(index) < 2 ** 31);
   const count = lua.top;

@@ -31,7 +31,7 @@ interface Field {
   readonly alignment: number;
 }
 
-/** @param skipsUnknown letters that mean nothing are passed over, as `struct.size` does. */
+/** Parses the format in argument 1. @param skipsUnknown ignores unknown letters, as `struct.size` does. */
 function* fieldsOf(lua: LuaMachine, skipsUnknown = false): Generator<Field> {
   let isLittleEndian = true;
   let maxAlignment = 1;
@@ -65,7 +65,7 @@ function paddingBefore({ alignment }: Field, position: number): number {
 function pack(lua: LuaMachine): number {
   const output = new Output(lua);
   let index = 2;
-  // An argument that is missing is called nil, as in Redis.
+  // Push a nil, so that the error for a missing argument says "got nil", as in Redis.
   lua.pushNil();
   for (const field of fieldsOf(lua)) {
     const { letter, sizeBytes } = field;

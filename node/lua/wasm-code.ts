@@ -1,6 +1,6 @@
 /**
- * Instructions of WebAssembly: those that interpreter-module.ts writes, and a walk over a function's body that changes
- * its calls and adds to its loops. The walk knows the instructions of WebAssembly 1.0 with sign extension, and refuses others.
+ * Encodes the WebAssembly instructions that interpreter-module.ts emits. `changeBody` also rewrites a function's calls, and
+ * inserts code into its loops. It supports WebAssembly 1.0 with sign extension, and refuses other instructions.
  */
 
 import { assert } from "../base/assert.ts";
@@ -37,9 +37,9 @@ export const op = {
   loadByte: (offset: number): Bytes => [0x2d, 0, offset],
   when: (...body: Bytes[]): Bytes => [0x04, NO_RESULT, ...body.flat(), END],
   loop: (...body: Bytes[]): Bytes => [LOOP, NO_RESULT, ...body.flat(), END],
-  /** To the block or loop that lies so many levels further out. */
+  /** Branches to the enclosing block or loop that is `depth` levels further out. */
   branch: (depth: number): Bytes => [0x0c, depth],
-  /** Runs `body`, and goes on behind it if that throws the tag. */
+  /** Runs `body`. If it throws `tag`, execution continues after it. */
   catching: (tag: number, ...body: Bytes[]): Bytes => [
     ...[0x02, NO_RESULT, 0x1f, NO_RESULT, 1, 0, tag, 0],
     ...body.flat(),
@@ -57,7 +57,7 @@ export const op = {
   copyMemory: [0xfc, 10, 0, 0],
 } as const;
 
-/** The body of a function that has one local number beside its parameters. */
+/** Encodes the body of a function that has one i32 local besides its parameters. */
 export function functionBody(...code: Bytes[]): Buffer {
   return Buffer.from([1, 1, I32, ...code.flat(), END]);
 }
@@ -65,12 +65,15 @@ export function functionBody(...code: Bytes[]): Buffer {
 export interface BodyChanges {
   /** Runs before the function's own code. */
   readonly prologue: Bytes;
-  /** Runs each time that a loop begins a round. */
+  /** Runs at the start of every loop iteration. */
   readonly inLoops: Bytes;
   readonly callee: (index: number) => number;
 }
 
-/** It runs once in a process, before V8 has compiled it, and the first script waits for it. So it is one plain loop. */
+/**
+ * Returns a function's body with the changes applied. It is one plain loop for speed: the process's first script waits for it,
+ * before V8 has optimized it.
+ */
 export function changeBody(body: Buffer, { prologue, inLoops, callee }: BodyChanges): Buffer {
   const reader = new WasmReader(body);
   reader.vector(() => [reader.number(), reader.byte()]);
@@ -104,7 +107,7 @@ export function changeBody(body: Buffer, { prologue, inLoops, callee }: BodyChan
   return changed.written();
 }
 
-/** The functions that a body calls, in the order of its code. */
+/** Returns the indexes of the functions that a body calls, in the order of its code. */
 export function calleesOf(body: Buffer): number[] {
   const callees: number[] = [];
   const callee = (index: number) => callees.push(index);
