@@ -18,9 +18,9 @@ import { type FsyncPolicy, LogSyncer, type SyncerDeps } from "./syncer.ts";
 import { LogTail } from "./tail.ts";
 import { LogWriter } from "./writer.ts";
 
-/** Large enough that a roll is rare, small enough that a slot rarely pins much. */
+/** Large enough that a new segment is rarely needed, and small enough that one slot rarely pins much disk space. */
 const DEFAULT_SEGMENT_BYTES = 64 * 1024 * 1024;
-/** Some ten milliseconds of full load: followers that keep up never read a file. */
+/** The in-memory tail holds about ten milliseconds of full load, so followers that keep up never cause a file read. */
 const DEFAULT_TAIL_BYTES = 4 * 1024 * 1024;
 
 export interface BinlogOptions extends RecoveryOptions {
@@ -32,7 +32,7 @@ export interface BinlogOptions extends RecoveryOptions {
 
 export interface BinlogDeps extends SyncerDeps {
   readonly files: FileSystem;
-  /** The node's. Absent: one of its own. */
+  /** The node's time account. If it is absent, the binlog creates its own. */
   readonly account?: TimeAccount;
   /** Is notified of a damaged record, before its reader gets the error. */
   readonly onDamage?: ((error: unknown) => void) | undefined;
@@ -47,7 +47,7 @@ export class Binlog {
   readonly syncer: LogSyncer;
   readonly writer: LogWriter;
   readonly reader: LogReader;
-  /** What recovery found, for the start's log line. */
+  /** The results of recovery, which the node logs at startup. */
   readonly recovered: { readonly entryCount: number; readonly cutBytes: number; readonly end: LogPlace };
   readonly #files: FileSystem;
   readonly #staging: Staging;
@@ -55,8 +55,8 @@ export class Binlog {
   #removals: Promise<void> = Promise.resolve();
 
   /**
-   * Recovers the log in `options.directory` (made where it is missing).
-   * @throws OperatingError as recovery.ts says.
+   * Recovers the log in `options.directory`, and creates the directory if it is missing.
+   * @throws OperatingError in the cases that recovery.ts lists.
    */
   constructor(options: BinlogOptions, deps: BinlogDeps) {
     const { files, account = new TimeAccount(deps.clock) } = deps;
@@ -93,12 +93,12 @@ export class Binlog {
     );
   }
 
-  /** Opens a new segment behind what was recovered. Nothing is appended before. */
+  /** Opens a new segment after the recovered ones. Call this before the first append. */
   start(): void {
     this.writer.start();
   }
 
-  /** The log of a slot, made where there is none. */
+  /** Returns the log of a slot, and creates it if there is none. */
   slot(table: SlotLog["table"], slot: number, replica: SlotLog["replica"]): SlotLog {
     const known = this.index.find(table, slot);
     if (known) return known;
@@ -107,7 +107,7 @@ export class Binlog {
     return log;
   }
 
-  /** Forgets the segments before `segment` at once, and answers their number when their files are gone. */
+  /** Removes the segments before `segment` from the index at once. Resolves to their count when their files are deleted. */
   async dropBefore(segment: Segment): Promise<number> {
     const dropped = this.index.dropBefore(segment);
     if (dropped.length === 0) return 0;
@@ -131,7 +131,7 @@ export class Binlog {
   async stop(): Promise<void> {
     this.#staging.stop();
     await this.syncer.stop();
-    // A failure has gone to the caller of `dropBefore`.
+    // A failed removal has already been reported to the caller of `dropBefore`.
     await this.#removals.catch(() => undefined);
   }
 }

@@ -21,11 +21,14 @@ export const KIND_RAFT_STATE = 2;
 const KIND_CONFIG = 3;
 export const KIND_NOOP = 4;
 
-/** The seed of the HDEL with which a leader removes expired fields. From this level on, every leader sets it. */
+/** `seed` marks the HDEL with which a leader removes expired hash fields. Every leader sets it from feature level `level` on. */
 export const EXPIRY_MARK = { seed: 0xffff_ffff, level: 5 } as const;
 
 const U32 = 0x1_0000_0000;
-/** A command's first word has its database above these bits: five are left, since the internal database is number 16. */
+/**
+ * The low bits of a command's first u32 hold its argument count. The other five bits hold its database, because the internal
+ * database is number 16.
+ */
 const COUNT_BITS = 27;
 const COUNT_MASK = 2 ** COUNT_BITS - 1;
 /** Up to this size a byte loop is faster than a native copy, which costs some 50 ns a call. */
@@ -49,9 +52,9 @@ export class EntryHeader {
 
 export interface EntryCommands {
   readonly commands: readonly { readonly argv: Argv }[];
-  /** The next entry of its group. */
+  /** If the entry belongs to a group, the link to the group's next entry. */
   readonly link?: GroupLink | undefined;
-  /** The arguments never change again, so the log writes the long ones from where they lie. */
+  /** Whether the arguments will never change again. If so, the log writes the long arguments without copying them. */
   readonly isLent?: boolean | undefined;
 }
 
@@ -151,8 +154,8 @@ export function writeCommand(out: Output, at: number, argv: Argv): number {
 }
 
 /**
- * Points `argv` at the command that starts at `at` of `body` and ends before `end`.
- * Returns the position behind it, or -1 where the bytes are not a command.
+ * Points `argv` at the command that starts at `range.at` of `buf` and ends before `range.end`.
+ * Returns the position after the command, or -1 if the bytes are not a command.
  */
 export function readCommand(
   { buf }: Pick<Output, "buf">,

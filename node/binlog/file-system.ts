@@ -30,7 +30,7 @@ export interface LogFile {
   truncate(sizeBytes: number): void;
   /** Makes all that was written durable, on this thread. */
   syncNow(): void;
-  /** The same on another thread. */
+  /** Like `syncNow`, but on another thread. */
   sync(): Promise<void>;
   sizeBytes(): number;
   close(): void;
@@ -41,15 +41,15 @@ export interface FileSystem {
   list(directory: string): readonly string[];
   /** Makes a directory and those above it. */
   makeDirectory(directory: string): void;
-  /** `create`: must not exist. `write`: exists. `read`: exists. */
+  /** With mode `create`, the file must not exist. With `write` and `read`, it must exist. */
   open(path: string, mode: "create" | "write" | "read"): LogFile;
   remove(path: string): void;
-  /** The same on another thread: freeing a segment's blocks can take a tenth of a second. */
+  /** Like `remove`, but on another thread. Freeing a segment's blocks can take a tenth of a second. */
   removeInBackground(path: string): Promise<void>;
   rename(from: string, to: string): void;
   /** Makes creations, removals and renames in a directory durable. */
   syncDirectory(directory: string): void;
-  /** The same on another thread. */
+  /** Like `syncDirectory`, but on another thread. */
   syncDirectoryInBackground(directory: string): Promise<void>;
   /** Bytes that this process may still write to the directory's disk, and the disk's size. */
   room(directory: string): FileSystemSpace;

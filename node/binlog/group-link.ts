@@ -10,7 +10,7 @@
 import { readU16, readU32, writeU16, writeU64 } from "../base/bytes/bytes.ts";
 
 export const GROUP_LINK_BYTES = 18;
-/** In the second byte of an entry. */
+/** The flag, in an entry's second byte, that marks an entry with a group link. */
 export const FLAG_GROUPED = 1;
 
 /** An entry of another slot of the same table. */
@@ -20,7 +20,7 @@ export interface GroupLink {
   readonly index: number;
 }
 
-/** Returns the position behind it. */
+/** Writes the link at `at`, and returns the position after it. */
 export function writeGroupLink(buf: Buffer, at: number, { slot, term, index }: GroupLink): number {
   writeU16(buf, at, slot);
   return writeU64(buf, writeU64(buf, at + 2, term), index);

@@ -1,4 +1,4 @@
-/** Appends the entries of one transaction between two brackets, so that recovery keeps all of them or none. */
+/** Appends the entries of one transaction between a begin and an end record, so that recovery keeps all of them or none. */
 
 import type { EntryCommands } from "./entry.ts";
 import { KIND_GROUP_BEGIN, KIND_GROUP_END } from "./local-record.ts";
@@ -13,9 +13,9 @@ interface SlotCommands extends Omit<EntryCommands, "link"> {
   readonly log: SlotLog;
 }
 
-/** Makes an entry for each slot. One alone is no group. */
+/** Appends an entry for each slot, and links the entries in a ring. A single entry is appended without a link. */
 export function appendGroup(writer: LogWriter, stamp: EntryStamp, members: readonly SlotCommands[]): void {
-  // The other members depend on the first by their ring.
+  // Only the first member needs the dependency. The ring of links makes the other members depend on the first.
   if (members[0] !== undefined) writer.appendDependency(members[0].log, stamp);
   if (members.length <= 1) {
     for (const member of members) writer.appendAll(member.log, stamp, member);
@@ -30,7 +30,7 @@ export function appendGroup(writer: LogWriter, stamp: EntryStamp, members: reado
   });
 }
 
-/** What `append` appends must stay within one segment, so it may not be staged. */
+/** Wraps the records of `append` in a begin and an end record. They must stay in one segment, so none may be staged (staging.ts). */
 export function appendAsOne(writer: LogWriter, append: () => void): void {
   writer.appendFramed(BEGIN);
   try {

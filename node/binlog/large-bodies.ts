@@ -1,6 +1,6 @@
 /**
- * The bodies of large entries, which the tail does not hold. They are read from their files and checked in steps, one
- * body at a time. A body is found again only for as long as the collector leaves it, so this keeps no memory of its own.
+ * Loads the bodies of large entries, which the in-memory tail does not hold. Bodies are read from their files and checked in
+ * steps, one body at a time. They are cached only by weak references, so the garbage collector can always free them.
  */
 
 import { crc32 } from "../base/bytes/crc32.ts";
@@ -22,7 +22,7 @@ export interface RecordPlace {
   readonly offset: number;
 }
 
-/** A record with what its header says of its body. */
+/** A record's place, with the size and CRC of its body as given in the record header. */
 export interface LargeRecord extends RecordPlace {
   readonly sizeBytes: number;
   readonly crc: number;
@@ -41,7 +41,10 @@ export class LargeBodies {
     this.#files = files;
   }
 
-  /** Notes the body of a record that has just been written. Pieces are kept only for the readers at the end of this turn. */
+  /**
+   * Caches the body of a record that has just been written. A body in several pieces is kept only for the readers at the end of
+   * this turn.
+   */
   noteWritten(place: RecordPlace, pieces: readonly Buffer[]): void {
     if (pieces.length === 1) this.#remember(place, pieces[0] as Buffer);
     else if (pieces.reduce((sum, { length }) => sum + length, 0) <= MAX_JOINED_BYTES) {
@@ -49,7 +52,7 @@ export class LargeBodies {
     }
   }
 
-  /** Nobody changes the body any more. */
+  /** Caches a weak reference to `body`, which must not change afterwards. */
   #remember({ segment, offset }: RecordPlace, body: Buffer): void {
     const bodies = this.#known.get(segment) ?? new Map<number, WeakRef<Buffer>>();
     this.#known.set(segment, bodies.set(offset, new WeakRef(body)));
@@ -66,8 +69,8 @@ export class LargeBodies {
   }
 
   /**
-   * Loads the body unless another is being loaded, and resolves when it is worth looking again.
-   * Undefined where loading it has failed: then `readNow` meets the fault in the caller's own stack.
+   * Starts loading the body, unless a load is in progress. The promise resolves when the caller should try `find` again.
+   * Returns undefined if loading this body has failed. The caller then uses `readNow`, so that the error arises in its own stack.
    */
   load(record: LargeRecord): Promise<void> | undefined {
     if (this.#failed?.segment === record.segment && this.#failed.offset === record.offset) return undefined;
@@ -76,7 +79,8 @@ export class LargeBodies {
       .catch(() => undefined)
       .then((body) => {
         this.#loading = undefined;
-        // A new WeakRef keeps its target until the microtasks end, and those who wait run before that.
+        // A new WeakRef keeps its target alive until the microtasks end.
+        // The waiting readers run before that, so they find the body.
         if (body !== undefined) this.#remember(record, body);
         else this.#failed = record;
       });

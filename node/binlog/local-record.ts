@@ -12,7 +12,7 @@ export const FIRST_LOCAL_KIND = 0x80;
 export const KIND_CHECKPOINT = 0x81;
 export const KIND_DURABLE = 0x82;
 export const KIND_POSITION = 0x83;
-/** The brackets around entries that count only together. Their body is this one byte. */
+/** The records that begin and end a group of entries, which recovery keeps only as a whole. Their body is this one byte. */
 export const KIND_GROUP_BEGIN = 0x84;
 export const KIND_GROUP_END = 0x85;
 
@@ -21,12 +21,12 @@ const CHECKPOINT_SLOT_BYTES = 32;
 export const DURABLE_BODY_BYTES = 24;
 const POSITION_BODY_BYTES = 40;
 
-/** What a replica has promised: survives in the log, not in the database. */
+/** A replica's Raft term, vote and commit index. They are persisted in the log, not in the database. */
 export interface RaftState {
   readonly table: TableId;
   readonly slot: number;
   readonly term: number;
-  /** The replica that was granted `term`; 0: none. */
+  /** The replica that got this replica's vote in `term`, or 0 for none. */
   readonly vote: number;
   readonly commit: number;
 }
@@ -37,7 +37,7 @@ export interface LogPlace {
   readonly offset: number;
 }
 
-/** Where a slot's log goes on for a replica. */
+/** A record that names a slot's replica, and the position from which the slot's log continues. */
 export interface SlotPositionRecord {
   readonly table: TableId;
   readonly slot: number;
@@ -45,7 +45,10 @@ export interface SlotPositionRecord {
   readonly term: number;
   readonly index: number;
   readonly crc: number;
-  /** For a snapshot: the CRC of the database's last entry before it. While the database is still at that entry, it has not switched. */
+  /**
+   * Set for a snapshot: the CRC of the last entry that the database had before the snapshot.
+   * A database that is still at that entry has not switched to the snapshot.
+   */
   readonly replacedCrc?: number;
 }
 
@@ -103,7 +106,7 @@ export function decodeCheckpoint(body: Buffer): readonly RaftState[] {
   });
 }
 
-/** @param seal that of the segment that the record is written to. */
+/** Encodes a record that says that the log is durable up to `place`. `seal` is the seal of the segment that gets the record. */
 export function encodeDurable(place: LogPlace, seal: number): Buffer {
   const body = Buffer.alloc(DURABLE_BODY_BYTES);
   body[0] = KIND_DURABLE;
@@ -114,7 +117,8 @@ export function encodeDurable(place: LogPlace, seal: number): Buffer {
 }
 
 export function decodeDurable(body: Buffer): LogPlace {
-  // Recovery also tries bytes of a value that look like such a record, so a huge number must not fail an assertion.
+  // Recovery may also decode bytes of a client's value that look like a durable record.
+  // So a huge number must not fail an assertion.
   return { segment: Number(body.readBigUInt64BE(8)), offset: Number(body.readBigUInt64BE(16)) };
 }
 
@@ -168,7 +172,7 @@ export function isWellFormedLocal(body: Buffer): boolean {
   }
 }
 
-/** Whether place `a` lies behind place `b`. */
+/** Whether place `a` comes after place `b` in the log. */
 export function isBehind(a: LogPlace, b: LogPlace): boolean {
   return a.segment !== b.segment ? a.segment > b.segment : a.offset > b.offset;
 }

@@ -1,20 +1,26 @@
 /**
- * Where the entries of each slot lie in the log: for each slot and segment the first and last index, and marks: at least
- * 2 KiB apart in the newest segments, which a restart replays and followers catch up from, 64 KiB before. Sparse: what lies
- * between two marks is found by reading record headers.
- * Invariants: a slot's ranges are in the order of the file and of their indexes, without gaps or overlaps; what an
- * override made void is in no range. `term`, `index` and `crc` are those of the slot's last entry.
+ * The sparse index of each slot's entries in the log. For each slot and segment, a range holds the first index, the last index
+ * and marks. A mark is the file offset of one entry. Entries between two marks are found by reading record headers.
+ * Marks are at least 2 KiB apart in the newest segments, which a restart replays and followers catch up from.
+ * In older segments, they are at least 64 KiB apart.
+ * Invariants:
+ * - A slot's ranges are in file order and in index order, without gaps or overlaps.
+ * - An entry that a later entry has overridden is void, and is in no range.
+ * - A slot's `term`, `index` and `crc` are those of its last entry.
  */
 
 import { assert } from "../base/assert.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import type { GroupLink } from "./group-link.ts";
 
-/** A reader skips at most this many bytes of other slots' records to find an entry, however many slots there are … */
+/**
+ * In the newest segments, a reader skips at most this many bytes of other slots' records to find an entry, however many slots
+ * there are.
+ */
 export const MARK_EVERY_BYTES = 2 * 1024;
 /**
- * … but in segments before the newest: where many slots share them each entry has a mark, which takes up to a tenth of the log in
- * memory. With thousands of slots all marks are as far apart as this, and stay.
+ * The least distance between marks in older segments. If many slots share a segment, each entry has a mark, and the marks need
+ * memory of up to a tenth of the log's size. With thousands of slots, marks are already this far apart, so none is dropped.
  */
 const OLD_MARK_EVERY_BYTES = 64 * 1024;
 const DENSE_SEGMENTS = 4;
@@ -57,21 +63,30 @@ export class SlotLog {
   crc = 0;
   /** The term of the entries that this node makes while it leads. */
   leadTerm = 0;
-  /** Set while a consistent table is led over several slots: the entry that the next one here must not outlive. */
+  /**
+   * Set while this node leads this slot of a consistent table.
+   * Returns the entry of another slot, if any, without which this slot's next entry must not be kept.
+   */
   findDependency: (() => GroupLink | undefined) | undefined = undefined;
-  /** The size of all entries since the start, also those that were taken back. */
+  /** The total size of the entries appended since startup, including those that were rolled back. */
   appendedBytes = 0;
   ranges: SlotRange[] = [];
-  /** The turn that last touched it; its state before that turn is in the `saved` fields. */
+  /** The last turn that changed this log. The `saved…` fields hold the state before that turn. */
   turn = 0;
   savedTerm = 0;
   savedIndex = 0;
   savedCrc = 0;
   savedReplica: ReplicaId;
   savedRanges: SlotRange[] | undefined;
-  /** Whether entries in the file may be void: then it is read by ranges only, never in one pass. */
+  /**
+   * Whether the files may hold void (overridden) entries of this slot.
+   * If so, the slot is read only through `ranges`, never by a sequential scan.
+   */
   hasVoidEntries = false;
-  /** After a cut: the void entries stay in the file, so a scan from before them must not go on behind them. */
+  /**
+   * Set by `cutBehind`, so that the next entry starts a new range. The void entries stay in the file, and a read must not run
+   * through them.
+   */
   #startsRange = false;
 
   constructor(table: TableId, slot: number, replica: ReplicaId) {
@@ -91,7 +106,7 @@ export class SlotLog {
     this.savedRanges = undefined;
   }
 
-  /** Takes back all since `save`. */
+  /** Rolls back all changes since `save`. */
   restore(): void {
     this.term = this.savedTerm;
     this.index = this.savedIndex;
@@ -102,7 +117,7 @@ export class SlotLog {
     this.savedRanges = undefined;
   }
 
-  /** The slot's next entry lies at `offset` of `segment`. */
+  /** Records that the slot's next entry is at `offset` of `segment`. */
   advance(segment: Segment, offset: number): void {
     const index = this.index + 1;
     const last = this.ranges.at(-1);
@@ -128,8 +143,8 @@ export class SlotLog {
   }
 
   /**
-   * Makes all entries behind `position` void: the next one overrides. `position` must lie in the log or be its
-   * very beginning.
+   * Makes all entries after `position` void, so that the next entry overrides them.
+   * `position` must be in the log, or be its very beginning.
    */
   cutBehind(position: SlotPosition): void {
     assert(position.index <= this.index, "a slot's log is cut at or before its end");
@@ -142,7 +157,7 @@ export class SlotLog {
     this.crc = position.crc;
   }
 
-  /** Forgets all entries: the log goes on behind `position` (a new replica, an installed snapshot). */
+  /** Forgets all entries, and continues the log after `position`. Used for a new replica or an installed snapshot. */
   reset(replica: ReplicaId, position: SlotPosition): void {
     this.savedRanges ??= this.ranges;
     this.hasVoidEntries ||= this.ranges.length > 0;
@@ -180,7 +195,7 @@ export class SlotLog {
   }
 }
 
-/** Keeps the first mark, and of the others those that are far enough from the one before. */
+/** Keeps the first mark, and drops each mark that is closer than OLD_MARK_EVERY_BYTES to the last kept mark. */
 function thinMarks({ markIndexes, markOffsets }: SlotRange): void {
   let kept = 1;
   for (let i = 1; i < markIndexes.length; i++) {
@@ -219,7 +234,7 @@ export class LogIndex {
     return this.#slots.values();
   }
 
-  /** The log goes on in a new segment. */
+  /** Adds the newest segment, and thins the marks of the segment that now counts as old. */
   addSegment(segment: Segment): void {
     this.segments.push(segment);
     const old = this.segments.at(-1 - DENSE_SEGMENTS);

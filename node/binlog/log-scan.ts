@@ -1,8 +1,8 @@
 /**
- * Reads the whole log once, in the order of the file, and gives each slot's entries: for recovery, where reading slot
- * by slot would read every segment once for each slot.
- * Between two calls the oldest segments may go: what was in them is in the database by then, and is passed over.
- * Refuses (never visits) slots with void entries: which of theirs count is known to their ranges only.
+ * Reads the whole log once, in file order, and visits each slot's entries.
+ * Recovery uses this scan, because reading slot by slot would read every segment once for each slot.
+ * The oldest segments may be deleted between two calls. Their entries are in the database by then, so the scan skips them.
+ * Slots with void entries are never visited, because only their ranges in the index show which entries count.
  */
 
 import { ENTRY_HEADER_BYTES, KIND_RAFT_STATE, readU64 } from "./entry.ts";
@@ -11,18 +11,21 @@ import type { LogIndex, Segment, SlotLog } from "./log-index.ts";
 import type { EntryBytes, LogReader } from "./reader.ts";
 import { RECORD_HEADER_BYTES, SEGMENT_HEADER_BYTES } from "./segment.ts";
 
-/** `again` ends the call, and the next one begins with the same entry. `stop` ends it behind the entry. */
+/**
+ * A visitor pauses the scan by returning `again` or `stop`. After `again`, the scan resumes with the same entry.
+ * After `stop`, it resumes with the next entry.
+ */
 export type ScanVisitor = (log: SlotLog, entry: EntryBytes) => "again" | "stop" | void;
 
 export class LogScan {
   readonly #index: LogIndex;
   readonly #reader: LogReader;
-  /** Where the scan is; by itself, since places in `index.segments` move when segments go. */
+  /** The segment being scanned. It is held by reference, because positions in `index.segments` shift when segments are deleted. */
   #segment: Segment | undefined;
   #offset = SEGMENT_HEADER_BYTES;
   #passedCount = 0;
 
-  /** Begins at the first segment that holds an entry of a slot behind the index that `appliedOf` says. */
+  /** Begins at the first segment that holds an unapplied entry. `appliedOf` returns a slot's applied index. */
   constructor(index: LogIndex, reader: LogReader, appliedOf: (log: SlotLog) => number) {
     this.#index = index;
     this.#reader = reader;
@@ -39,7 +42,10 @@ export class LogScan {
     return this.#scan(recordCount, visit, false);
   }
 
-  /** Visits those of the next `distance` records of `other` that this scan has not passed. It ends before a large one. */
+  /**
+   * Runs this scan up to `distance` records ahead of the scan `other`, without visiting a record twice.
+   * It stops before a large record.
+   */
   lookAhead(other: LogScan, distance: number, visit: ScanVisitor): void {
     if (this.#passedCount < other.#passedCount) {
       this.#segment = other.#segment;

@@ -20,15 +20,15 @@ const ARGUMENT_COST_BYTES = 64;
 const OWN_PIECE_BYTES = 64 * 1024;
 const PACK_BYTES = 256 * 1024;
 
-/** Where a payload may be written ahead. */
+/** The staging area, to which a payload may be written before its entry is appended. */
 export interface Stage {
   readonly staging: Staging;
-  /** The size that the start of a segment has now. */
+  /** Returns how many bytes the header and initial records of a new segment would take now. */
   readonly startBytes: () => number;
 }
 
 export class PreparedCommands {
-  /** How many commands were given; 0 for the body of an entry, whose header says it. */
+  /** The number of commands. It is 0 if the source is an entry's body, whose header has the count. */
   readonly count: number;
   /** The payload so far, with its size and CRC-32. */
   readonly pieces: Buffer[] = [];
@@ -42,8 +42,8 @@ export class PreparedCommands {
   #packedBytes = 0;
 
   /**
-   * @param source commands, or the body of an entry that a leader made. Commands must not change before the last step,
-   * and no bytes before the entry is written.
+   * @param source commands, or the body of an entry that a leader made. The `Argv` objects must not change before the last step.
+   * The underlying bytes must not change before the entry is written.
    */
   constructor(source: readonly Argv[] | Buffer, stage?: Stage) {
     this.count = Buffer.isBuffer(source) ? 0 : source.length;
@@ -56,7 +56,7 @@ export class PreparedCommands {
     return this.#steps.next().done === true;
   }
 
-  /** Does the steps that are left, and ends the payload with the link. It must not have been written ahead. */
+  /** Runs the remaining steps, and appends the link to the payload. The payload must not have been staged. */
   addLink(link: GroupLink): void {
     while (!this.step());
     assert(this.staged === undefined, "an entry of a group is not written ahead");
@@ -65,7 +65,7 @@ export class PreparedCommands {
     this.#addPiece(bytes);
   }
 
-  /** Removes what was written ahead, unless the log has taken it. For every end of the work, good or bad. */
+  /** Deletes the staged file, unless it has become part of the log. Call this after both success and failure. */
   discard(): void {
     if (this.staged !== undefined) this.#stage?.staging.discard(this.staged);
     this.#stage = undefined;

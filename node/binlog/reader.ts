@@ -1,7 +1,7 @@
 /**
- * Reads entries of a slot back, for replication and recovery: from the tail in memory where it reaches, else from the
- * files. What it gives was written (a turn that is still being encoded is not seen).
- * Refuses a damaged record with OperatingError BinlogCorrupt, file and offset: it was whole at recovery.
+ * Reads a slot's entries for replication and recovery. They come from the in-memory tail if it has them, and otherwise from the
+ * files. Only written entries are visible, not those of a turn that is still being encoded.
+ * A record that has been damaged since recovery causes the OperatingError BinlogCorrupt, which names the file and offset.
  */
 
 import { assert } from "../base/assert.ts";
@@ -16,9 +16,9 @@ import type { Segment, SlotLog, SlotRange } from "./log-index.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
 import type { LogTail } from "./tail.ts";
 
-/** Bytes read from a file at once, where the next ones are wanted soon … */
+/** The largest read-ahead from a file, which is used while reads are close together. */
 const WINDOW_BYTES = 256 * 1024;
-/** … and at first, or where a slot's entries lie far apart. */
+/** The smallest read-ahead. It is used for the first read, and where a slot's entries are far apart. */
 const LEAST_WINDOW_BYTES = 16 * 1024;
 
 /** An entry's body: `buf[start, end)`, valid until the visitor returns. The bytes of a large one stay valid. */
@@ -49,7 +49,7 @@ export interface ReadSpan {
 
 type LargeEntries = Pick<ReadSpan, "onLoading" | "endsAtLarge">;
 
-/** What was found of a record: its bytes, with or without a check of their CRC, or nothing yet. */
+/** The result of locating a record: its bytes are known to be valid, still need a CRC check, or are not in memory yet. */
 type Found = "checked" | "unchecked" | "loading";
 
 export class LogReader {
@@ -95,7 +95,7 @@ export class LogReader {
     if (index === log.index) return { term: log.term, index, crc: log.crc };
     if (index === 0) return { term: 0, index: 0, crc: 0 };
     let found: { term: number; index: number; crc: number } | undefined;
-    // The entry before the first one held is known by the crc that the first one carries, but not its term.
+    // The entry just before the oldest retained entry is not found. Its successor carries its CRC, but its term is unknown.
     this.read(log, { from: index, to: index }, (entry) => {
       found = { term: readU64(entry.view, entry.start + 8), index, crc: entry.crc };
       return false;
@@ -104,8 +104,8 @@ export class LogReader {
   }
 
   /**
-   * The record that begins at `offset` of `segment`, valid until the next read; whatever it is. For reading the log
-   * from end to end (log-scan.ts). `release` when done.
+   * Returns the record, of any kind, that begins at `offset` of `segment`. The result is valid until the next read.
+   * This serves sequential scans (log-scan.ts). Call `release` when done.
    */
   readRecord(segment: Segment, offset: number): EntryBytes {
     if (this.#point(segment, offset) === "unchecked") this.#check(segment, offset);
@@ -203,7 +203,7 @@ export class LogReader {
   #windowOffset = 0;
   #windowBytes = 0;
 
-  /** Makes `sizeBytes` from `offset` on lie in the window; returns where they begin in it. */
+  /** Loads `sizeBytes` bytes at `offset` into the read buffer `#window`. Returns their position in that buffer. */
   #loadWindow(segment: Segment, offset: number, sizeBytes: number): number {
     const entry = this.#entry;
     const isHeld =
@@ -212,7 +212,7 @@ export class LogReader {
       offset + sizeBytes <= this.#windowOffset + this.#windowBytes;
     if (!isHeld) {
       if (offset + sizeBytes > segment.sizeBytes) throw this.#corrupt(segment.path, offset);
-      // The file comes first, because a change of files lets go of a window that has grown.
+      // Open the file before growing the window, because switching files frees an oversized window.
       const file = this.#fileOf(segment);
       if (this.#window.length < sizeBytes) this.#window = Buffer.allocUnsafeSlow(Math.max(WINDOW_BYTES, sizeBytes));
       const wantedBytes = Math.max(sizeBytes, this.#nextWindowBytes(segment, offset));
@@ -229,7 +229,7 @@ export class LogReader {
     return offset - this.#windowOffset;
   }
 
-  /** Twice as much as before where the last window was nearly the right one. */
+  /** Returns the size of the next read-ahead. It doubles, up to WINDOW_BYTES, while each read is near the previous window. */
   #nextWindowBytes(segment: Segment, offset: number): number {
     const distance = offset - this.#windowOffset - this.#windowBytes;
     const isNear = this.#windowSegment === segment && Math.abs(distance) <= this.#windowBytes;

@@ -40,7 +40,7 @@ import {
   SEGMENT_HEADER_BYTES,
 } from "./segment.ts";
 
-/** What the database says of a slot: the position that its records have. */
+/** A slot's replica and last applied entry, as stored in the database. */
 export interface StoredSlot {
   readonly replica: ReplicaId;
   readonly term: number;
@@ -51,7 +51,10 @@ export interface StoredSlot {
 export interface RecoveryOptions {
   readonly directory: string;
   readonly identity: LogIdentity;
-  /** The database's slot records. A replica that was never flushed has none: then its position record names it. */
+  /**
+   * The database's slot records. A replica that was never flushed has no slot record, and is known from its position record in
+   * the log.
+   */
   readonly storedSlots: Iterable<readonly [{ readonly table: TableId; readonly slot: number }, StoredSlot]>;
 }
 
@@ -60,7 +63,7 @@ export interface RecoveredLog {
   readonly raftStates: RaftStates;
   /** The end of the log: all that was found has been made durable. */
   readonly durable: LogPlace;
-  /** Bytes that a torn tail lost. */
+  /** The number of bytes that were cut off as a torn tail. */
   readonly cutBytes: number;
   readonly entryCount: number;
 }
@@ -72,13 +75,16 @@ export function recoverLog(options: RecoveryOptions, files: FileSystem): Recover
 
 interface SlotScan {
   readonly log: SlotLog;
-  /** What the database holds of the slot, of whichever replica. */
+  /** The database's record of the slot. It may belong to a different replica than the log does. */
   readonly stored: StoredSlot | undefined;
   /** Whether any entry of this replica was found. */
   hasEntries: boolean;
-  /** What does not fit; of no matter once another replica takes the slot over. */
+  /** The error for the first entry that does not fit the slot's log. It is cleared if another replica takes the slot over. */
   misfit: OperatingError | undefined;
-  /** As it was before a snapshot's position, until an entry follows that; the rest is what `log.restore` brings back. */
+  /**
+   * The scan's state before a snapshot's position record, kept until an entry follows that record.
+   * `undoPosition` restores it, together with `log.restore`.
+   */
   before: Pick<SlotScan, "hasEntries" | "misfit"> | undefined;
 }
 
@@ -114,7 +120,8 @@ class Recovery {
       const bytes = this.#readAll(path);
       const damage = this.#scanSegment(name, bytes);
       if (damage === undefined) continue;
-      // Each segment begins with a record that was durable before the earlier ones went: alone and empty it was cut short.
+      // A segment's first record is durable before older segments are deleted.
+      // So if the only segment is empty, the file was truncated.
       if (names.length === 1 && damage === 0) this.#refuseLostLog();
       this.#refuseDurableDamage(
         { path, firstSequence: parseSegmentName(name) as number, offset: damage },
@@ -122,14 +129,14 @@ class Recovery {
         names.slice(i + 1),
       );
       cut = () => {
-        // The youngest first, so that a crash in between leaves no gap.
+        // Delete the newest segment first, so that a crash in between leaves no gap.
         for (const later of names.slice(i + 1).reverse()) this.#files.remove(`${this.#options.directory}/${later}`);
         this.#cut(path, damage, bytes.length);
       };
       break;
     }
     for (const scan of this.#scans.values()) this.#finishSlot(scan);
-    // Only now: a log that is refused stays as it is.
+    // Truncate only after all checks have passed, so that a refused log stays unchanged.
     cut();
     this.#removeEmptyLast();
     this.#syncAll();
@@ -142,7 +149,10 @@ class Recovery {
     };
   }
 
-  /** The youngest segment always stays: a database that holds entries, and no log at all, has lost what was behind them. */
+  /**
+   * Called when there is no log. Throws if the database has applied entries: the newest segment is never deleted, so the log has
+   * been lost.
+   */
   #refuseLostLog(): void {
     for (const { stored } of this.#scans.values()) {
       if (stored === undefined || stored.index === 0) continue;
@@ -174,7 +184,7 @@ class Recovery {
     }
   }
 
-  /** Takes a segment into the index; answers the offset of the first damage, if there is one. */
+  /** Adds a segment to the index. Returns the offset of the first damage, or undefined. */
   #scanSegment(name: string, bytes: Buffer): number | undefined {
     const path = `${this.#options.directory}/${name}`;
     const header = decodeSegmentHeader(bytes, path);
@@ -226,19 +236,21 @@ class Recovery {
     readHeaderOf(body, header);
     const log = this.#index.find(header.table, header.slot);
     const scan = log && this.#scans.get(log);
-    // A slot without a replica on this node: its entries wait for the retention.
+    // Skip the entries of a slot that has no replica on this node. Retention will delete them.
     if (!log || !scan || log.replica === NO_REPLICA) return;
     if (scan.misfit && scan.hasEntries) return;
     const { index, previousCrc } = header;
     const isFirst = !scan.hasEntries && log.index === 0 && index > 1;
     const misfit = misfitOf(scan, header, { ...place, isFirst });
     if (misfit && scan.before) {
-      // The position was of a snapshot that the database never switched to: the log goes on behind what was before it.
+      // The last position record belonged to a snapshot that the database never switched to.
+      // Undo that record, and try the entry again.
       undoPosition(scan);
       this.#takeEntry(place, body);
       return;
     }
-    // What came before the first entry that fits was void, and its beginning is gone with an older segment.
+    // Entries before the first fitting entry are void. They are the rest of an overridden sequence that began in a deleted
+    // segment.
     log.hasVoidEntries ||= scan.misfit !== undefined;
     scan.misfit = misfit && (scan.misfit ?? misfit);
     if (misfit) return;
@@ -255,17 +267,17 @@ class Recovery {
   #takePosition(body: Buffer): void {
     const position = decodePosition(body);
     const { replica, index, crc, replacedCrc } = position;
-    // What a replica has promised goes with it.
+    // A removed replica's Raft state is removed with it.
     if (replica === NO_REPLICA) this.#raftStates.remove(position.table, position.slot);
     const log = this.#index.find(position.table, position.slot);
     const scan =
       (log && this.#scans.get(log)) ?? this.#addScan(new SlotLog(position.table, position.slot, replica), undefined);
     const isSame = scan.log.replica === replica;
-    // Said again at the beginning of a segment.
+    // Ignore a position record that is only repeated at the start of a segment.
     if (isSame && scan.hasEntries && scan.log.index === index && scan.log.crc === crc) return;
     const isSnapshot = index > 0 || replacedCrc !== 0;
     if (isSnapshot && !hasSwitched(scan.stored, position)) return;
-    // Nothing followed the snapshot before this one, nor did the database stand there.
+    // Undo the previous snapshot's position if no entry followed it and the database never switched to it.
     if (scan.before && scan.log.crc !== replacedCrc) undoPosition(scan);
     scan.before = isSnapshot ? { hasEntries: scan.hasEntries, misfit: scan.misfit } : undefined;
     scan.log.save(0);
@@ -277,7 +289,8 @@ class Recovery {
   /** Joins what the database and the log say of a slot. */
   #finishSlot(scan: SlotScan): void {
     const { log, stored } = scan;
-    // Behind a snapshot without an entry the database stands exactly there, or it never switched to it.
+    // If no entry follows a snapshot's position, the database must be exactly at that position.
+    // Otherwise it never switched to the snapshot.
     const isThere = stored?.index === log.index && stored.crc === log.crc;
     if (scan.before && !isThere) undoPosition(scan);
     const { hasEntries, misfit } = scan;
@@ -306,14 +319,14 @@ class Recovery {
     if (isBehind(place, this.#durable)) this.#durable = place;
   }
 
-  /** What a segment says was durable: its header, and durable records behind `from`, wherever they begin. */
+  /** Advances `#durable` from a segment's header, and from durable records found at any byte offset after `from`. */
   #noteDurableIn(path: string, bytes: Buffer, from: number): void {
     const header = decodeSegmentHeader(bytes, path);
     if (header) this.#noteDurable(header.durable);
     for (const place of durablePlacesIn(bytes, from, header?.seal ?? 0)) this.#noteDurable(place);
   }
 
-  /** Refuses to end the log where it is damaged when something behind that place says that more was durable. */
+  /** Throws BinlogCorrupt if a later header or record shows that the damaged part was durable. Such damage is not a torn tail. */
   #refuseDurableDamage(
     damage: { readonly path: string; readonly firstSequence: number; readonly offset: number },
     bytes: Buffer,
@@ -338,7 +351,7 @@ class Recovery {
     );
   }
 
-  /** A segment that holds no record would have the name of the one to come. */
+  /** Deletes the last segment if it has no record, because the next segment would get the same file name. */
   #removeEmptyLast(): void {
     const last = this.#index.segments.at(-1);
     if (last === undefined || last.recordCount > 0) return;
@@ -346,7 +359,10 @@ class Recovery {
     this.#index.segments.pop();
   }
 
-  /** Makes durable what the process before left to the kernel: the database is about to build on it. */
+  /**
+   * Syncs the segments that the previous process may have left in the page cache, because the database is about to depend on
+   * them.
+   */
   #syncAll(): void {
     for (const segment of this.#index.segments) {
       if (segment.firstSequence < this.#durable.segment) continue;
@@ -359,7 +375,7 @@ class Recovery {
     this.#durable = { segment: last?.firstSequence ?? 0, offset: last?.sizeBytes ?? 0 };
   }
 
-  /** Cuts a file at `offset`; one that would keep no record is removed. */
+  /** Truncates a file at `offset`, or deletes it if `offset` is 0. */
   #cut(path: string, offset: number, sizeBytes: number): void {
     this.#cutBytes += sizeBytes - offset;
     if (offset === 0) {
@@ -379,13 +395,13 @@ function hasSwitched(stored: StoredSlot | undefined, snapshot: SlotPositionRecor
   return snapshot.replacedCrc === 0 || stored.crc !== snapshot.replacedCrc;
 }
 
-/** The log is again what it was before the last position. */
+/** Restores the slot's log to its state before the last position record. */
 function undoPosition(scan: SlotScan): void {
   scan.log.restore();
   Object.assign(scan, scan.before, { before: undefined });
 }
 
-/** Why an entry does not fit its slot's log, if it does not. */
+/** Returns an error that says why the entry does not fit its slot's log, or undefined if it fits. */
 function misfitOf(
   { log, stored }: SlotScan,
   { index, previousCrc }: EntryHeader,
@@ -424,8 +440,10 @@ function hasGroupEnd(bytes: Buffer, view: DataView, from: number): boolean {
 }
 
 /**
- * What valid durable records behind `from` say, wherever they begin: behind damage the framing is lost. A value that a
- * client wrote may hold such a record, but not with the segment's seal; `seal` 0: it has none, and all count.
+ * Returns the places named by valid durable records after `from`. It searches at every byte offset, because record boundaries are
+ * unknown after damage.
+ * A client's value may imitate such a record, but lacks the segment's seal.
+ * If `seal` is 0, the segment has no seal, and all records count.
  */
 function durablePlacesIn(bytes: Buffer, from: number, seal: number): readonly LogPlace[] {
   const lengthBytes = Buffer.from([0, 0, 0, DURABLE_BODY_BYTES]);

@@ -1,9 +1,10 @@
 /**
- * Which segments of the log can go. A pure decision: recovery needs what is above each slot's durable applied index,
- * followers what they have not acknowledged, but not beyond a bound of bytes: behind it a follower gets a snapshot.
- * A snapshot in flight is useless without the log that follows it, so that log has a larger bound.
- * An archive that is behind has the followers' bound, or a lower one on a small or full disk.
- * Only a prefix of the log can go, and never the segment that is being written.
+ * Decides which segments of the log can be deleted. Pure.
+ * - Recovery needs the entries above each slot's durable applied index.
+ * - Followers need the entries that they have not acknowledged, up to a size limit. A follower that lags further gets a snapshot.
+ * - A snapshot in flight is useless without the log that follows it, so that log has a larger limit.
+ * - A lagging archive has the followers' limit, or a lower one on a small or full disk.
+ * Only a prefix of the log can be deleted, and never the segment that is being written.
  */
 
 import { assert } from "../base/assert.ts";
@@ -15,7 +16,7 @@ export interface RetentionSlot {
   readonly durableIndex: number;
   /** The lowest index that a follower still needs; Infinity where none does. */
   readonly followersNeedFrom: number;
-  /** The lowest index that a follower needs that is being copied; Infinity where none is. */
+  /** The lowest index needed by a follower that is receiving a snapshot. Infinity if there is no such follower. */
   readonly copiesNeedFrom: number;
   /** The lowest index that the archive lacks. Absent in a table that is not archived. */
   readonly archiveNeedsFrom?: number | undefined;
@@ -24,11 +25,11 @@ export interface RetentionSlot {
 export interface RetentionLimits {
   /** Bytes of log that are kept for followers at most. */
   readonly followerBytes: number;
-  /** Bytes of log that are kept behind copies of followers at most. */
+  /** The most bytes of log that are kept for followers that are receiving a snapshot. */
   readonly copyBytes: number;
   /** Bytes of log that the disk can spare for the archive. Absent: as many as for followers. */
   readonly archiveBytes?: number | undefined;
-  /** A slot whose unflushed entries keep a segment alive that is this far back is flushed first. */
+  /** A slot is flushed first if its unflushed entries pin a segment that is more than this many bytes from the log's end. */
   readonly pinnedBytes: number;
 }
 
@@ -39,7 +40,7 @@ export interface RetentionDecision {
   readonly flushFirst: readonly SlotLog[];
 }
 
-/** Decides over `segments`, oldest first, at least one. */
+/** Decides which segments to keep and which slots to flush. `segments` must be sorted oldest first, and must not be empty. */
 export function decideRetention(
   segments: readonly Segment[],
   slots: Iterable<RetentionSlot>,
@@ -77,7 +78,7 @@ function oldestHolding(log: SlotLog, index: number): number {
   return log.ranges.find((range) => range.lastIndex >= index)?.segment.firstSequence ?? Number.POSITIVE_INFINITY;
 }
 
-/** The oldest segment such that all from it on are within `limitBytes`; the last one in any case. */
+/** Returns the oldest segment that, with all newer segments, fits in `limitBytes`. If none fits, returns the newest segment. */
 function oldestWithin(segments: readonly Segment[], limitBytes: number): Segment {
   let sizeBytes = 0;
   let oldest = segments.at(-1) as Segment;

@@ -1,6 +1,6 @@
 /**
- * The file of the segment that the log is written to, and the step from one such file to the next.
- * Invariant: behind the segment's size the file holds nothing of a failed turn when another turn is written.
+ * Holds the file of the segment being written, and switches to the next segment's file.
+ * Invariant: the bytes of a failed write are truncated from the file before another turn is written.
  */
 
 import { present } from "../base/assert.ts";
@@ -37,7 +37,7 @@ export class SegmentFile {
     return present(this.#segment, "the segment of a log that is started");
   }
 
-  /** Makes a new segment's file with its start in it. Where that fails, no such file is left. */
+  /** Creates a segment's file, and writes its header and initial records. If the write fails, the file is deleted. */
   create({ segment, bytes }: SegmentStart): LogFile {
     const { files } = this.#deps;
     const file = files.open(segment.path, "create");
@@ -63,17 +63,17 @@ export class SegmentFile {
     syncer.startFile(segment.firstSequence, segment.path, { file, directory });
   }
 
-  /** A write has failed, and any part of it may be in the file. */
+  /** Tries to truncate the file after a failed write, any part of which may have reached the file. */
   discardFailedWrite(): void {
     this.#mustCutBack = true;
     try {
       this.cutBack();
     } catch {
-      // It is tried again before the next write, which is refused until it succeeds.
+      // The truncation is retried before the next write. Writes are refused until it succeeds.
     }
   }
 
-  /** Takes what a failed write may have left out of the file. */
+  /** Truncates any bytes that a failed write left in the file. */
   cutBack(): void {
     if (!this.#mustCutBack) return;
     this.file.truncate(this.segment.sizeBytes);

@@ -1,4 +1,7 @@
-/** What a segment begins with: its header, and all that must be said again so that older segments can go. */
+/**
+ * Builds the start of a segment: its header, and the Raft states and positions that must be repeated so that older segments can
+ * be deleted.
+ */
 
 import { randomInt } from "node:crypto";
 import { encodeCheckpoint, encodePosition, type LogPlace, type SlotPositionRecord } from "./local-record.ts";
@@ -6,13 +9,16 @@ import type { Segment } from "./log-index.ts";
 import type { RaftStates } from "./raft-states.ts";
 import { encodeSegmentHeader, frameRecord, type LogIdentity, segmentName } from "./segment.ts";
 
-/** A checkpoint of no slots says nothing. The sizes of all records of a start are multiples of its 16 bytes. */
+/**
+ * The padding record: an empty checkpoint, which has no effect. It has 16 bytes, and the size of every record at a segment's
+ * start is a multiple of that.
+ */
 const FILLER = frameRecord(encodeCheckpoint([]));
 
 export interface StartSource {
   readonly syncer: { readonly durable: LogPlace };
   readonly raftStates: RaftStates;
-  /** The positions of replicas that the database does not name (yet): said again in each segment. */
+  /** Returns the positions of replicas that have no record in the database, or none yet. Each new segment repeats them. */
   readonly unstoredPositions: () => Iterable<SlotPositionRecord>;
 }
 
@@ -20,12 +26,12 @@ export interface SegmentStart {
   /** The segment as it is once `bytes` are written. */
   readonly segment: Segment;
   readonly bytes: Buffer;
-  /** What its header says. */
+  /** `seal` and `durable` are the values in the segment's header. */
   readonly seal: number;
   readonly durable: LogPlace;
 }
 
-/** The start of a segment as the log stands now, filled up to `leastBytes`. */
+/** Builds the start of a segment from the log's current state, padded to at least `leastBytes`. */
 export function makeSegmentStart(
   place: { readonly directory: string; readonly identity: LogIdentity; readonly firstSequence: number },
   source: StartSource,

@@ -26,11 +26,11 @@ export interface LogIdentity {
 
 export interface SegmentHeader extends LogIdentity {
   readonly firstSequence: number;
-  /** What was durable when the header was written. */
+  /** The place up to which the log was durable when the header was written. */
   readonly durable: LogPlace;
   /**
-   * A random number that the segment's durable records repeat, so that none can be forged in a value; 0: written before
-   * there were such.
+   * A random number that the segment's durable records repeat, so that a client's value cannot imitate such a record.
+   * It is 0 in segments of releases that had no seals.
    */
   readonly seal: number;
 }
@@ -39,7 +39,7 @@ export function segmentName(firstSequence: number): string {
   return `${String(firstSequence).padStart(20, "0")}.log`;
 }
 
-/** The first sequence that a file's name says, or undefined for other files. */
+/** Returns the first sequence number from a segment's file name, or undefined if the file is not a segment. */
 export function parseSegmentName(name: string): number | undefined {
   const match = NAME_PATTERN.exec(name);
   return match ? Number(match[1]) : undefined;

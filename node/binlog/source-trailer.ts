@@ -12,7 +12,7 @@ import type { SourcePosition } from "../meta/tables/standby.ts";
 export const CLUSTER_ID_BYTES = 16;
 export const SOURCE_POSITION_BYTES = 20;
 export const SOURCE_TRAILER_BYTES = CLUSTER_ID_BYTES + SOURCE_POSITION_BYTES;
-/** In the second byte of an entry. */
+/** The flag, in an entry's second byte, that marks an entry with a source trailer. */
 export const FLAG_SOURCED = 2;
 
 export function writeSourcePosition(buf: Buffer, at: number, { term, index, crc }: SourcePosition): void {

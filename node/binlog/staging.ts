@@ -1,8 +1,8 @@
 /**
- * Files into which the payloads of very large entries are written in steps, before the entries have a place in the log.
- * Such a file leaves room in front for a segment's start and the entry's header, and becomes the next segment by a
- * rename. Until then it is no part of the log: recovery ignores it, and the next start removes it.
- * Staging only saves time. Wherever it fails, the entry is written with its turn like any other.
+ * Staged files receive the payloads of very large entries in steps, before the entries are appended to the log.
+ * A staged file leaves room in front for a segment's start and the entry's header. A rename makes it the next segment.
+ * Until then it is not part of the log: recovery ignores it, and the next startup deletes it.
+ * Staging is only an optimization. If it fails, the entry is written at the end of its turn like any other.
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
@@ -11,9 +11,12 @@ import { ENTRY_HEADER_BYTES } from "./entry.ts";
 import type { FileSystem, LogFile } from "./file-system.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
 
-/** Writing this much takes five to ten milliseconds. Less is not worth a segment of its own. */
+/**
+ * Payloads from this size on are staged. Writing one takes five to ten milliseconds.
+ * A smaller payload is not worth a segment of its own.
+ */
 export const STAGED_FROM_BYTES = 8 * 1024 * 1024;
-/** Each takes a file descriptor. */
+/** Staged files are limited because each holds a file descriptor. */
 const MAX_STAGED_FILES = 16;
 /** A file that nobody has taken or discarded after this time is removed. */
 const KEEP_MS = 60_000;
@@ -44,7 +47,7 @@ export class Staging {
     for (const staged of this.#open.keys()) this.discard(staged);
   }
 
-  /** A new file, or undefined where there can be none now. */
+  /** Creates a staged file. Returns undefined if too many are open, or on a disk error. */
   open(recordOffset: number): StagedFile | undefined {
     if (this.#open.size >= MAX_STAGED_FILES) return undefined;
     const path = `${this.#directory}/${++this.#madeCount}${SUFFIX}`;
@@ -58,7 +61,10 @@ export class Staging {
     return staged;
   }
 
-  /** Adds to the payload. False where the file is gone, or is discarded now because the write failed. */
+  /**
+   * Appends `piece` to the payload. Returns false if the file is no longer staged, or if the write fails.
+   * A failed write discards the file.
+   */
   write(staged: StagedFile, piece: Buffer): boolean {
     if (!this.#open.has(staged)) return false;
     const position = staged.recordOffset + RECORD_HEADER_BYTES + ENTRY_HEADER_BYTES + staged.payloadBytes;
@@ -71,7 +77,7 @@ export class Staging {
     return isWritten === true;
   }
 
-  /** Makes the file the caller's, to rename or to `remove`. False where it is gone or taken. */
+  /** Transfers the file to the caller, who must rename it or call `remove`. Returns false if it was already discarded or taken. */
   take(staged: StagedFile): boolean {
     this.#open.get(staged)?.cancel();
     return this.#open.delete(staged);
@@ -88,7 +94,7 @@ export class Staging {
   }
 }
 
-/** Makes the log's directory, or removes the staged files that the process before has left in it. */
+/** Creates the log's directory if it is missing, and deletes the staged files that the previous process left. */
 export function prepareLogDirectory(files: FileSystem, directory: string): void {
   files.makeDirectory(directory);
   for (const name of files.list(directory)) if (name.endsWith(SUFFIX)) files.remove(`${directory}/${name}`);

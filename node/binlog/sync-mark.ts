@@ -31,7 +31,7 @@ export class SyncMark {
   readonly #unsynced: string;
   readonly #files: FileSystem;
   readonly #logger: Logger;
-  /** What the file says. Undefined if there is none. */
+  /** The state that is stored in the file. Undefined if there is no file. */
   #stored: string | undefined;
   #isSuspect: boolean;
   #isSynced = false;
@@ -58,20 +58,23 @@ export class SyncMark {
     this.#store();
   }
 
-  /** The log has gone back, as on a restored volume. */
+  /** Marks the log as suspect because it has reverted to an older state, as on a restored volume. */
   raiseSuspicion(): void {
     this.#isSuspect = true;
     this.#store();
   }
 
-  /** While replicas lack entries for a reason that only this process knows, the next process must find the log suspect. */
+  /**
+   * While `isIncomplete` is set, the file says "suspect". Use it when replicas lack entries for a reason that a restart would
+   * forget.
+   */
   setIncomplete(isIncomplete: boolean): void {
     if (isIncomplete === this.#isIncomplete) return;
     this.#isIncomplete = isIncomplete;
     this.#store();
   }
 
-  /** The replicas have fetched whatever the log had lost. */
+  /** Call this once the replicas have fetched all entries that the log had lost. */
   clearSuspicion(): void {
     this.#isSuspect = false;
     this.#store();
@@ -114,7 +117,8 @@ export class SyncMark {
     try {
       file.write(Buffer.from(`${state.padEnd(SIZE_BYTES - 1)}\n`, "latin1"), { start: 0, end: SIZE_BYTES }, 0);
     } catch (error) {
-      // A copy-on-write file system needs room even to overwrite. An empty mark is safe, and an outdated one is not.
+      // A copy-on-write file system needs free space even to overwrite.
+      // Empty the file: that reads as "suspect", whereas an outdated mark is unsafe.
       file.truncate(0);
       throw error;
     } finally {

@@ -1,14 +1,16 @@
 /**
- * Makes the log durable by the node's fsync policy, and knows up to where it is.
- * `always`: each turn is synced before its replies. `everysec`: synced off the main thread once a second; when a sync
- * takes longer than two seconds the next turn waits for it, so that at most about two seconds can be lost by a power
- * failure (Redis's rule, redis.io/docs/latest/operate/oss_and_stack/management/persistence). `no`: only where the
- * database needs it.
+ * Syncs the log according to the node's fsync policy, and tracks how much of the log is durable.
+ * - `always`: each turn is synced before its replies are sent.
+ * - `everysec`: the log is synced once a second, off the main thread. If a sync takes over two seconds, the next turn waits for
+ *   the disk. So a power failure loses at most about two seconds. This is Redis's rule
+ *   (redis.io/docs/latest/operate/oss_and_stack/management/persistence).
+ * - `no`: the log is synced only when the database needs it.
  * Invariants
- * 1. `durable` never passes what was written, never goes back, and covers all older segments.
- * 2. `durable` advances only after the log has recorded the sync. Every acknowledgement is derived from it, so recovery
- *    never takes damage to acknowledged records for a torn write.
- * A failed sync ends the process through `fatal`: the kernel may have dropped the pages, so no later success counts.
+ * 1. `durable` never passes the written end of the log, never goes back, and covers all older segments.
+ * 2. `durable` advances only after the log has recorded the sync. Every acknowledgement is derived from `durable`, so recovery
+ *    never mistakes damage to acknowledged records for a torn write.
+ * A failed sync ends the process through `fatal`. The kernel may have dropped the dirty pages, so a later successful sync proves
+ * nothing.
  */
 
 import { assert } from "../base/assert.ts";
@@ -40,7 +42,10 @@ interface DirtyFile {
 
 export class LogSyncer {
   policy: FsyncPolicy;
-  /** Writes a durable record for a synced place. False: a turn is open, and its end calls `publish`. */
+  /**
+   * Writes a record that says that the log is durable up to `place`. Returns false, without writing, while a turn is open.
+   * The end of that turn then calls `publish`.
+   */
   recordDurable: (place: LogPlace) => boolean = () => true;
   readonly #deps: SyncerDeps;
   /** Files with bytes that may not be durable, oldest first; the last one is being written. */
@@ -69,7 +74,10 @@ export class LogSyncer {
     return this.#durable;
   }
 
-  /** The end of the last turn. A durable record after it needs no sync of its own, so it does not count. */
+  /**
+   * The place at which the last written turn ends. A durable record after that turn is excluded, because it needs no sync of its
+   * own.
+   */
   get written(): LogPlace {
     const last = this.#dirty.at(-1);
     return last ? { segment: last.segment, offset: last.writtenBytes } : this.#synced;
@@ -81,8 +89,8 @@ export class LogSyncer {
   }
 
   /**
-   * A turn has been written up to `sizeBytes` of the current file.
-   * @throws OperatingError BinlogSyncFailed, now and for ever once a sync has failed: nothing may be promised.
+   * Applies the fsync policy after a turn has been written. `sizeBytes` is the new size of the current file.
+   * @throws OperatingError BinlogSyncFailed if this or any earlier sync has failed. No write may be acknowledged after that.
    */
   afterWrite(sizeBytes: number): void {
     if (this.#failure) throw this.#failure;
@@ -118,8 +126,8 @@ export class LogSyncer {
   }
 
   /**
-   * Makes all that was written until now durable, on another thread. Resolves when it is, and no sooner than the
-   * end of a turn that is open when the disk answers.
+   * Makes everything written so far durable, on another thread. If a turn is open when the fsync returns, the promise resolves
+   * only at the end of that turn.
    * @throws OperatingError BinlogSyncFailed, after `fatal` was called with it.
    */
   async sync(): Promise<void> {
@@ -144,7 +152,7 @@ export class LogSyncer {
     await this.#inFlight;
     if (!this.#failure) {
       this.syncNow();
-      // No later sync would take the last durable record to the disk.
+      // Sync once more, because no later sync would persist the final durable record.
       if (this.recordDurable(this.#synced)) this.#syncFilesNow();
     }
     this.publish();
@@ -158,7 +166,7 @@ export class LogSyncer {
     this.#timer = this.#deps.clock.after(waitMs, () => {
       this.#timer = undefined;
       if (this.#isStopped) return;
-      // A failure has gone to `fatal`.
+      // A failed sync has already been passed to `fatal`.
       this.sync().catch(() => undefined);
     });
   }
@@ -197,7 +205,7 @@ export class LogSyncer {
     if (!isBehind(written, this.#synced)) return;
     this.#synced = written;
     this.publish();
-    // A file that is being synced on another thread is closed at a later time.
+    // Close the files of older segments. While a background sync may be using them, leave them to a later call.
     while (!this.#inFlight && this.#dirty.length > 1 && (this.#dirty[0] as DirtyFile).segment < written.segment) {
       (this.#dirty.shift() as DirtyFile).file.close();
     }

@@ -1,8 +1,9 @@
 /**
- * The youngest part of the log in memory: the turn's records are encoded straight into it, and followers read what they
- * need from it without touching the disk. It is a row of chunks; the oldest is reused when the limit is reached.
- * Invariants: chunks are contiguous within a segment, but for large entries that were written from their own memory;
- * bytes before `writtenBytes` of a chunk are in the file.
+ * The newest part of the log, held in memory as a list of chunks. A turn's records are encoded directly into it, and entries for
+ * followers are read from it without disk access. At the size limit, the oldest chunk is reused.
+ * Invariants:
+ * - The chunks of a segment are contiguous, except where a large entry was written from its own buffer.
+ * - The bytes of a chunk before `writtenBytes` are in the file.
  */
 
 import { type Output, viewOf } from "./entry.ts";
@@ -88,7 +89,7 @@ export class LogTail {
     return Math.max(0, this.#chunks.length - 1 - this.#openedCount);
   }
 
-  /** Takes back what is not in the file. */
+  /** Discards the bytes that have not been written to the file. */
   dropUnwritten(): void {
     while (this.#chunks.length > 0) {
       const last = this.#chunks[this.#chunks.length - 1] as Chunk;
@@ -99,7 +100,10 @@ export class LogTail {
     }
   }
 
-  /** The oldest chunk, when keeping it would pass the limit; all older ones than the limit allows are let go. */
+  /**
+   * Drops the oldest written chunks until a new chunk fits within the limit.
+   * Returns a dropped chunk that can be reused for `sizeBytes`, if any.
+   */
   #recycle(sizeBytes: number): Chunk | undefined {
     let reusable: Chunk | undefined;
     while (this.#chunks.length > 0 && this.#sizeBytes + CHUNK_BYTES > this.#limitBytes) {

@@ -1,16 +1,16 @@
 /**
- * Writes the log: records are encoded into the turn's buffer as commands execute, and the end of the turn writes them
- * with one synchronous call (measured cheaper than an asynchronous one) and syncs them by the policy. A large entry
- * is not copied into that buffer: the end of the turn writes it from where it lies.
+ * Writes the log. Records are encoded into the turn's buffer as commands execute. The end of the turn writes the buffer with one
+ * synchronous call, which measured cheaper than an asynchronous call, and applies the fsync policy.
+ * A large entry is not copied into that buffer, but written from its own memory.
  *
  * Invariants
- * 1. A turn is in the file as a whole or not at all: after a failed write the file is cut back, and until that has
- *    succeeded nothing more is written.
- * 2. A slot's `index` moves with each append and is taken back with the turn.
- * 3. A segment opens with its header and the checkpoint. A turn spans two segments only where an entry was staged
- *    (staging.ts): the rename of that file is the turn's last act, so a failed turn leaves no new segment.
- * 4. A durable record follows each sync at once, or the turn that is open then. If the disk refuses it, the next turn
- *    begins with it.
+ * 1. A turn is in the file as a whole or not at all. After a failed write the file is truncated, and nothing more is written
+ *    until that has succeeded.
+ * 2. A slot's `index` advances with each append, and is rolled back if the turn fails.
+ * 3. A segment opens with its header and the checkpoint. A turn spans two segments only if an entry was staged (staging.ts).
+ *    Renaming the staged file is the turn's last step, so a failed turn leaves no new segment.
+ * 4. A durable record is written right after each sync. If a turn is open then, the record follows that turn.
+ *    If the disk refuses the record, the next turn begins with it.
  * Callers keep a body within the limit of a record, MAX_BODY_BYTES.
  */
 
@@ -74,10 +74,10 @@ interface Write {
   readonly pieces: readonly Buffer[];
 }
 
-/** The segment that a staged entry of the current turn begins. */
+/** A staged file that becomes the next segment when the current turn is written. */
 interface NextSegment extends SegmentStart {
   readonly staged: StagedFile;
-  /** The segment before it as it will be once the turn is written. */
+  /** The size and record count that the previous segment will have once the turn is written. */
   readonly before: Pick<Segment, "sizeBytes" | "recordCount">;
 }
 
@@ -91,17 +91,17 @@ export class LogWriter {
   readonly #header = new EntryHeader();
   readonly #current: SegmentFile;
   #chunk: Chunk | undefined;
-  /** The large entries of the turn, which lie outside the tail; with the pieces of each body. */
+  /** The turn's large entries, which are not copied into the tail. `body` lists the pieces of an entry's body. */
   #outside: (Write & { readonly body?: readonly Buffer[] })[] = [];
   #next: NextSegment | undefined;
   /** Number of the turn, from 1. */
   #turn = 1;
-  /** Records of the turn, in the last segment that it reaches. */
+  /** The number of records in the current turn. If the turn spans two segments, only the records in the second count. */
   #turnRecordCount = 0;
   #touched: SlotLog[] = [];
-  /** The slots of the previous turn. The two arrays alternate. */
+  /** The slot logs that the previous turn touched. This array and `#touched` are swapped after each turn. */
   #written: SlotLog[] = [];
-  /** The durable place that the log itself says. */
+  /** The latest durable place that has been recorded in the log. */
   #recordedDurable: LogPlace = { segment: 0, offset: 0 };
 
   constructor(options: WriterOptions, deps: WriterDeps) {
@@ -111,7 +111,7 @@ export class LogWriter {
     this.#current = new SegmentFile(options.directory, deps);
   }
 
-  /** Opens a new segment behind those that recovery found. Appending comes after it. */
+  /** Opens a new segment after the recovered ones. Call this before the first append. */
   start(): void {
     const last = this.#deps.index.segments.at(-1);
     this.#deps.syncer.recordDurable = (place) => this.#recordDurable(place);
@@ -123,7 +123,7 @@ export class LogWriter {
     return this.#touched;
   }
 
-  /** Whether something waits for the end of the turn. */
+  /** Whether the current turn has records that are not written yet. */
   get hasUnwritten(): boolean {
     return this.#turnRecordCount > 0;
   }
@@ -197,15 +197,18 @@ export class LogWriter {
     this.#finish(log, chunk, link ? writeGroupLink(chunk.buf, end, link) : end);
   }
 
-  /** Makes what follows in the slot depend on the table's previous entry, if that needs saying. */
+  /**
+   * If `log.findDependency` names an entry of another slot, appends a no-op that links to it.
+   * This slot's later entries are then kept only with that entry.
+   */
   appendDependency(log: SlotLog, stamp: EntryStamp): void {
     const link = log.findDependency?.();
     if (link !== undefined) this.appendNoop(log, stamp, link);
   }
 
   /**
-   * Appends an entry as a leader made it. It must follow the slot's last one (the caller has checked the chain).
-   * A large body is kept, so it must never change; `prepared` is what `prepare` gave for it.
+   * Appends an entry that a leader has encoded. The caller has checked that it follows the slot's last entry.
+   * A large `body` is not copied, so it must never change. `prepared` is the result of `prepare(body)`.
    */
   appendBody(log: SlotLog, body: Buffer, prepared?: PreparedCommands): void {
     readHeaderOf(body, this.#header);
@@ -224,8 +227,9 @@ export class LogWriter {
   }
 
   /**
-   * Makes the entries behind `position` void; the slot's next entry overrides them. The position is recorded because that
-   * entry may never come: once the first void entries have gone with their segment, the rest would look like a gap.
+   * Makes the entries after `position` void. The slot's next entry overrides them.
+   * That entry may never come, so a position record is written too. Without it, recovery would see a gap once the segment with
+   * the first void entries is deleted.
    */
   cutBehind(log: SlotLog, position: SlotPosition): void {
     const { term, index, crc } = position;
@@ -236,8 +240,8 @@ export class LogWriter {
   }
 
   /**
-   * Records that the slot's log goes on behind `position` for `replica` (0: the slot has no replica here any more).
-   * Sync before the database switches.
+   * Records that the slot's log continues after `position`, for `replica`. Replica 0 means that this node no longer holds the
+   * slot. The caller must sync the log before it switches the database to the new position.
    */
   appendPosition(
     log: SlotLog,
@@ -249,16 +253,17 @@ export class LogWriter {
     log.reset(replica, position);
   }
 
-  /** Records what the replica has promised. Sync before it is answered for. */
+  /** Records a replica's term and vote. The caller must sync the log before it sends a reply that relies on them. */
   appendRaftState(state: RaftState): void {
     this.#deps.raftStates.set(state);
     this.appendFramed(frameRecord(encodeRaftState(state)));
   }
 
   /**
-   * Writes the turn; answers the logs that it touched, valid until the next end of a turn. A new turn begins.
-   * @throws OperatingError BinlogFull (no space) or BinlogWriteFailed: nothing of the turn is in the log, the positions
-   * of `touched` slots are as before it; `touched` still lists them until `forgetTurn`.
+   * Writes the turn's records, and begins a new turn. Returns the slot logs that the turn touched.
+   * The array is valid until the next turn ends.
+   * @throws OperatingError BinlogFull (no space) or BinlogWriteFailed. Nothing of the turn is then in the log, and the slots'
+   * positions are rolled back. `touched` still lists those slots until `forgetTurn`.
    */
   endTurn(): readonly SlotLog[] {
     if (this.#turnRecordCount === 0) {
@@ -280,7 +285,7 @@ export class LogWriter {
     return written;
   }
 
-  /** Forgets which slots the turn has touched: after a failed one, when their effects are undone. */
+  /** Clears `touched`, and begins a new turn. After a failed turn, call this once the effects on those slots are undone. */
   forgetTurn(): void {
     this.#touched.length = 0;
     this.#turnRecordCount = 0;
@@ -335,7 +340,10 @@ export class LogWriter {
     this.#appendOutside(log, head, prepared);
   }
 
-  /** Appends the entry whose header `head` begins with. The tail goes on behind its place in the file. */
+  /**
+   * Appends a large entry without copying it into the tail. `head` starts with the entry's header.
+   * The tail resumes at the file offset after the entry.
+   */
   #appendOutside(log: SlotLog, head: Buffer, prepared: PreparedCommands): void {
     while (!prepared.step());
     const sizeBytes = ENTRY_HEADER_BYTES + prepared.sizeBytes;
@@ -364,7 +372,10 @@ export class LogWriter {
     log.crc = crc;
   }
 
-  /** Lets the turn go on in a staged file, behind `last`. Undefined where a segment's start no longer fits it. */
+  /**
+   * Continues the turn, after the chunk `last`, in the staged file, and returns that file's segment.
+   * Returns undefined if the file cannot be used, as when the segment's start has outgrown the room left for it.
+   */
   #beginNext(staged: StagedFile, last: Chunk): Segment | undefined {
     if (this.#next !== undefined) return undefined;
     const recordCount = last.segment.recordCount + this.#turnRecordCount;
@@ -391,7 +402,10 @@ export class LogWriter {
     this.#turnRecordCount++;
   }
 
-  /** See `LogSyncer.recordDurable`. The records of an open turn already own the offsets after the file's end. */
+  /**
+   * Implements `LogSyncer.recordDurable`. It cannot write during an open turn, whose records already own the offsets after the
+   * file's end.
+   */
   #recordDurable(place: LogPlace): boolean {
     if (this.hasUnwritten) return false;
     this.#appendDurable(place);
@@ -399,7 +413,8 @@ export class LogWriter {
       if (this.hasUnwritten) this.#writeRecords();
     } catch (thrown) {
       if (codeOf(thrown) === undefined) throw thrown;
-      // The sync still counts, because the flushes that free a full disk wait for it.
+      // The sync counts even though its record could not be written. Otherwise the flushes that free a full disk would keep
+      // waiting.
       this.#dropRecords();
     }
     return true;
@@ -455,7 +470,7 @@ export class LogWriter {
       Object.assign(this.#current.segment, next.before);
       this.#enter(next, next.staged.file);
     }
-    // A follower executes the entry next and a leader sends it, so neither needs to read it back.
+    // Cache the large bodies. A follower executes them next and a leader sends them, and neither should have to read the file.
     for (const record of this.#outside.splice(0))
       if (record.body) this.#deps.largeBodies.noteWritten(record, record.body);
   }
@@ -491,7 +506,7 @@ export class LogWriter {
     try {
       this.#openSegment(full.firstSequence + full.recordCount);
     } catch (thrown) {
-      // Without room for a new segment the old one goes on: the next write will say that the disk is full.
+      // If a new segment cannot be created, keep using the old segment. The next write will report a full disk.
       if (codeOf(thrown) === undefined) throw thrown;
     }
   }
@@ -513,7 +528,7 @@ export class LogWriter {
   }
 }
 
-/** What an entry is executed with. One object is reused. */
+/** The time, random seed and feature level with which an entry is executed. One object is reused for many entries. */
 export interface EntryStamp {
   readonly nowMs: number;
   readonly seed: number;

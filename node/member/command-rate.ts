@@ -6,8 +6,8 @@ import type { DataPlane } from "../data-plane.ts";
 const WINDOW_MS = 1000;
 
 /**
- * Data commands count where they run, wherever their client is connected. Commands without keys, such as PING and PUBLISH,
- * run on their client's node. A follower's replay does not count.
+ * Returns the number of commands that this node has executed. A data command counts on the node that runs it, wherever its client
+ * is connected. Commands without keys, such as PING and PUBLISH, run on their client's node. A follower's replay does not count.
  */
 export function countExecuted(plane: DataPlane | undefined, server: ClientServer | undefined): number {
   return (plane?.executors.executedCount ?? 0) + (server?.statistics.totals.commands("other") ?? 0);

@@ -1,6 +1,7 @@
 /**
- * Whether the replicas that a node held at its start are back: leading and serving, or following and in sync.
- * The node is not ready before that. Learners, and replicas that were added later or dropped since, do not matter.
+ * Tracks whether the replicas that a node held at startup have recovered. A leader has recovered when it serves, and a follower
+ * when it is in sync. The node is not ready before that. Learners are ignored, and so are replicas that were added or dropped
+ * after startup.
  */
 
 import { type Clock, delay } from "../base/clock.ts";
@@ -21,13 +22,13 @@ export class HeldReplicas {
   readonly #deps: HeldReplicasDeps;
   #missing: ReadonlySet<ReplicaId>;
 
-  /** Made when the data are recovered and before anything is changed. */
+  /** Construct this after the data has been recovered, and before any replica is added or dropped. */
   constructor(deps: HeldReplicasDeps) {
     this.#deps = deps;
     this.#missing = new Set([...deps.host.all()].map(({ replica }) => replica));
   }
 
-  /** What is not there yet; undefined: everything is. */
+  /** Returns a description of the peer links or replicas that the node still waits for, or undefined if there are none. */
   missing(): string | undefined {
     const { host, peering } = this.#deps;
     const undialled = peering.peers().filter(({ wasTried }) => !wasTried);
@@ -52,7 +53,10 @@ export class HeldReplicas {
   }
 }
 
-/** What was back once stays so: a later change is not the start's concern. */
+/**
+ * Whether a replica has recovered. After the first true result it is not checked again, because later failures do not concern
+ * startup.
+ */
 function isBack(replica: SlotReplica, inSync: ReadonlySet<ReplicaId>): boolean {
   return replica.role === "leader" ? replica.shard.isServing : inSync.has(replica.replica);
 }

@@ -1,4 +1,4 @@
-/** What a node wants of its topology while it starts. */
+/** The queries that a starting node makes of its topology. */
 
 import type { HashKey } from "../base/bytes/hash.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
@@ -17,7 +17,7 @@ export function topologyOf(source: TopologySource): Promise<void> {
   return promise;
 }
 
-/** Undefined where the table is not known. */
+/** Returns the hash key made from the table's `hashSeed`, or undefined if the table is unknown. */
 export function hashKeyOf(topology: Topology | undefined, table: TableId): HashKey | undefined {
   const seed = topology?.tables.get(table)?.hashSeed;
   if (seed === undefined) return undefined;
@@ -35,7 +35,10 @@ export function holdsOnlyReplica(topology: Topology | undefined, self: NodeId): 
   );
 }
 
-/** Whether a recovered replica must know its role before it executes its log: others may have decided against its end. */
+/**
+ * Whether a recovered replica must learn its role before it replays its log.
+ * The slot's other replicas may have discarded the last entries of that log.
+ */
 export function awaitsRole(topology: Topology | undefined, table: TableId, slot: number): boolean {
   const assignment = topology?.assignments.get(table)?.[slot];
   return assignment !== undefined && (assignment.replicas.length > 1 || assignment.consensus !== undefined);

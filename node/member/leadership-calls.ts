@@ -1,4 +1,4 @@
-/** A node's calls to the managers about what it leads (meta/api/leadership-api.ts). */
+/** A node's requests to the managers about lease votes and hand-overs (meta/api/leadership-api.ts). */
 
 import { type Clock, delay } from "../base/clock.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
@@ -15,7 +15,10 @@ import type { Topology } from "../meta/topology/topology.ts";
 import type { ManagerPort } from "../replication/manager-port.ts";
 import type { ManagerAgent } from "./manager-agent.ts";
 
-/** A pod is killed 60 s after it was asked to stop, and the rest of the stop needs time, too. */
+/**
+ * How long a stopping node waits for its hand-overs. A pod is killed 60 s after it is asked to stop, and the rest of the shutdown
+ * needs time too.
+ */
 const RELIEF_LIMIT_MS = 15_000;
 /** How long a node that stops waits for managers that are electing a leader. */
 const ELECTION_WAIT_MS = 5000;
@@ -56,7 +59,7 @@ export class LeadershipCalls implements ManagerPort {
     return (await this.#agent.ask("POST", "/v1/nodes/stepped-down", call).catch(() => undefined)) !== undefined;
   }
 
-  /** The node is about to stop. Resolves when it has handed over all that others can take, or has waited long enough. */
+  /** Hands over this node's slots before it stops. Resolves when no more slots can be handed over, or after RELIEF_LIMIT_MS. */
   async relieve(): Promise<void> {
     const agent = this.#agent;
     if (!agent.isConfirmed || agent.current()?.leases === undefined) return;
@@ -78,7 +81,10 @@ export class LeadershipCalls implements ManagerPort {
     }
   }
 
-  /** Gives up once no manager can be reached, or none has come to lead in time. */
+  /**
+   * Asks the managers to hand over this node's slots, with retries. Throws if no manager is reachable, or none becomes the leader
+   * in time.
+   */
   async #askRelief(): Promise<HandOverReply> {
     const { nodeId, startId } = this.#agent.caller;
     const call = { schema: handOverReplySchema, body: { startId }, timeoutMs: CALL_TIMEOUT_MS };

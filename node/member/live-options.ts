@@ -1,10 +1,11 @@
 /**
- * Takes over the options that the cluster declares for all nodes (`nodeConfig` of the topology), by the way of
- * CONFIG SET. What is not declared is as the node was started.
- * Invariants: an option is set when what is declared for it changes, and at no other time, so what somebody set by hand
- * holds until then; the topology on disk carries the declared ones over a restart without managers.
- * Refuses an option that this release does not have or change live, and a value that it does not take: both are logged,
- * and the option stays as it is. A newer manager may know more than this node.
+ * Applies the options that the cluster declares for all nodes (`nodeConfig` of the topology), through CONFIG SET.
+ * An undeclared option has the value that the node was started with.
+ * Invariants:
+ * - An option is set only when its declared value changes. A manual CONFIG SET therefore lasts until then.
+ * - The topology on disk preserves the declared options across a restart without managers.
+ * A newer manager may declare an option that this release lacks or cannot change live, or a value that it rejects.
+ * That is logged, and the option stays unchanged.
  */
 
 import { messageOf } from "../base/errors.ts";
@@ -19,7 +20,7 @@ const LIVE_OPTIONS = Object.keys(nodeOptions).filter(isLiveOption);
 
 export interface LiveOptionDeps {
   readonly source: TopologySource;
-  /** CONFIG SET: an error's text, or undefined. */
+  /** Runs CONFIG SET. Returns the error text, or undefined on success. */
   readonly set: (changes: readonly (readonly [name: string, value: string])[]) => string | undefined;
   readonly log: Logger;
 }
@@ -27,7 +28,7 @@ export interface LiveOptionDeps {
 export class LiveOptions implements Service {
   readonly #started: NodeOptions;
   readonly #deps: LiveOptionDeps;
-  /** What was last declared, as CONFIG has it. */
+  /** The last declared value of each option, in CONFIG's text format. */
   readonly #declared = new Map<LiveOption, string>();
   #seen: Topology["nodeConfig"] | undefined;
   #forget: (() => void) | undefined;
@@ -39,7 +40,7 @@ export class LiveOptions implements Service {
     for (const name of LIVE_OPTIONS) this.#declared.set(name, configTextOf(name, started));
   }
 
-  /** Takes over what is declared now, and from now on at each change. */
+  /** Applies the declared options now, and again whenever they change. */
   async start(): Promise<void> {
     this.#forget = this.#deps.source.onChange(() => this.#follow());
     this.#follow();

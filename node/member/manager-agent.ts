@@ -1,10 +1,12 @@
 /**
- * A node's tie to the managers: registers this start, sends heartbeats, follows the topology and keeps it in the data
+ * Connects a node to the managers. It registers this process, sends heartbeats, follows the topology, and stores it in the data
  * directory. It is the node's TopologySource.
- * Invariants: the epoch never goes back; while no manager answers, everything goes on by the topology that is known;
- * a topology is used before it is on disk, since a node that restarts without it
- * asks again; managers that do not know the topology which is known here are sent it before another one is taken.
- * Refuses: a manager that does not prove the secret, a topology of another cluster, one that does not decode.
+ * Invariants:
+ * - The epoch never goes back.
+ * - While no manager answers, the node keeps working with the last known topology.
+ * - A topology is used before it is on disk. A node that restarts without it fetches it again.
+ * - If the managers do not know this node's topology, the node sends it to them before it accepts another.
+ * Refuses a manager that does not prove the cluster secret, and a topology that is of another cluster or does not decode.
  */
 
 import type { ZodType } from "zod";
@@ -51,7 +53,7 @@ export interface ManagerAgentOptions extends ManagerLinkOptions, Omit<TopologyNo
   readonly programVersion: string;
 }
 
-/** What the node says of itself; asked for each registration and heartbeat, so it must be quick. */
+/** The node's state as reported to the managers. The methods run for each registration and heartbeat, so they must be quick. */
 export interface NodeReport {
   /** Every replica that the node holds. */
   positions(): Iterable<ReplicaPosition>;
@@ -59,7 +61,7 @@ export interface NodeReport {
   peers(): readonly PeerReport[];
   /** See HeartbeatRequest. */
   promises(kept: Topology | undefined): [NodeId, number][];
-  /** What the manager plans and watches moves by. */
+  /** Returns the slot loads and the progress of copies, with which the manager plans and monitors moves. */
   moves?(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies">;
   /** See HeartbeatRequest. */
   blockedReplicas?(): Pick<HeartbeatRequest, "suspectReplicas" | "usedTerms">;
@@ -78,28 +80,31 @@ export interface ManagerAgentDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly report: NodeReport;
-  /** Absent: proven calls over HTTP. */
+  /** The transport to the managers. The default is HTTP, authenticated with the cluster secret. */
   readonly caller?: ManagerCaller;
-  /** Absent: the one in the data directory. */
+  /** Where the topology is stored. The default is the file in the data directory. */
   readonly file?: TopologyFile;
-  /** The first registration: the data directory belongs to this cluster from now on. Resolves once that is on disk. */
+  /** Called at the first registration, to bind the data directory to this cluster. Resolves once that is on disk. */
   readonly onJoined: (clusterId: ClusterId) => Promise<void>;
   /**
-   * The node cannot go on: `NodeRetired` (set the data aside and join with a new id), `WrongCluster`, or
-   * `ProtocolVersion`. Called once.
+   * Called at most once, when the node cannot continue. The code is `NodeRetired`, `WrongCluster` or `ProtocolVersion`.
+   * A retired node must quarantine its data, and join with a new id.
    */
   readonly onFatal: (error: OperatingError) => void;
 }
 
 /** A call that is not answered in so long has failed; another manager is asked next. */
 const CALL_TIMEOUT_MS = 3000;
-/** Until a manager says another. */
+/** The heartbeat interval until a manager sets it at registration. */
 const DEFAULT_HEARTBEAT_MS = 500;
-/** Retries are quick for about ten seconds, which covers an election. Managers that stay away are asked rarely. */
+/** Retries are quick for about ten seconds, which covers an election. After that, SLOW_RETRY applies. */
 const QUICK_RETRY: BackoffOptions = { initialMs: 20, maxMs: 300 };
 const QUICK_RETRY_COUNT = 50;
 const SLOW_RETRY: BackoffOptions = { initialMs: 2000, maxMs: 2000 };
-/** What a manager says to a node whose id or name another living one has: it must not act as a member until that is gone. */
+/**
+ * The manager's refusal when another live node has this node's id or name.
+ * This node must not act as a member until the other is gone.
+ */
 const NOT_ADMITTED = "NameInUse";
 /** Faults that no retry heals. */
 const FATAL_CODES: readonly string[] = ["WrongCluster", "ProtocolVersion"];
@@ -121,9 +126,12 @@ export class ManagerAgent implements Service, TopologySource {
   #loops: Promise<unknown> = Promise.resolve();
   #clusterId: ClusterId | undefined;
   #topology: Topology | undefined;
-  /** As a manager has it, where deltas can be applied: `#topology` may have displaced tables (meta/topology/displaced-tables.ts). */
+  /**
+   * The topology exactly as a manager sent it, which is the base for deltas.
+   * `#topology` may differ, because it also keeps displaced tables (meta/topology/displaced-tables.ts).
+   */
   #received: Topology | undefined;
-  /** Epoch from which on topologies have this start's terms. */
+  /** The epoch of this process's registration. From that epoch on, topologies have the terms that were assigned to this process. */
   #confirmedEpoch: number | undefined;
   readonly #admitted = Promise.withResolvers<void>();
   /** Ends the wait for the next heartbeat. */
@@ -135,7 +143,7 @@ export class ManagerAgent implements Service, TopologySource {
   #wasBehind = false;
   #wantsFull = true;
   #registering: Promise<void> | undefined;
-  /** Tables whose data are kept here and not served. */
+  /** The local tables whose ids now belong to other tables. Their data is kept, but not served. */
   #displaced: readonly string[] = [];
   #isEnded = false;
 
@@ -161,8 +169,8 @@ export class ManagerAgent implements Service, TopologySource {
   }
 
   /**
-   * Resolves once the node may act as a member of the cluster: a manager has registered it, or none can be asked (then
-   * everything goes on by the persisted topology). Not while managers refuse it because its twin is alive.
+   * Resolves once the node may act as a member: a manager has registered it, or no manager is available. Without managers, the
+   * node uses the stored topology. The promise stays pending while managers report that a live node has the same id or name.
    */
   get admitted(): Promise<void> {
     return this.#admitted.promise;
@@ -179,7 +187,7 @@ export class ManagerAgent implements Service, TopologySource {
 
   /** Sends the next heartbeat as soon as the last one is answered. */
   hurry(): void {
-    // Without a reason each call would make an exception with its stack.
+    // Pass a reason, or `abort` would create an exception with a stack trace on each call.
     this.#hurried.abort("hurried");
   }
 
@@ -193,7 +201,7 @@ export class ManagerAgent implements Service, TopologySource {
     return () => this.#listeners.delete(changed);
   }
 
-  /** Reads the persisted topology and begins to look for managers; waits for none. */
+  /** Reads the stored topology, and starts the heartbeat and topology loops. It does not wait for a manager. */
   async start(): Promise<void> {
     try {
       const kept = await this.#file.read();
@@ -202,7 +210,7 @@ export class ManagerAgent implements Service, TopologySource {
       this.#displaced = kept === undefined ? [] : listDisplaced(kept);
       this.#received = kept && this.#topology === kept && this.#displaced.length === 0 ? kept : undefined;
     } catch (error) {
-      // The managers have it; only a start without any of them needs the file.
+      // Continue without the file. The managers have the topology, so the file matters only if they are all down.
       this.#deps.logger.error({ error }, "ignoring the stored topology");
     }
     if (this.#topology !== undefined) {
@@ -220,7 +228,10 @@ export class ManagerAgent implements Service, TopologySource {
     this.#link.close();
   }
 
-  /** Runs `step` until the agent stops, with a backoff after failures; a step waits by itself when it succeeds. */
+  /**
+   * Repeats `step` until the agent stops, with a backoff after failures.
+   * There is no delay after a success, so `step` must pace itself.
+   */
   async #repeat(step: () => Promise<void>): Promise<void> {
     const { clock, logger } = this.#deps;
     const { signal } = this.#stopping;
@@ -234,7 +245,7 @@ export class ManagerAgent implements Service, TopologySource {
       } catch (error) {
         if (signal.aborted) return;
         troubles.add(error);
-        // A poll that breaks is the first sign of a change of leader, and the next leader waits for heartbeats.
+        // Send a heartbeat at once. A broken poll is the first sign of a new leading manager, which waits for heartbeats.
         if (failureCount === 0) this.hurry();
         const retry = failureCount < QUICK_RETRY_COUNT ? QUICK_RETRY : SLOW_RETRY;
         await delay(clock, backoffMs(retry, failureCount++, Math.random()), signal).catch(() => undefined);
@@ -242,7 +253,7 @@ export class ManagerAgent implements Service, TopologySource {
     }
   }
 
-  /** One heartbeat, after the registration, and the wait for the next. */
+  /** Registers if necessary, sends one heartbeat, and waits until the next is due. */
   async #beat(): Promise<void> {
     await this.#registered();
     if (this.#isEnded) return;
@@ -270,7 +281,8 @@ export class ManagerAgent implements Service, TopologySource {
       secretIds: secretsOf(this.#options.secret).map(secretIdOf),
       ...(this.#displaced.length > 0 && { displacedTables: [...this.#displaced] }),
     };
-    // At feature level 1 a manager may lead that does not know `sequence`, and would take a late copy for news.
+    // Do not hedge at feature level 1. The leading manager may not know `sequence`, and would treat a late duplicate as a new
+    // heartbeat.
     const isHedged = (this.#topology?.featureLevel ?? 1) > 1;
     const reply = await this.ask("POST", "/v1/nodes/heartbeat", {
       schema: heartbeatReplySchema,
@@ -279,7 +291,7 @@ export class ManagerAgent implements Service, TopologySource {
     });
     for (const position of positions) this.#sent.set(position[0], position);
     this.#wantsFull = reply.wantsFull;
-    // A process never changes its machine, so a manager that has forgotten the zone does not make it wrong.
+    // Keep the known zone if the reply has none. A process never changes its machine.
     this.machineZone = reply.machineZone ?? this.machineZone;
     if (reply.wantsFull && !isFull) this.hurry();
     this.#link.learn(reply.managers, reply.leaderUrl);
@@ -290,7 +302,10 @@ export class ManagerAgent implements Service, TopologySource {
     await delay(clock, this.#heartbeatMs, this.#hurried.signal).catch(() => undefined);
   }
 
-  /** Two heartbeats in a row that report a newer topology: whoever holds the poll hangs, or leads no more. */
+  /**
+   * Restarts the topology poll if two heartbeat replies in a row name a newer epoch.
+   * The polled manager then hangs, or no longer leads.
+   */
   #watchPoll(epoch: number): void {
     const isBehind = epoch > (this.#topology?.epoch ?? 0);
     if (isBehind && this.#wasBehind) this.#poll.abort();
@@ -306,7 +321,8 @@ export class ManagerAgent implements Service, TopologySource {
       if (sent?.length !== position.length || sent.some((value, i) => value !== position[i])) changed.push(position);
       else same.push(sent);
     }
-    // Until the answer nobody knows what the manager has of those that changed. They are left out, like dropped replicas.
+    // Remove changed and dropped replicas from `#sent`. Until the reply arrives, it is unknown which of their positions the
+    // manager has.
     if (same.length < this.#sent.size) this.#sent = new Map(same.map((position) => [position[0], position]));
     return changed;
   }
@@ -334,19 +350,19 @@ export class ManagerAgent implements Service, TopologySource {
       this.#take(reply);
     } catch (error) {
       if (reply.kind !== "delta") throw error;
-      // A delta that does not fit: the whole brings the node back, whatever it has.
+      // The delta could not be applied, so fetch the whole topology.
       this.#take(await this.ask("GET", "/v1/topology?from=0", { schema: topologyReplySchema }));
     }
   }
 
-  /** The managers' metadata were put back from a copy that is older than what this node knows. */
+  /** Sends this node's topology to managers whose metadata was restored from an older copy. */
   async #sendTopology(topology: Topology, refusal: unknown): Promise<void> {
     const body: ReportTopologyRequest = { topology: encodeTopology(topology) };
     try {
       const { epoch } = await this.ask("POST", "/v1/topology", { schema: reportTopologyReplySchema, body });
       this.#deps.logger.info({ told: topology.epoch, epoch }, "sent this node's newer topology to the managers");
     } catch (error) {
-      // One of 0.1.0 or older has no such call.
+      // A manager of release 0.1.0 or older lacks this route. In that case, throw the original refusal.
       throw codeOf(error) === "MethodNotAllowed" ? refusal : error;
     }
   }
@@ -368,7 +384,7 @@ export class ManagerAgent implements Service, TopologySource {
     }
     if (decoded.value.epoch < (known?.epoch ?? 0)) return;
     if (this.#isRetiredIn(decoded.value)) {
-      // Not taken: by it this node would drop what it is to set aside.
+      // Do not apply this topology. It would make the node drop the replicas that it must quarantine.
       this.#fail("NodeRetired", this.#retiredText());
       return;
     }
@@ -395,10 +411,10 @@ export class ManagerAgent implements Service, TopologySource {
     return self === undefined || self.state === "retired";
   }
 
-  /** Registers this start once; both loops wait for it. */
+  /** Registers this process once. The heartbeat loop and the topology loop both wait for the result. */
   #registered(): Promise<void> {
     this.#registering ??= this.#register().then(
-      // A retired node is none: it must not act by what it knows from before.
+      // A retired node is not admitted, because it must not act on its stored topology.
       () => (this.#isEnded ? undefined : this.#admitted.resolve()),
       (error) => {
         this.#registering = undefined;
@@ -441,13 +457,17 @@ export class ManagerAgent implements Service, TopologySource {
     this.machineZone = reply.machineZone ?? this.machineZone;
     this.#wantsFull = true;
     this.#link.learn(reply.managers, reply.leaderUrl);
-    // Registering again (a manager without memory of this start) takes nothing back: what was led is led in the same term.
+    // Keep the first registration's epoch. The node registers again if a manager has forgotten this process, but keeps leading
+    // its slots in the same terms.
     this.#confirmedEpoch ??= reply.epoch;
     this.#deps.logger.info({ epoch: reply.epoch, cluster: reply.clusterId }, "registered");
     if (this.isConfirmed) this.#notify();
   }
 
-  /** One call to the managers. @throws OperatingError its refusal, or why there is no reply. */
+  /**
+   * Sends one request to the managers, and returns the decoded reply.
+   * @throws OperatingError if the manager refuses the request, or does not answer.
+   */
   async ask<T>(
     method: string,
     path: string,

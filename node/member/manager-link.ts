@@ -1,8 +1,11 @@
 /**
- * A node's calls to the managers: proven both ways, to the leader where it is known, else to each in turn.
- * Invariants: a failure moves on to the next manager for the next call, once for all calls that fail there. When another
- * leader becomes known, open calls are given up and sent to it, so every call must be safe to repeat. The list of managers
- * starts from the configuration and grows by what managers say; it is never empty.
+ * Sends a node's calls to the managers. Both sides prove that they know the cluster secret.
+ * A call goes to the leading manager if that is known, and otherwise to each manager in turn.
+ * Invariants:
+ * - After a failure, the next call goes to the next manager. Several calls that fail at the same manager advance the target only
+ *   once.
+ * - When a new leader becomes known, calls in flight are aborted and sent to it. So every call must be safe to repeat.
+ * - The list of managers holds the configured URLs, plus those that managers report. It is never empty.
  */
 
 import type { SecretSource } from "../base/auth/cluster-secret.ts";
@@ -15,7 +18,7 @@ export interface ManagerLinkOptions {
   /** Base URLs of the managers that are known at the start, `http://host:9230`; at least one. */
   readonly managers: readonly string[];
   readonly secret: string | SecretSource;
-  /** What managers are shown and known by: for https: only. */
+  /** The certificate to present to managers, and the CA to verify them with. Used only for https URLs. */
   readonly tls?: TlsSource | undefined;
 }
 
@@ -27,7 +30,10 @@ export interface ManagerCall {
   readonly cluster: string | undefined;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
-  /** While there is no reply it is sent to other managers, too. Copies may reach the leader late and in any order. */
+  /**
+   * Whether the call is also sent to other managers while there is no reply.
+   * The duplicates may reach the leader late and in any order.
+   */
   readonly isHedged?: boolean | undefined;
 }
 
@@ -44,7 +50,7 @@ export class ManagerLink {
   #target: string;
   /** The leader that was named last. */
   #leaderUrl: string | undefined;
-  /** What gives up each open call, and where that call went. */
+  /** The calls in flight: each call's abort controller, and the URL that it was sent to. */
   readonly #open = new Map<AbortController, string>();
 
   constructor(options: Pick<ManagerLinkOptions, "managers">, caller: ManagerCaller, clock: Clock) {
@@ -60,7 +66,7 @@ export class ManagerLink {
     return this.#managers;
   }
 
-  /** Takes the list and the leader that a manager named. The configured ones stay known. */
+  /** Updates the list of managers and the leader from a manager's reply. The configured URLs stay in the list. */
   learn(managers: readonly string[], leaderUrl: string | undefined): void {
     this.#managers = [...new Set([...managers, ...this.#configured])];
     this.#target = leaderUrl ?? this.#managers[0] ?? "";
@@ -69,7 +75,10 @@ export class ManagerLink {
     for (const [open, url] of this.#open) if (url !== leaderUrl) open.abort();
   }
 
-  /** @throws OperatingError `HttpFailed` without an answer, `ManagerUnproven` where it does not prove the secret. */
+  /**
+   * @throws OperatingError `HttpFailed` if there is no reply, or `ManagerUnproven` if the reply does not prove the cluster
+   * secret.
+   */
   async call(call: ManagerCall): Promise<HttpReply> {
     const body = call.body && JSON.stringify(call.body);
     for (;;) {
@@ -104,7 +113,10 @@ export class ManagerLink {
     this.#caller.close();
   }
 
-  /** The outcome of the call to `first`, unless another manager succeeds before. So a leader that is only slow is still heard. */
+  /**
+   * Calls `first`, and another manager every HEDGE_MS. Returns the outcome of `first`, unless another manager succeeds sooner.
+   * The first call stays open, so the reply of a slow leader still counts.
+   */
   async #hedge(first: string, send: (url: string) => Promise<HttpReply>): Promise<HttpReply> {
     const { promise, resolve, reject } = Promise.withResolvers<HttpReply>();
     const idle = this.#managers.filter((url) => url !== first);

@@ -1,17 +1,17 @@
 /**
- * What the log says of calls to managers that fail. At the start of a cluster nodes are often there before managers, so
- * managers that nobody reaches yet are waited for, which is said once, and are a trouble after a while.
+ * Logs failed calls to the managers. When a cluster starts, nodes are often up before the managers.
+ * So at first, unreachable managers cause only one "waiting" line. Warnings begin after PATIENCE_MS.
  */
 
 import type { Clock } from "../base/clock.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 
-/** Different failures in a row that are logged: each manager may have a few. */
+/** The most distinct failures that are logged between two successes. Each manager may fail in a few ways. */
 const MAX_LOGGED_FAILURES = 16;
-/** A manager that starts at the same time leads by then. */
+/** The grace period at startup. It is long enough for a manager that started with the node to become the leader. */
 const PATIENCE_MS = 15_000;
-/** Nobody listens there yet, or it has no address yet; and what a manager says that does not lead yet. */
+/** The error codes that are expected during startup: the manager does not listen yet, has no DNS entry yet, or does not lead yet. */
 const AWAITED: readonly unknown[] = [
   ...["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"],
   ...["NoLeader", "StoreUnavailable", "ManagerSettling"],
@@ -20,14 +20,14 @@ const AWAITED: readonly unknown[] = [
 export class ManagerTroubles {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** Since the last success: managers fail in different ways, and the first failure may say the least. */
+  /** The failures logged since the last success. Each distinct failure is logged, because the first may be the least informative. */
   readonly #logged = new Set<string>();
-  /** Until when managers are waited for; −Infinity once one has answered. */
+  /** The end of the grace period at startup. It is −Infinity once a manager has answered. */
   #patientUntilMs: number;
-  /** Shared by all that wait for the same managers. */
+  /** Shared by all loops that call the same managers, so that the "waiting" line is logged only once. */
   readonly #wait: { isLogged: boolean };
 
-  /** Made when the first call begins. */
+  /** Construct this just before the first call, because the grace period starts here. */
   constructor(clock: Clock, logger: Logger, wait: { isLogged: boolean }) {
     this.#clock = clock;
     this.#wait = wait;

@@ -43,25 +43,25 @@ import { VerifyAgent } from "./verify/verify-agent.ts";
 
 /** How long clients wait at a start for the replicas that the node held to get their roles. */
 const ROLES_WAIT_MS = 10_000;
-/** How long a node is not ready for replicas that are not back: a leader that is gone must not hold up a restart. */
+/** How long readiness waits for the node's replicas to recover. The wait is limited so that a dead leader cannot block a restart. */
 const REPLICAS_WAIT_MS = 20_000;
 
 /** The manager waits up to 3 s for heartbeats before it answers a step of a restore. */
 const RESTORE_STEP_TIMEOUT_MS = 5000;
 
-/** What shows that this process belongs to the cluster. */
+/** The credentials with which this process proves that it belongs to the cluster. */
 interface MemberProof {
   readonly secret: SecretSource;
   readonly tls: InnerTls | undefined;
 }
 
-/** What every node has and does, with or without a cluster. */
+/** The services that a Member gets from its node. They exist on standalone nodes too. */
 export interface MemberHost {
   readonly clock: Clock;
   readonly log: Logger;
   readonly metrics: Metrics;
   readonly programVersion: string;
-  /** Ends a start that is under way. */
+  /** Aborts the node's startup. */
   readonly signal: AbortSignal | undefined;
   readonly wait: { readonly isDone: boolean; until<T>(what: string | (() => string), work: Promise<T>): Promise<T> };
   /** Starts a part. The node stops its parts in the opposite order. */
@@ -74,7 +74,7 @@ export interface MemberHost {
   readonly createCalls: (plane: DataPlane, topology: TopologySource, self: NodeId) => Calls;
   readonly createServer: (what: { plane: DataPlane; source: TopologySource; calls: Calls }) => ClientServer;
   readonly describe: (id: NodeId) => TopologyNode;
-  /** Says whether the node's pulse names it. */
+  /** Sets whether the reply to the liveness probe (`GET /pulse`) names this node. */
   readonly showPeering: (isPeering: boolean) => void;
   readonly plane: () => DataPlane | undefined;
   readonly server: () => ClientServer | undefined;
@@ -137,7 +137,7 @@ export class Member {
     await this.#startPeering({ plane, agent, proof: { secret, tls }, cluster, self: directory.identity.node });
   }
 
-  /** What other processes of the cluster are shown and known by; undefined: they are spoken to in the open. */
+  /** Loads the certificates for internal TLS. Returns undefined if internal TLS is off. */
   async #startTls(): Promise<InnerTls | undefined> {
     const { innerTlsDir, managers } = this.#options;
     const [scheme, when] = innerTlsDir === "" ? ["http://", "without"] : ["https://", "with"];
@@ -197,10 +197,11 @@ export class Member {
     server.useUserStore(users.store);
     const set = server.config.set.bind(server.config);
     await this.#node.run(new LiveOptions(this.#options, { source: agent, set, log: this.#node.log }));
-    // Not before: a copy of a living node's data would take that node's links from it.
+    // Wait for admission before opening peer links. Otherwise a node started on a copy of a live node's data would take over that
+    // node's links.
     await this.#node.wait.until("a manager to register it", agent.admitted);
     await this.#node.wait.until("a topology from the managers", topologyOf(agent));
-    // What a lost or older topology.json did not name is here all the same.
+    // Open the stored replicas that recovery skipped because topology.json was missing or outdated.
     plane.replicas.openKnown();
     const held = new HeldReplicas({ clock: this.#node.clock, host: plane.replicas, peering });
     await this.#node.run(calls);
@@ -308,7 +309,10 @@ export class Member {
     return agent;
   }
 
-  /** A manager that has registered this start must not find the node gone, so the pulse comes first. */
+  /**
+   * Enables the liveness probe, and then starts the agent. In the other order, a manager could register this process and then
+   * find it dead.
+   */
   #register(agent: ManagerAgent): Promise<void> {
     this.#node.showPeering(true);
     return this.#node.run(agent);

@@ -27,7 +27,10 @@ export function nameOf(options: NodeOptions): string {
   return options.name === "" ? hostname() : options.name;
 }
 
-/** An address that is listened on is what others can reach; a wildcard is none. */
+/**
+ * Returns `announceHost` if set, and otherwise the listen address. Others cannot dial a wildcard address, so the hostname
+ * replaces it.
+ */
 function announcedHost({ announceHost, host }: NodeOptions): string {
   if (announceHost !== "") return announceHost;
   return isWildcard(host) ? hostname() : host;

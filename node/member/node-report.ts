@@ -33,23 +33,26 @@ import { ThreadLoad } from "./thread-load.ts";
 /** A learner is not in sync while it has more entries than this to execute: a hand-over would have to wait for them. */
 const LEARNER_LAG_ENTRIES = 20_000;
 
-/** A follower may take over if it was in sync at most so long before its leader was last heard. */
+/** A follower may take over if it was in sync within this time before its leader was last heard from. */
 const ORPHAN_LAG_MS = 2000;
 
-/** A returning leader sets writes aside slot by slot. They are reported as one once the count has stood for so long. */
+/**
+ * A returning leader saves its lost writes slot by slot. They are reported as one loss, once the count has been stable for this
+ * long.
+ */
 const LOST_SETTLE_MS = 2000;
 
-/** The parts of the node, each undefined until it is there. */
+/** The parts of the node that a report reads. A getter returns undefined until its part has been created. */
 export interface ReportSources {
   readonly clock: Clock;
   readonly plane: () => DataPlane | undefined;
   readonly peering: () => Peering | undefined;
   readonly server: () => ClientServer | undefined;
   readonly quotas?: () => Quotas | undefined;
-  /** Absent: nobody else reads the slots' rates. */
+  /** The slots' command rates, if they are shared with other readers. If absent, the reporter creates its own. */
   readonly loads?: SlotLoads;
   readonly featureLevel: () => number;
-  /** The one whose epoch the heartbeat names. Absent: no table has ordered keys. */
+  /** Returns the topology whose epoch the heartbeat names. If absent, no table is taken to have ordered keys. */
   readonly topology?: () => Topology | undefined;
   readonly isReady: () => boolean;
   /** Bytes that the data directory takes. */
@@ -64,7 +67,7 @@ export interface ReportSources {
 
 export class NodeReporter implements NodeReport {
   readonly #sources: ReportSources;
-  /** Since when each peer has no link. */
+  /** For each peer without a link, the time at which that was first noticed. */
   readonly #silentSince = new Map<NodeId, number>();
   readonly #loads: SlotLoads;
   readonly #executed = new CommandRate();
@@ -88,14 +91,14 @@ export class NodeReporter implements NodeReport {
     const { consensus, follower } = this.#sources.peering()?.replication ?? {};
     for (const log of plane.replicas.all()) {
       const { replica, role, term, last, shard } = log;
-      // A replica that is being dropped has no id any more, and the manager would refuse the whole report.
+      // Skip a replica that is being dropped. Its id is 0, which would make the manager refuse the whole report.
       if (replica === 0) continue;
       const isCurrent = role === "leader" || follower?.isCurrent(log);
       const shown = isCurrent
         ? REPLICA_IN_SYNC
         : this.#stateOf(follower?.statusOf(log) ?? consensus?.formerStatusOf(log));
-      // A leader begins its log with an entry without commands (ReplicaLog.begin). While that is all, it reports an empty
-      // log, so that the manager knows that a follower which never connected lacks nothing.
+      // A leader begins its log with a no-op (ReplicaLog.begin). While that is the only entry, report index 0.
+      // The manager then knows that even a follower that never connected lacks no data.
       const isUnwritten = last.index === 1 && shard.isServing && shard.recordCount === 0;
       const elected = consensus?.standingOf(shard);
       if (elected === undefined) yield [replica, term, isUnwritten ? 0 : last.index, shown];
@@ -112,7 +115,8 @@ export class NodeReporter implements NodeReport {
     }
     if (state === "copying") return REPLICA_COPYING;
     const heardMs = this.#sources.peering()?.replication.grants.heardMs(leader) ?? Number.POSITIVE_INFINITY;
-    // A node that answers and does not lead makes no entries that this replica could lack.
+    // From `unledSinceMs` on, the leader's node answered but did not lead.
+    // It wrote no entries then, so that time does not count as lag.
     const mayTakeOver =
       wholeMs >= Math.min(heardMs, unledSinceMs ?? heardMs) - ORPHAN_LAG_MS &&
       this.#sources.featureLevel() >= FAILOVER_LEVEL;
@@ -172,7 +176,7 @@ export class NodeReporter implements NodeReport {
       executedPerSecond: this.#executed.measure(countExecuted(data, server()), clock.monotonicMs()),
       connectedClients: server()?.clients.count ?? 0,
       memoryBytes: measureMemory().rss,
-      // A share of the machine's memory need not be whole bytes, and a manager would refuse the heartbeat.
+      // Round the limit down. A share of the machine's memory can be fractional, and a manager would then refuse the heartbeat.
       ...(limitBytes && { memory: { usedBytes: measureAnonymousBytes(), limitBytes: Math.floor(limitBytes) } }),
       diskBytes: this.#sources.diskBytes(),
       roomBytes: data?.room.roomBytes,

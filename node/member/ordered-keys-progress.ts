@@ -8,7 +8,7 @@ export interface ReplicaIndex {
   readonly replica: ReplicaId;
   readonly keyCount: number;
   readonly isComplete: boolean;
-  /** From 0 to 1. */
+  /** The share of the ordered index that has been built, from 0 to 1. */
   readonly builtShare: number;
 }
 

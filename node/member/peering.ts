@@ -1,8 +1,8 @@
 /**
- * All that a node has to do with other nodes, put together: links in both directions, forwarding, replication, roles
- * and grants.
+ * Assembles a node's communication with other nodes: links in both directions, forwarding, replication, roles and lease votes.
  *
- * Order: `start` listens, dials and follows the topology; the replicas must be recovered and the calls started before it.
+ * `start` listens, dials the peers and follows the topology. Before that, the replicas must be recovered and `calls` must be
+ * started.
  */
 
 import type { SecretSource } from "../base/auth/cluster-secret.ts";
@@ -24,7 +24,7 @@ import { Freshness } from "../replication/streams/freshness.ts";
 import type { FollowerLag } from "../replication/streams/leader.ts";
 import { ALL_TABLES } from "../wire/replication/archive.ts";
 
-/** How often a node that starts looks whether its peers have greeted it. */
+/** How often a starting node checks whether its peers have sent their state on the bus. */
 const GREETING_LOOK_MS = 5;
 
 export interface PeeringOptions {
@@ -32,16 +32,16 @@ export interface PeeringOptions {
   /** Address and port to listen on for peers; 0: any free port. */
   readonly host: string;
   readonly port: number;
-  /** The cluster's secret: who does not know it gets no link. */
+  /** The cluster secret. A peer must know it to open a link. */
   readonly secret: string | SecretSource;
   readonly limits?: PeerLinkLimits;
 }
 
 export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles" | "onSkipped"> {
   readonly calls: Pick<Calls, "asker" | "answerer" | "held" | "followerReads" | "bus" | "noteRoles" | "turn">;
-  /** What peers are shown and known by; undefined: plain TCP. */
+  /** The certificate to present to peers, and the CA to verify them with. If undefined, links use plain TCP. */
   readonly tls?: TlsSource | undefined;
-  /** Without it, a silent peer never counts as busy. */
+  /** Checks whether a silent peer is only busy. Without this probe, a silent peer never counts as busy. */
   readonly probeStall?: StallProbe;
 }
 
@@ -82,7 +82,7 @@ export class Peering implements Service {
     this.#pool = new PeerPool(linkOptions, {
       ...shared,
       random,
-      // What sessions forward in this turn goes out together once all sockets of the turn were read.
+      // The commands that are forwarded in a turn are sent together, after all of the turn's sockets have been read.
       atTurnEnd: setImmediate,
       handlers: {
         ...asker.handlers,
@@ -102,7 +102,8 @@ export class Peering implements Service {
       {
         ...shared,
         isRetired: (node) => source.current()?.nodes.get(node)?.state === "retired",
-        // Answers and entries are given to the links at the end of the turn, all in one go: this is that end.
+        // Replies and log entries reach these links in one batch at the end of the turn, so a microtask is late enough to send
+        // them together.
         atTurnEnd: queueMicrotask,
         handlers: { ...answerer.handlers, ...accepted.handlers, ...bus.accepted.handlers },
         listeners: [answerer, ...accepted.listeners, bus.accepted, dialBack],
@@ -111,7 +112,7 @@ export class Peering implements Service {
     deps.calls.turn.isLinkBehind = () => this.#server.hasBulkWaiting;
   }
 
-  /** The port that peers are listened for on. */
+  /** The port on which this node listens for peers. */
   get port(): number {
     return this.#server.port;
   }
@@ -143,14 +144,14 @@ export class Peering implements Service {
   }
 
   /**
-   * Resolves when the replicas here have the roles of the newest topology; not waited for are leaders that others keep
-   * from leading for longer than they are asked.
+   * Resolves when the local replicas have the roles of the newest topology.
+   * A new leader that other replicas keep from leading is awaited only until its deadline for their answers.
    */
   settled(): Promise<void> {
     return this.replication.roles.settled();
   }
 
-  /** Resolves when each peer that can be reached has sent its state on the bus, or would be missed by now. */
+  /** Resolves when each reachable peer has sent its state on the bus, or after the failure detection time. */
   async greeted(): Promise<void> {
     const { clock, calls } = this.#deps;
     const isAwaited = ({ node, wasTried }: PeerStatus) => !wasTried || calls.bus.awaitsGreeting(node);
@@ -159,7 +160,7 @@ export class Peering implements Service {
     }
   }
 
-  /** How each other node is reached. */
+  /** Returns the status of the link to each other node. */
   peers(): readonly PeerStatus[] {
     return this.#pool.status();
   }
@@ -174,7 +175,7 @@ export class Peering implements Service {
     return this.replication.leader;
   }
 
-  /** Every replica here that follows. */
+  /** Returns the status of each follower replica on this node. */
   following(): readonly FollowingStatus[] {
     return this.replication.follower.statuses();
   }
@@ -188,7 +189,10 @@ export class Peering implements Service {
     return this.#deps.source.current()?.leases?.detectionMs ?? DEFAULT_DETECTION_MS;
   }
 
-  /** Forwarding and elections count rounds without an answer, which must not include rounds without a request. */
+  /**
+   * Resets a peer's count of silent heartbeat rounds when no request was sent to it.
+   * Forwarding and elections use that count, which must include only unanswered requests.
+   */
   #endSilence(node: NodeId): void {
     const link = this.#pool.link(node);
     if (link !== undefined) this.#deps.calls.asker.noteHeard(link);

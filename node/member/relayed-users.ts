@@ -29,12 +29,12 @@ interface Queue {
   length: number;
 }
 
-/** Above the second for which a manager waits for the other nodes. */
+/** Longer than the one second that a manager waits for the other nodes to confirm a change. */
 const CALL_TIMEOUT_MS = 2000;
 const RETRY_MS = 100;
-/** The manager has decided, and its message is meant for the client. */
+/** Refusals that are final. The manager's message is passed on to the client. */
 const FINAL_CODES: readonly string[] = ["UserRefused", "NotFound", "NotSupported", "BadRequest"];
-/** The manager has changed nothing, and may accept the change in a moment. */
+/** Refusals that are retried. The manager has changed nothing, and may accept the change in a moment. */
 const DEFERRED_CODES: readonly string[] = ["TooManyChanges", "ManagerSettling"];
 const SECONDS = USER_CHANGE_TIMEOUT_MS / 1000;
 
@@ -60,7 +60,10 @@ export class RelayedUsers implements Service {
     this.#stopping.abort();
   }
 
-  /** The manager answers a change once all nodes have reported its epoch. */
+  /**
+   * Sends a heartbeat at once if any table's users have changed. The manager answers a change only when all nodes have reported
+   * its epoch.
+   */
   #confirmUsers(): void {
     const { agent } = this.#deps;
     const before = this.#lists;

@@ -16,20 +16,23 @@ import type { SlotReplica } from "../shard/replica/slot-replica.ts";
 
 export const STEP_REPLICAS = 512;
 
-/** The slots of one table that this node leads. Learners are left out of the lag, because a move is no fault. */
+/**
+ * Totals for the slots of one table that this node leads. The lag excludes learners, because they are expected to lag during a
+ * move.
+ */
 export class LedSlots {
   slotCount = 0;
   keyCount = 0;
   sizeBytes = 0;
-  /** What the slowest follower of each slot lacks, added up. */
+  /** The number of entries that each slot's slowest follower lacks, summed over the slots. */
   lagEntries = 0;
-  /** The longest time that a follower has lacked an entry. See LagMarks: it is as exact as censuses are frequent. */
+  /** The longest time that a follower has lacked an entry. Its precision is the interval between censuses (see LagMarks). */
   lagMs = 0;
   outOfSyncFollowers = 0;
   uncommittedEntries = 0;
   /** The age of the oldest uncommitted entry. */
   commitLagMs = 0;
-  /** Slots that should have an ordered index, and those of them in which it is not complete. */
+  /** `orderedSlots` counts the slots that should have an ordered index. `unindexedSlots` counts those whose index is incomplete. */
   orderedSlots = 0;
   unindexedSlots = 0;
 
@@ -78,7 +81,7 @@ export interface SlotCensusDeps {
 
 export class SlotCensus {
   readonly #deps: SlotCensusDeps;
-  /** Only followers that lagged at the last census. */
+  /** The lag history of each follower that lagged at the last census. */
   readonly #marks = new WeakMap<FollowerTrack, LagMarks>();
 
   constructor(deps: SlotCensusDeps) {

@@ -12,7 +12,10 @@ export class SlotLoads {
   #measuredMs = Number.NEGATIVE_INFINITY;
   #reported: readonly ReplicaId[] = [];
 
-  /** Undefined where nothing is due. A change of leaders is reported at once, or the manager would take their slots for empty. */
+  /**
+   * Returns the slot loads for a heartbeat, or undefined if no report is due.
+   * A change in the set of led slots is reported at once. Otherwise the manager would treat a new leader's slot as empty.
+   */
   report(replicas: readonly SlotReplica[], nowMs: number, isFull: boolean): HeartbeatRequest["slotLoads"] {
     const led = replicas.filter(({ role }) => role === "leader");
     const isSame = led.length === this.#reported.length && led.every(({ replica }, i) => replica === this.#reported[i]);

@@ -1,7 +1,7 @@
 /**
  * Estimates the share of the command thread that each slot takes on its leader (docs/decisions/0065-leaders-by-load.md). Pure.
- * Commands that may be expensive are timed for their slot. Small ones are only counted, because timing would make them dearer.
- * They share the rest of their table's time equally with the commands that this node forwards or replays.
+ * Commands that may be expensive are timed for their slot. Small commands are only counted, because timing would slow them down.
+ * The untimed rest of a table's time is divided equally among the commands that this node executes, forwards or replays.
  */
 
 import type { TableId } from "../meta/ids.ts";
@@ -10,7 +10,7 @@ import { MAX_LED_SHARES, type ThreadReport } from "../meta/reports/thread-report
 const PERIOD_MS = 5000;
 /** The most that a small command is charged. It keeps a table's background work from being blamed on a few commands. */
 const MAX_SMALL_COMMAND_MS = 1;
-/** A smaller share counts only in the total. */
+/** A slot with a smaller share of the thread is not listed, and counts only in the total. */
 const MIN_LISTED_PERCENT = 0.1;
 
 /** A replica's work. The counters only grow. */
@@ -21,7 +21,7 @@ export interface ReplicaWork {
   readonly isLeader: boolean;
   readonly commandsPerSecond: number;
   readonly timedMs: number;
-  /** The last log entry that it has executed. */
+  /** The index of the last log entry that the replica has executed. */
   readonly index: number;
 }
 

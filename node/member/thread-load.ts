@@ -8,7 +8,7 @@ const AVERAGE_MS = 60_000;
 /** The tables' shares are measured over one to two times this span. */
 const SHARE_SPAN_MS = 5000;
 
-/** The durations count from the node's start. */
+/** A reading of the command thread's counters. The durations are totals since the node started. */
 export interface ThreadSample {
   readonly nowMs: number;
   /** The time in which the thread was not waiting for work. */
@@ -20,7 +20,7 @@ export interface ThreadSample {
 export class ThreadLoad {
   #share = 0;
   #last: ThreadSample | undefined;
-  /** Shares are measured since `from`. `next` replaces it once that is a span old. */
+  /** The tables' shares are measured since the sample `from`. When the sample `next` is SHARE_SPAN_MS old, it becomes `from`. */
   #window: { readonly from: ThreadSample; readonly next: ThreadSample } | undefined;
 
   report(sample: ThreadSample): ThreadReport {

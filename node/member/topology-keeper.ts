@@ -1,6 +1,6 @@
 /**
- * Writes the newest topology to the data directory, again and again until that succeeds, and says which one is there.
- * Of those that come while one is being written, only the last is written next.
+ * Writes the newest topology to the data directory, retries until that succeeds, and tracks which topology is on disk.
+ * If several topologies arrive during a write, only the last is written next.
  */
 
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
@@ -11,16 +11,16 @@ import type { Topology } from "../meta/topology/topology.ts";
 export interface TopologyKeeperDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Durable when it resolves. */
+  /** Writes a topology, and resolves when it is durable. */
   readonly write: (topology: Topology) => Promise<void>;
-  /** Once it aborts, a write that fails is given up. */
+  /** After this signal aborts, a failed write is not retried. */
   readonly signal: AbortSignal;
 }
 
 const RETRY: BackoffOptions = { initialMs: 100, maxMs: 2000 };
 
 export class TopologyKeeper {
-  /** What the next start would find. */
+  /** The topology that is on disk, which a restart would read. */
   kept: Topology | undefined;
   readonly #deps: TopologyKeeperDeps;
   readonly #listeners = new Set<() => void>();

@@ -15,7 +15,7 @@ import type { Outcome, SlotExecutor } from "../shard/executor.ts";
 const DEL = commandNamed("del");
 
 export interface Deletion {
-  /** The keys that were deleted. */
+  /** The number of keys that were deleted. */
   readonly count: number;
   readonly outcome: Outcome;
   /** Keys that have lost their expiry since they were chosen. If there are any, nothing was deleted. */
@@ -40,7 +40,7 @@ export class EvictionCommand {
     };
   }
 
-  /** @param keys one character a byte. */
+  /** Deletes `keys`, which are latin1 strings with one character per byte. */
   run(slot: SlotExecutor, database: number, keys: readonly string[]): Deletion {
     const argv = Argv.join(["DEL", ...keys].map((key) => Buffer.from(key, "latin1")));
     argv.database = database;
@@ -51,7 +51,10 @@ export class EvictionCommand {
     return { outcome, count: outcome === "done" ? headerNumber(this.#reply.buf, 0) : 0, spared: this.#spared };
   }
 
-  /** The replay deletes all keys of the entry, so this deletes all or none. */
+  /**
+   * Deletes the keys, unless one of them has lost its expiry. It must delete all or none, because a replay of the logged DEL
+   * deletes all.
+   */
   #deleteVolatile(context: DataContext): void {
     const { argv, tx, reply } = context;
     const value = this.#value;

@@ -21,15 +21,15 @@ import { type SearchOwner, VictimSearch } from "./victim-search.ts";
 /** Victims are chosen again after this time, since other keys may be colder by then. */
 const SAMPLE_LIFE_MS = 1000;
 const BATCH_KEYS = 64;
-/** Keys of one log entry, but for the last one. It keeps the entry far below a long write. */
+/** A DEL entry gets no more keys once they total this size. That keeps it far below the size of a long write. */
 const ENTRY_KEY_BYTES = 64 * 1024;
-/** Samples in a row without a victim, after which it pauses until the next tick. */
+/** After this many samples in a row without a victim, the evictor pauses until the next tick. */
 const MAX_FRUITLESS_SAMPLES = 4;
-/** After failing for this long, writers are refused rather than kept waiting. */
+/** Once eviction has been failing for this long, writes are refused rather than kept waiting. */
 const STUCK_MS = 2000;
-/** The same for a search that goes on, but has found no key yet. */
+/** Writes are also refused once a search for victims has run for this long without finding a key. */
 const SEARCH_STUCK_MS = 10_000;
-/** After this long without an eviction that was due, the other nodes stop waiting for this one. */
+/** If an eviction is overdue by this long, the other nodes stop waiting for this node. */
 const LATE_MS = 2000;
 
 export interface EvictorOwner extends SearchOwner {
@@ -50,11 +50,14 @@ export class Evictor {
   #wantsSample = false;
   #failingSinceMs: number | undefined;
   #isStuck = false;
-  /** Since when an eviction has been due, and none has happened. */
+  /** The time at which an eviction became due. It is cleared when a key is evicted. */
   #dueSinceMs: number | undefined;
-  /** It stays set until the next eviction, so that writers wait only once for a node that is held up. */
+  /**
+   * Whether an eviction has been overdue for LATE_MS. It stays set until the next eviction, so that writers wait only once for a
+   * stalled node.
+   */
   #isLate = false;
-  /** The evictable and the evicted keys at the last tick. The sum grows with each new key. */
+  /** The number of evictable keys plus evicted keys at the last tick. The growth of this sum is the number of new keys. */
   #seenKeyCount = 0;
 
   constructor(ranking: KeyRanking, owner: EvictorOwner, world: QuotaWorld) {
@@ -76,19 +79,25 @@ export class Evictor {
     return this.#isLate ? WARMEST_STEP : this.coldness;
   }
 
-  /** Whether this node has keys that may be evicted, and is able to. */
+  /** Whether this node has evictable keys, and its eviction is not stuck. */
   canEvict(): boolean {
     return !this.#isStuck && this.#search.hasKeys();
   }
 
-  /** The table is above its limit, and this node can evict. It may be called in the middle of a command. */
+  /**
+   * Starts evicting if that is due. Call it when the table is above its limit and this node can evict.
+   * It is safe to call during a command.
+   */
   wake(): void {
     if (this.#running !== undefined || this.#isStopped) return;
     const isDue = this.#owner.ledger.excessBytes > 0 || this.coldness === 0;
     if (this.#wantsSample || (isDue && this.#failingSinceMs === undefined)) this.#start();
   }
 
-  /** @param isNearLimit the table is about to need victims, so the other nodes need to know how cold this one's are. */
+  /**
+   * @param isNearLimit whether the table will soon need victims. The node then samples ahead, so that it can report their
+   * coldness.
+   */
   tick(nowMs: number, isNearLimit: boolean): void {
     const { ledger, onColdness } = this.#owner;
     this.#noteNewKeys(nowMs);
@@ -116,7 +125,8 @@ export class Evictor {
   #start(): void {
     this.#running = this.#run()
       .catch((error: unknown) => {
-        // The database is closed for a while after a full disk, and the store reports damage by itself.
+        // Operating errors are not fatal here. The database is closed for a while after a full disk, and the store reports damage
+        // itself.
         if (error instanceof OperatingError) this.#noteFailure();
         else this.#world.fatal(error);
       })
@@ -150,7 +160,7 @@ export class Evictor {
     return this.#isStopped || this.#world.calls.scripting.holds.find(this.#owner.table) !== undefined;
   }
 
-  /** Having no keys is no failure, and a lock ends by itself. */
+  /** Notes that eviction is failing. Having no evictable keys does not count, and neither does a key lock, which is temporary. */
   #noteFailure(): void {
     if (this.canEvict() && !this.#world.shards.changes.locks.isAny) {
       this.#failingSinceMs ??= this.#world.clock.monotonicMs();
@@ -166,7 +176,7 @@ export class Evictor {
     if (newCount > 0 && keyCount > 0) sketch.noteEvictable(newCount, keyCount, nowMs);
   }
 
-  /** False where no slot here has a key that may be evicted. */
+  /** Searches for new victims. Returns false if no slot led here has an evictable key. */
   async #sample(): Promise<boolean> {
     const hasKeys = await this.#search.run(this.#pace);
     this.#sampledMs = this.#world.clock.monotonicMs();
@@ -175,7 +185,7 @@ export class Evictor {
     return hasKeys;
   }
 
-  /** Answers how many keys it has evicted. */
+  /** Evicts one batch of victims, and returns the number of evicted keys. */
   async #evictBatch(): Promise<number> {
     const { ledger, counts } = this.#owner;
     assert(ledger.isSurelyOver, "keys are evicted only while verified sizes exceed the limit");
@@ -187,7 +197,7 @@ export class Evictor {
     return counts.evictedKeys - before;
   }
 
-  /** Tries one log entry for victims of one slot and database. Answers the victims that are left to try. */
+  /** Tries to delete victims of one slot and database with one log entry. Returns the victims that are left to try. */
   async #delete(group: readonly Victim[]): Promise<readonly Victim[]> {
     const { shards, calls } = this.#world;
     const { table, counts } = this.#owner;

@@ -1,4 +1,7 @@
-/** What an eviction policy makes of a table's keys on one node: which may go, in which order, and what it remembers of their use. */
+/**
+ * Applies an eviction policy to a table's keys on one node. It defines which keys may be evicted and in which order, and tracks
+ * their use.
+ */
 
 import type { Prng } from "../base/prng.ts";
 import { saltOf } from "../engine/format/keyspace-salt.ts";
@@ -9,11 +12,13 @@ import { RecencySketch } from "./core/recency-sketch.ts";
 import type { UseSketch } from "./core/use-sketch.ts";
 import type { Candidate, Victim } from "./core/victim-pool.ts";
 
-/** Smaller differences in the time to live mean nothing between nodes. */
+/** Added to every TTL, so that smaller differences do not matter when nodes compare their keys. */
 const LEAST_TTL_MS = 100;
 /**
- * Differences of coldness that count as chance, in the steps of `coldnessStep`. Idle times and times to live may differ by 30 %.
- * One use and two uses differ by more than the second figure. The lottery of the random policies scatters widely.
+ * The differences of coldness that count as noise, in the steps of `coldnessStep`.
+ * - `time` lets idle times and TTLs differ by 30 %.
+ * - `frequency` is less than the difference between one use and two uses.
+ * - `random` is large, because the random policies draw a coldness that varies widely.
  */
 const TOLERANCE_STEPS = { time: 6, frequency: 8, random: 64 };
 
@@ -24,7 +29,7 @@ export interface RankingNode {
   readonly keyCount: number;
 }
 
-/** What a sketch knows a key by. */
+/** Returns the hash under which a sketch tracks a key of the given database. */
 export function useHashOf(keyHash: number, database: number): number {
   return (keyHash ^ saltOf(database)) >>> 0;
 }
@@ -61,7 +66,7 @@ export class KeyRanking {
   coldnessOf(rank: number, node: RankingNode): number {
     if (this.sketch !== undefined) return this.sketch.coldnessOf(rank, node.nowMs);
     if (this.among === "soonest") return 1 / (LEAST_TTL_MS + Math.max(0, rank - node.wallMs));
-    // A lottery that each node wins in proportion to its keys.
+    // Random policies draw the coldness, so that a node's chance of being the coldest is proportional to its key count.
     return node.keyCount / -Math.log(Math.max(Number.EPSILON, this.#random.nextFloat()));
   }
 }

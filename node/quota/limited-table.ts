@@ -1,4 +1,7 @@
-/** One table with a quota on this node: its two limits behind the ports of the calls and the slots, and its counters. */
+/**
+ * Enforces one table's quota on this node, and keeps its counters. Calls and slots reach the size and rate limits through
+ * TableLimits and SlotQuota.
+ */
 
 import type { Argv } from "../base/argv.ts";
 import { type HashKey, hash32 } from "../base/bytes/hash.ts";
@@ -18,9 +21,9 @@ import { type QuotaWorld, spaceOf } from "./quota-world.ts";
 import { SizeLimit } from "./size-limit.ts";
 import { Throttle } from "./throttle.ts";
 
-/** Only a restore sees it, so it need not be Redis's text. */
+/** Only a restore gets this error, so it need not match Redis's OOM text. */
 const FULL_IN_RESTORE = "OOM the table has reached quota.maxBytes, and a restore never evicts keys: raise the quota";
-/** In a command with more keys, only these count as used. Hashing a million would stall the thread. */
+/** At most this many keys of one command are recorded as used. Hashing a million keys would stall the thread. */
 const MAX_USED_KEYS = 4096;
 const NO_SIZES = { flags: { wantsSizes: false, canEvict: false }, sizes: [], coldness: 0 };
 const NO_OPS = { opCount: 0, waiting: 0, debtMs: 0 };
@@ -34,11 +37,11 @@ export class LimitedTable implements TableLimits, SlotQuota {
   hasDeclaredRestore = false;
   readonly reportSoon: () => void;
   readonly #world: QuotaWorld;
-  /** The last count of evictions that each peer has reported, and what they have added up to here. */
+  /** The eviction count that each peer last reported. `#otherEvictedKeys` adds up the increases. */
   readonly #peerEvictions = new Map<NodeId, number>();
   #otherEvictedKeys = 0;
   #reportedEvictedKeys = 0;
-  /** What was read here after READONLY, by the leader that must hear of it. */
+  /** The hashes of keys that READONLY clients have read from followers here, by the leader to which they must be reported. */
   #followerReads = new Map<NodeId, Set<number>>();
   #stopping: Promise<unknown> = Promise.resolve();
   /** The time of the last tick, which is exact enough for the sketches. */
@@ -82,7 +85,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
     );
   }
 
-  /** For the managers. */
+  /** The quota's state, as reported to the managers. */
   get status(): QuotaReport {
     return {
       table: this.view.id,
@@ -93,7 +96,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
     };
   }
 
-  /** Follows the table's view. */
+  /** Applies the current quota from `view`. */
   configure(): void {
     const { maxBytes, maxOpsPerSecond } = this.view.quota ?? {};
     const { clock } = this.#world;
@@ -110,7 +113,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
     this.size ??= new SizeLimit(this, this.#world);
     this.size.configure(maxBytes, this.view.isRestoring || this.view.isReadOnly ? "noeviction" : this.policy);
     this.size.tick(clock.monotonicMs());
-    // The routes get the new topology right after the tables.
+    // Count the leaders in a microtask, because the routes get a new topology only after the tables do.
     queueMicrotask(() => this.#countLeaders());
   }
 
@@ -119,7 +122,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
     return table?.leaders(this.view.id).filter((node) => node !== self) ?? [];
   }
 
-  /** @param sketchBytes what it may take to remember the use of keys. */
+  /** @param sketchBytes the memory limit for this table's sketch of key use. */
   tick(nowMs: number, sketchBytes: number): void {
     const { size } = this;
     this.#nowMs = nowMs;
@@ -130,7 +133,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
     size.evictor?.ranking.sketch?.fit(size.ledKeyCount, sketchBytes);
   }
 
-  /** CONFIG RESETSTAT. The metrics go on. */
+  /** Resets `evictedKeys` for CONFIG RESETSTAT. The counters behind the metrics are not reset. */
   resetStatistics(): void {
     this.#otherEvictedKeys = -this.counts.evictedKeys;
   }
@@ -191,7 +194,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
     this.throttle?.spend(count);
   }
 
-  /** For all other nodes. */
+  /** Returns the next report to broadcast to all other nodes, and marks its contents as reported. */
   takeReport(): QuotaMessage {
     const { evictedKeys } = this.counts;
     this.#reportedEvictedKeys = evictedKeys;
@@ -199,7 +202,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
     return { table: this.view.id, evictedKeys, readKeys: [], ...limits };
   }
 
-  /** For single leaders. Nothing else in such a message counts. */
+  /** Returns a message for each leader whose keys were read on this node. The receiver uses only the field `readKeys`. */
   takeFollowerReads(): ReadonlyMap<NodeId, QuotaMessage> | undefined {
     const reads = this.#followerReads;
     if (reads.size === 0) return undefined;
@@ -214,7 +217,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
       for (const hash of message.readKeys) this.size?.evictor?.ranking.sketch?.touch(hash, this.#nowMs);
       return;
     }
-    // A lower count is that of a peer that has restarted.
+    // If the count has dropped, the peer has restarted and counts from 0 again.
     const before = this.#peerEvictions.get(from) ?? 0;
     this.#otherEvictedKeys += message.evictedKeys - (message.evictedKeys < before ? 0 : before);
     this.#peerEvictions.set(from, message.evictedKeys);

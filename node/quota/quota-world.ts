@@ -1,4 +1,4 @@
-/** What the quotas of a node work with. */
+/** The dependencies of a node's quota code. */
 
 import type { Clock } from "../base/clock.ts";
 import type { Prng } from "../base/prng.ts";
@@ -12,7 +12,7 @@ import type { SlotShard } from "../shard/slot-shard.ts";
 export interface QuotaWorld {
   readonly clock: Clock;
   readonly calls: Calls;
-  /** Their data must be in `engine`. */
+  /** The node's slots. Their data must be stored in `engine`. */
   readonly shards: Shards;
   readonly engine: Engine;
   readonly random: Prng;

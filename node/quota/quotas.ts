@@ -1,6 +1,6 @@
 /**
- * The quotas of a node's tables: it follows the topology, exchanges reports with the other nodes, and has the sizes of replicas
- * verified. No manager takes part. Without a quota it has no timer and sends nothing.
+ * Enforces the quotas of a node's tables. It follows the topology, exchanges reports with the other nodes, and verifies the sizes
+ * of replicas. No manager takes part. If no table has a quota, it runs no timer and sends nothing.
  */
 
 import { every, type Timer } from "../base/clock.ts";
@@ -16,13 +16,13 @@ import { LimitedTable } from "./limited-table.ts";
 import { type QuotaWorld, spaceOf } from "./quota-world.ts";
 
 const TICK_MS = 100;
-/** Writers wait so long for a leader that does not confirm a report. */
+/** The longest time that writers wait for another leader to confirm a size report. */
 const CONFIRM_MS = 500;
-/** Between two searches for replicas whose size is not verified. */
+/** The pause between two searches for replicas with an unverified size. */
 const VERIFY_PAUSE_MS = { usual: 1000, afterFailure: 60_000 };
 
 export interface QuotasOptions {
-  /** What all tables together may take to remember the use of their keys. */
+  /** The memory limit for the sketches of key use, across all tables. */
   readonly sketchBytes: number;
 }
 
@@ -41,7 +41,7 @@ export class Quotas implements Service {
   #verifyAtMs = 0;
   #stopping: Promise<unknown> = Promise.resolve();
 
-  /** It must be made before the node has links. */
+  /** Construct this before the node opens its peer links. */
   constructor(options: QuotasOptions, world: QuotaWorld) {
     this.#options = options;
     this.#world = world;
@@ -131,7 +131,10 @@ export class Quotas implements Service {
     for (const table of tables) this.#confirm(table);
   }
 
-  /** The bus keeps its order, so the answer to an empty question confirms the report before it. */
+  /**
+   * Asks the other leaders to confirm the last report. The bus delivers in order, so the reply to an empty request proves that
+   * the report arrived.
+   */
   #confirm(table: LimitedTable): void {
     const { size } = table;
     const sizeBytes = size?.ledger.unconfirmedBytes ?? 0;
@@ -147,7 +150,10 @@ export class Quotas implements Service {
     });
   }
 
-  /** One replica at a time. Answers the pause before the next search, which tries again what has failed. */
+  /**
+   * Verifies the unverified replica sizes, one at a time. Returns the pause in milliseconds before the next pass, which retries
+   * any failures.
+   */
   async #verifySizes(): Promise<number> {
     const { shards, engine, fatal } = this.#world;
     const { signal } = this.#stopped;
@@ -156,7 +162,7 @@ export class Quotas implements Service {
     const pace = new Pace(engine.account, "check");
     let pauseMs = VERIFY_PAUSE_MS.usual;
     const due = sized.flatMap(({ view }) => [...shards.ofTable(view.id)].filter(isDue));
-    // Eviction waits for the leaders' counts.
+    // Verify leaders first, because eviction waits for their verified sizes.
     for (const shard of due.sort((one, other) => Number(other.isLeading) - Number(one.isLeading))) {
       if (signal.aborted || !isDue(shard)) continue;
       await engine.verifySize(spaceOf(shard), signal).catch((error: unknown) => {

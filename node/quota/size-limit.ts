@@ -15,11 +15,17 @@ import { type QuotaWorld, spaceOf } from "./quota-world.ts";
 
 /** From this share of the limit on, a table whose size changes keeps victims ready. */
 const NEAR_SHARE = 0.9;
-/** All sizes are repeated so often, in case a former leader's last report came after the first of the new one. */
+/**
+ * The interval at which all slot sizes are reported again. That corrects a former leader's last report if it arrived after the
+ * new leader's first.
+ */
 const REPEAT_MS = 5000;
-/** Above the limit every leader reports at each tick. One that is silent for so many ticks is not relied on to evict. */
+/** Above the limit, every leader reports at each tick. A leader that is silent for this many ticks is not relied on to evict. */
 const SILENT_TICKS = 20;
-/** A colder peer may not know that the table is full, if it misses a third node's reports. Writers wait this long for it. */
+/**
+ * How long writers wait for a peer with colder keys to evict. That peer may not know that the table is full, if it misses a third
+ * node's reports.
+ */
 const STALL_MS = 5000;
 
 export interface SizeLimitOwner {
@@ -41,23 +47,23 @@ export class SizeLimit {
   ledKeyCount = 0;
   readonly #owner: SizeLimitOwner;
   readonly #world: QuotaWorld;
-  /** Who has reported each slot, as long as its link lasts. */
+  /** The peer that last reported each slot's size. An entry is removed when the link to that peer ends. */
   readonly #reporters = new Map<number, NodeId>();
   readonly #peers = new Map<NodeId, PeerState>();
   #policy: EvictionPolicy = "noeviction";
   #stopping: Promise<unknown> = Promise.resolve();
-  /** Undefined after a change. */
+  /** The cached result of `evictor.canEvict()`. Undefined if it must be recomputed. */
   #canEvictHere: boolean | undefined;
   #sentCanEvict = false;
   #sentColdness = 0;
   #wantsSizes = true;
   #repeatedMs = Number.NEGATIVE_INFINITY;
   #tickUsedBytes = 0;
-  /** Since when writers have waited while nothing was freed. */
+  /** The start of the current stall, in which writers wait for eviction and nothing is freed. */
   #stalledSinceMs: number | undefined;
-  /** Set after a stall, until the table is within its limit. */
+  /** Whether this node evicts even though peers have colder keys. It is set after a stall, until the table is within its limit. */
   #ignoresColdPeers = false;
-  /** Each is a lane, which waits for one call at a time. */
+  /** The callbacks of calls that wait for room. Each lane has at most one. */
   #waiters: (() => void)[] = [];
 
   constructor(owner: SizeLimitOwner, world: QuotaWorld) {
@@ -112,7 +118,7 @@ export class SizeLimit {
     this.#waiters.push(again);
   }
 
-  /** It is called in the middle of a command. */
+  /** Updates a slot's size after a write. This runs in the middle of a command. */
   noteCommit(slot: number): void {
     const space = measuredSpaceOf(this.#world.shards.find(this.#owner.view.id, slot) as SlotShard);
     this.ledger.setLed(slot, space.usedBytes, space.isSizeVerified);
@@ -120,7 +126,7 @@ export class SizeLimit {
     this.#react();
   }
 
-  /** Takes in what has changed without a command: expiry, collected garbage, roles. */
+  /** Updates the ledger for changes that no command made: expiry, garbage collection and role changes. */
   tick(nowMs: number): void {
     const { ledger, isFull } = this;
     const isRepeat = nowMs - this.#repeatedMs >= REPEAT_MS;
@@ -186,7 +192,7 @@ export class SizeLimit {
     this.#react();
   }
 
-  /** The peer's link has ended. Its slots keep their sizes, or take those of the replicas here. */
+  /** Forgets a peer whose link has ended. Its slots keep their last sizes, unless this node has replicas whose sizes it can use. */
   forget(peer: NodeId): void {
     this.#peers.delete(peer);
     for (const [slot, reporter] of this.#reporters) if (reporter === peer) this.#reporters.delete(slot);
@@ -214,7 +220,7 @@ export class SizeLimit {
     for (const peer of this.#peers.values())
       if (isEvicting(peer)) coldest = Math.max(coldest, peer.coldness || COLDEST_STEP);
     this.ledger.compareColdness(coldness, this.#ignoresColdPeers ? 0 : coldest, ranking.toleranceSteps);
-    // With older figures, two nodes could each wait for the other.
+    // Report a large change of coldness at once. With stale values, two nodes could each wait for the other to evict.
     const hasChanged = 2 * Math.abs(reportedColdness - this.#sentColdness) > ranking.toleranceSteps;
     if (hasChanged && this.ledger.isOver && this.#peers.size > 0) this.#owner.reportSoon();
   }
@@ -225,12 +231,12 @@ export class SizeLimit {
     if (this.#waiters.length > 0 && !this.delaysGrowth) this.#wakeWaiters();
   }
 
-  /** In their order, and never within a command. */
+  /** Resumes the waiting calls in order. It does so from `setImmediate`, so that none resumes inside a command. */
   #wakeWaiters(): void {
     const waiters = this.#waiters;
     this.#waiters = [];
     setImmediate(() => {
-      // Waiters that still have no room keep their places before those that have just had their turn.
+      // If room runs out again, the remaining waiters stay ahead of the lanes that have just run and queued again.
       const count = waiters.findIndex((again) => {
         if (this.#owner.view.limits?.delaysGrowth) return true;
         again();
@@ -255,7 +261,10 @@ function measuredSpaceOf(shard: SlotShard): SlotSpace {
   return space;
 }
 
-/** What was deleted is only estimated until a flush. A table that refuses writes gets that flush at once. */
+/**
+ * Requests an immediate flush of a slot that has deleted data, for a table that refuses writes.
+ * Until a flush, the freed size is only an estimate.
+ */
 function hastenCollection(shard: SlotShard): void {
   const space = spaceOf(shard);
   const hasDead = space.droppedTrees.length > 0 || space.unseenPages.count > 0 || space.abandonedCount > 0;

@@ -13,11 +13,11 @@ import type { NodeId } from "../meta/ids.ts";
 import type { QuotaMessage } from "../wire/bus/quota.ts";
 import { OpBudget } from "./core/op-budget.ts";
 
-/** Between two rounds of grants. */
+/** The bounds of the pause between two rounds that grant tokens to waiting connections. */
 const ROUND_MS = { least: 4, most: 50 };
 /** Connections woken in one round, so that it takes a few milliseconds at most. */
 const ROUND_CLIENTS = 512;
-/** A node that has not reported for so long has no waiting connections. */
+/** A node that has not reported for this long is assumed to have no waiting connections. */
 const SILENCE_MS = 500;
 /** A table counts as throttled for so long after a connection has waited. */
 const THROTTLED_MS = 5000;
@@ -26,7 +26,7 @@ const MAX_U32 = 2 ** 32 - 1;
 
 export interface ThrottleCounts {
   opCount: number;
-  /** How long at least one connection has waited. */
+  /** The total time during which at least one connection was waiting. */
   throttledMs: number;
 }
 
@@ -47,7 +47,7 @@ export class Throttle {
   readonly #peers = new Map<NodeId, { readonly waiting: number; readonly debtMs: number; readonly atMs: number }>();
   #timer: Timer | undefined;
   #roundMs = 0;
-  /** The first connection that is woken must not take what is left over. */
+  /** Set while a round wakes its connections. It keeps the first of them from taking the leftover tokens on top of its grant. */
   #isGranting = false;
   #tickMs: number;
   /** The time that connections have waited since the last tick, all together. */
@@ -95,7 +95,7 @@ export class Throttle {
     this.spend(1);
   }
 
-  /** Counts commands that have run. Those of scripts have had no token, and later commands wait for them. */
+  /** Counts commands that have run. The commands of a script run without tokens, so later commands wait to make up for them. */
   spend(count: number): void {
     this.#deps.counts.opCount += count;
     this.#budget.spend(count);
@@ -135,7 +135,7 @@ export class Throttle {
     this.#sumPeers(nowMs);
   }
 
-  /** The limit is gone or has changed: those who wait ask again. */
+  /** Call this when the limit is removed or changed. It wakes the waiting connections, which then ask for admission again. */
   stop(): void {
     this.#timer?.cancel();
     const waiting = [...this.#waiting];
@@ -168,14 +168,14 @@ export class Throttle {
     this.#deps.counts.throttledMs += nowMs - this.#roundMs;
     this.#waitedMs += this.#waiting.size * (nowMs - this.#roundMs);
     this.#budget.advance(nowMs);
-    // A connection that has closed leaves its grant to the next.
+    // Repeat while tokens are left, because a closed connection returns its grant unused.
     for (let leftCount = Math.min(ROUND_CLIENTS, this.#waiting.size); leftCount > 0 && this.#budget.available > 0; ) {
       leftCount -= this.#grant(Math.min(leftCount, this.#budget.available));
     }
     if (this.#waiting.size > 0) this.#scheduleRound();
   }
 
-  /** Divides the tokens among the first `count` connections, and answers that count. */
+  /** Divides the tokens among the first `count` waiting connections. Returns `count`. */
   #grant(count: number): number {
     const tokens = Math.floor(this.#budget.available / count);
     const clients = this.#waiting.values().take(count).toArray();

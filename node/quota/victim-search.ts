@@ -20,8 +20,8 @@ const SLOTS_AT_ONCE = 4;
 /** A search takes at most this many samples. */
 const MAX_SAMPLES = 16;
 /**
- * How long a search may look for rare keys while the table is above its limit. It then settles for those that it has found.
- * The next searches go on from there with less time, until one of them finishes.
+ * How long a search may look for scarce evictable keys while the table is above its limit. After `first`, it settles for the keys
+ * found so far. Later searches resume from there with the limit `later`, until one of them finishes.
  */
 const PATIENCE_MS = { first: 1500, later: 50 };
 
@@ -45,7 +45,7 @@ export class VictimSearch {
   readonly #owner: SearchOwner;
   readonly #world: QuotaWorld;
   readonly #pool = new VictimPool();
-  /** As of the last sample or tick. */
+  /** This node's clocks and evictable key count, as of the last sample or tick. */
   #node: RankingNode = { nowMs: 0, wallMs: 0, keyCount: 0 };
   #typicalRank: number | undefined;
   /** The coldness of the coldest sample of the last search. */
@@ -90,7 +90,7 @@ export class VictimSearch {
     for (let round = 0; round < MAX_SAMPLES; round++) {
       const counts = drawSlots(keyCounts, this.#owner.hasRanges, random);
       const sample = await this.#sample(slots, counts, pace);
-      // A wall clock that is ahead would take the keys for expired, and find none to evict.
+      // Use the slot's time. If the wall clock is ahead, it would make the keys look expired, and none would be evicted.
       this.#node = { nowMs: clock.monotonicMs(), wallMs: slots[0]?.shard.nowMs() ?? clock.wallMs(), keyCount };
       this.#pool.refill(sample, rankOf, sketch !== undefined || round > 0);
       drawnCount += sumOf(counts);
@@ -106,7 +106,10 @@ export class VictimSearch {
     return keyCount > 0;
   }
 
-  /** Victims grow colder with time. Nodes sample at different moments, and could not compare them otherwise. */
+  /**
+   * Updates `coldness` for the time since the sample. Nodes sample at different moments, so their values would otherwise not be
+   * comparable.
+   */
   age(nowMs: number): void {
     if (this.#typicalRank === undefined || this.#ranking.isRandom) return;
     const node = this.#node;
@@ -114,7 +117,10 @@ export class VictimSearch {
     this.coldness = Math.max(this.coldness, this.#coldnessOf(this.#typicalRank));
   }
 
-  /** The coldest victims, until they have `sizeBytes` or are `maxCount`. Keys that are much warmer than others, here or on another node, stay. */
+  /**
+   * Returns the coldest victims, until their sizes reach `sizeBytes` or their number reaches `maxCount`.
+   * It spares keys that are much warmer than the typical victim of this or another node.
+   */
   take(sizeBytes: number, maxCount: number): Victim[] {
     const ranking = this.#ranking;
     const least = Math.max(this.#owner.ledger.leastColdness, this.#leastAlike(this.coldness));
@@ -132,7 +138,7 @@ export class VictimSearch {
     const draws = slots.map(({ shard }, at) => [shard, counts[at] as number] as const).filter(([, count]) => count > 0);
     const sample: Candidate[] = [];
     const take = async ([shard, count]: readonly [SlotShard, number]) => {
-      // Reads that run side by side cannot share a pace.
+      // Each read gets its own Pace, because concurrent reads cannot share one.
       const own = new Pace(engine.account, "eviction", this.#owner.table);
       const goOn = () => this.#goOn(own);
       const request = { count, among: this.#ranking.among, nowMs: shard.nowMs(), random: random.nextFloat(), goOn };
@@ -161,7 +167,10 @@ export class VictimSearch {
     return rank === undefined ? WARMEST_STEP : coldnessStep(this.#ranking.coldnessOf(rank, this.#node));
   }
 
-  /** Keys and samples differ by chance more than the medians of nodes do, so they get twice the tolerance. */
+  /**
+   * Returns the lowest coldness that still counts as similar to `coldness`.
+   * The tolerance is doubled, because single keys and samples vary more than the nodes' medians do.
+   */
   #leastAlike(coldness: number): number {
     return coldness - 2 * this.#ranking.toleranceSteps;
   }

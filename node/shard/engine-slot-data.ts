@@ -1,4 +1,4 @@
-/** SlotData over the engine: one slot's space, and the engine's one transaction while it is open on that space. */
+/** Implements SlotData on the engine, with one slot's SlotSpace and the engine's shared transaction. */
 
 import type { BufferRange } from "../base/bytes/bytes.ts";
 import { nextTurn } from "../base/clock.ts";
@@ -14,7 +14,7 @@ import type { LastingTransaction, SlotData, SlotState, TransactionStamp } from "
 
 export class EngineSlotData implements SlotData {
   readonly space: SlotSpace;
-  /** The engine's transaction; of this slot between `begin` and its end only. */
+  /** The engine's shared transaction. It belongs to this slot only from `begin` until the commit or rollback. */
   tx: OverlayTransaction = undefined as never;
   readonly #engine: Engine;
   #loading: Promise<void> = Promise.resolve();
@@ -61,7 +61,7 @@ export class EngineSlotData implements SlotData {
     return this.space.termEnds;
   }
 
-  /** The state that the data is at. */
+  /** The log position and time of the last entry that was applied to the data. */
   get state(): SlotState {
     const { appliedIndex, appliedTerm, appliedCrc, nowMs } = this.space;
     return { index: appliedIndex, term: appliedTerm, crc: appliedCrc, nowMs };
@@ -124,8 +124,8 @@ export class EngineSlotData implements SlotData {
 
   rollbackMiss(): void {
     this.tx.rollback();
-    // A read that failed is made again with the command, in the end on this thread: its failure is the command's.
-    // Not in the same turn, or a read that fails again and again would keep all else from running.
+    // Ignore a failed background read. The retried command repeats the read, finally on this thread, and then gets the error.
+    // Wait for the next turn first, so that a read that keeps failing cannot starve other work.
     this.#loading = this.tx.loadMissed().catch(nextTurn);
   }
 

@@ -1,9 +1,9 @@
 /**
- * The port between those who have commands (dispatcher, peer links, expiry) and the slots' data on this node.
+ * The interface through which the dispatcher, peer links and expiry run commands on this node's slots.
  * Everything behind it runs on one thread, one command at a time. shards.ts implements it.
  *
- * Flow of a write in an asynchronous table: execute in an overlay → commit to the cache → append the log entry to
- * the turn's buffer → (end of turn) the log writes the turn with one call → replies go out.
+ * Flow of a write in an asynchronous table: execute in an overlay → commit to the cache → append the log entry to the turn's
+ * buffer → (end of turn) the log writes the turn with one call → replies go out.
  */
 
 import type { Activity } from "../base/activity.ts";
@@ -33,14 +33,16 @@ import type { ScriptRuns } from "./transactions/script-runs.ts";
 export type Outcome = "done" | "block" | "miss" | "refused" | "long";
 
 /**
- * `more`: step again, in a later turn. `miss`: what was appended stands; wait for `loaded()` of the run, then step on.
- * `done`: the reply is complete. `refused`: nothing was changed, the executor's `refusal` says why, and the caller
- * drops all parts of the reply.
+ * The result of one step of a long run.
+ * - `more`: step again in a later turn.
+ * - `miss`: wait for the run's `loaded()`, then step again. The reply parts so far stay valid.
+ * - `done`: the reply is complete.
+ * - `refused`: nothing was changed, and the executor's `refusal` says why. The caller drops all parts of the reply.
  */
 export type StepOutcome = "more" | "miss" | "done" | "refused";
 
 /**
- * A command that runs in steps, with other commands in between. Its reply and its effect are those of one moment.
+ * A command that runs in steps, with other commands in between. Its reply and effect are as if it had run at a single moment.
  * A run never waits for a run that has not begun.
  */
 export interface LongRun {
@@ -48,11 +50,14 @@ export interface LongRun {
   step(reply: ReplyWriter): StepOutcome;
   /** Resolves when the run can go on after a `miss`. */
   loaded(): Promise<void>;
-  /** What has kept its last step from working: the locks of other runs, before it takes memory, or a script that holds the table. */
+  /**
+   * Why the last step made no progress. `lock`: the run waits for other runs' key locks, and has taken no memory yet.
+   * `script`: a script holds the table.
+   */
   readonly blocker?: "lock" | "script" | undefined;
   /** Ends the run without a trace and lets go of what it holds. Does nothing once the run has ended. */
   cancel(): void;
-  /** Once it is done, of a command over several slots: those that it has changed. */
+  /** The slots that a multi-slot command has changed. Set once the run is done. */
   readonly writtenSlots?: readonly number[];
 }
 
@@ -68,42 +73,45 @@ export type Refusal =
   /** A limit, or a fault of the command itself: the text of the error reply, `OOM …` or `ERR …`. */
   | ({ readonly reason: "limit" } & RefusalReply);
 
-/** One slot's replica, as those who run commands see it. */
+/** One slot's replica, as seen by the code that runs commands. */
 export interface SlotExecutor {
   readonly table: TableId;
   readonly slot: number;
   /** Whether this replica leads its slot and may serve reads and take writes now. */
   readonly isServing: boolean;
-  /** Whether its replicas elect their leader. The node's lease means nothing to it then. */
+  /**
+   * Whether the slot belongs to a consistent table, whose replicas elect their leader.
+   * The node's lease does not apply to such a slot.
+   */
   readonly isConsistent?: boolean;
-  /** Set while it is the elected leader. */
+  /** Set while this replica is the elected leader of a consistent table's slot. */
   readonly leadership?: Leadership | undefined;
   /** The last entry that is executed, this turn's included. */
   readonly state: { readonly index: number };
-  /** The term that it leads in. */
+  /** `leadTerm` is the term in which this replica leads. */
   readonly log: { readonly leadTerm: number };
-  /** Grows when its role changes or a turn is undone. The versions of watched keys are lost then. */
+  /** Incremented when the replica's role changes or a turn is rolled back. The versions of watched keys are lost then. */
   readonly interruptionCount: number;
-  /** The time of its commands that were timed, in total. Callers add to it. Small commands are only counted. */
+  /** The total duration of the slot's timed commands. Callers add to it. Small commands are counted, but not timed. */
   timedMs: number;
   /** Why the last call answered `refused`. */
   readonly refusal: Refusal | undefined;
   /** Runs one command and, if it changed data, makes its log entry. */
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome;
   /**
-   * Runs the commands of an EXEC as one; replies are written one after the other (the caller opened the array). Commands that
-   * would block reply as at a time-out. Never answers `block`, and `long` only for a script. Where the table's slots lead together, their keys may be
-   * of any slots, and it is refused while one of those is not served here.
+   * Runs the commands of an EXEC atomically. Their replies are appended in order, after the array header that the caller wrote.
+   * A command that would block replies as if it had timed out, so the outcome is never `block`. Only a script can make it `long`.
+   * In a `Together` table, the keys may be in any slots. The call is refused while one of those slots is not served here.
    */
   executeAll(batch: readonly BatchStep[], reply: ReplyWriter, reach: TableReach): Outcome;
   /** As `executeAll`, for one command that calls others or has keys of several slots. It may answer `block`. */
   executeAcross(step: BatchStep, reply: ReplyWriter, reach: TableReach): Outcome;
-  /** The slots that the last of these two calls has changed. */
+  /** The slots that the last `executeAll` or `executeAcross` has changed. */
   readonly writtenSlots: readonly number[];
   /**
-   * Begins a command for which `execute` answered `long`, at any later time and whatever its key holds by then.
+   * Begins a command for which `execute` returned `long`. It may be called at any later time, even if the key has changed.
    * `argv` must stay valid and unchanged until the run ends.
-   * @param reach given where it was `executeAcross` that answered `long`.
+   * @param reach pass it if `executeAcross` returned `long`.
    */
   beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun;
   /** Begins to read the record of a key into the cache. False if that is not needed, or this replica does not serve. */
@@ -111,25 +119,31 @@ export interface SlotExecutor {
   /** Resolves when what the last `miss` needed has been read. */
   loaded(): Promise<void>;
   /**
-   * Number of the last change of a key of this slot, for WATCH; grows whenever the record changes or expires. NaN, which
-   * equals no version, where that cannot be known now. It is remembered until `releaseVersion`.
+   * Returns a key's version for WATCH. The version grows whenever the record changes or expires, and is tracked until
+   * `releaseVersion`. Returns NaN, which equals no version, if the version cannot be determined now.
    */
   watchVersion(key: DatabaseKey): number;
   releaseVersion(key: DatabaseKey, version: number): void;
-  /** What a later leader needs to tell whether the keys have changed from now on; undefined where they cannot be read now. */
+  /**
+   * Returns a mark with which a later leader can check whether the keys have changed since now.
+   * Returns undefined if they cannot be read now.
+   */
   markWatch(keys: readonly DatabaseKey[]): WatchMark | undefined;
   /** Whether the log shows that no key has changed since its mark. False also where it cannot show that in one turn. */
   areUnchanged(watched: readonly MarkedKeys[]): boolean;
-  /** Calls `changed` once, after the next commit that touches the key. Returns how to forget it. For WATCH and blocked clients. */
+  /**
+   * Calls `changed` once, after the next commit that touches the key. Returns a function that unregisters it.
+   * Used for WATCH and blocked clients.
+   */
   onTouched(key: DatabaseKey, changed: () => void): () => void;
-  /** Records, expired ones that are not collected yet included. */
+  /** The number of records, including expired records that have not been removed yet. */
   readonly recordCount: number;
 }
 
 export interface Executors {
   /** Absent where no scripts run. */
   readonly scriptRuns?: ScriptRuns;
-  /** Commands run if it was held when their turn began. Their replies may leave only while it is held. */
+  /** The node's lease. Commands run if it was held when their turn began. Their replies may be sent only while it is held. */
   readonly lease: { readonly isHeld: boolean; nowMs(): number };
   /** Absent where no table can be consistent. */
   readonly leaderships?: Pick<Leaderships, "replicaCount" | "unsettled">;
@@ -145,24 +159,30 @@ export interface Executors {
   /** `serve` is called when a standby's leader has replayed entries that may have touched keys for which calls wait. */
   serveBlockedBy?(serve: () => void): void;
   useAnnouncer?(announcer: Announcer): void;
-  /** From this call on, no command changes a read-only table, not even one that has begun. It also covers later replicas. */
+  /**
+   * Once a table is set read-only, no command changes it, not even a command that has begun.
+   * This also applies to replicas that are created later.
+   */
   setReadOnly?(table: TableId, isReadOnly: boolean): void;
-  /** While a table is a standby, only its replicator makes entries in its slots. It also covers later replicas. */
+  /**
+   * While a table is a standby, only its replicator makes entries in its slots.
+   * This also applies to replicas that are created later.
+   */
   setStandby?(table: TableId, standby: StandbyState | undefined): void;
   /** The replica of a slot on this node, if there is one. */
   find(table: TableId, slot: number): SlotExecutor | undefined;
-  /** Runs a read on the replica of a slot if that follows, however old its data are. */
+  /** Runs a read on this node's replica of a slot if it is a follower, however stale its data is. */
   readAsFollower?(table: TableId, slot: number, read: FollowerRead): FollowerOutcome;
   /** The replicas on this node that lead slots of a table, by slot. */
   leading(table: TableId): Iterable<SlotExecutor>;
   /**
-   * Ends the turn: appends what was executed since the last call to the log by the fsync policy.
-   * Answers undefined, or the error text that every reply of the turn must become: its effects are undone.
+   * Ends the turn: writes the entries made since the last call to the log, and applies the fsync policy. Returns undefined on
+   * success. On failure, it rolls the turn back, and returns the error text that must replace every reply of the turn.
    */
   endTurn(): string | undefined;
   /**
-   * From now on, replication and background work call `schedule` when they have appended, and end no turn themselves.
-   * So the replies of a turn depend on exactly one write of the log, and learn its result.
+   * Makes replication and background work call `schedule` after they append, instead of ending the turn themselves.
+   * A turn's replies then depend on exactly one log write, whose result `endTurn` returns.
    */
   endTurnsBy?(schedule: () => void): void;
 }

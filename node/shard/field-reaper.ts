@@ -1,10 +1,10 @@
 /**
- * Removes the expired fields of hashes that live on. Unlike the removal of a record, that changes pages, so it is logged:
- * the leader executes an HDEL of these fields, and the other replicas replay it. Keyspace events, WATCH and tracking follow
- * from that command as from any other.
+ * Removes expired fields from hashes that still have live fields. Unlike the removal of an expired record, this changes pages, so
+ * it is logged: the leader executes an HDEL, and the other replicas replay it.
+ * That HDEL triggers keyspace events, WATCH and tracking like any other command.
  *
- * It leaves a hash alone while a long command works on it, because a commit would make that command begin again.
- * A standby replays the HDEL of its source instead.
+ * A hash is skipped while a long command works on it, because a commit would restart that command.
+ * A standby removes no fields itself, but replays the HDEL of its source.
  */
 
 import { Argv } from "../base/argv.ts";
@@ -25,7 +25,10 @@ import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
 import type { SlotShard } from "./slot-shard.ts";
 
-/** One HDEL takes about half a millisecond. It has at least one field, however long that is. */
+/**
+ * The limits for one HDEL, which then takes about half a millisecond.
+ * An HDEL has at least one field, even if that exceeds `sizeBytes`.
+ */
 const BATCH = { count: 128, sizeBytes: 64 * 1024 } as const;
 /** Where a descriptor has the low 48 bits of its count (docs/formats/keys.md). */
 const DESCRIPTOR_COUNT_OFFSET = 18;
@@ -77,7 +80,10 @@ export class FieldReaper implements ExpiredFields {
     );
   }
 
-  /** The HDEL of the fields that have expired first, which may be none. Undefined after a miss. */
+  /**
+   * Returns an HDEL for the next batch of expired fields, oldest first. It may have no fields.
+   * Returns undefined after a cache miss.
+   */
   #readBatch({ data, state }: SlotShard, { database, key }: DatabaseKey): Argv | undefined {
     const parts = [Buffer.from("HDEL"), key];
     data.begin({ nowMs: state.nowMs, seed: 0, level: this.#node.deps.level(), mayMiss: true });

@@ -1,6 +1,6 @@
 /**
- * A read on a replica that follows. It sees the state behind one entry of the log: entries are replayed between reads, and a
- * large one is built in a draft beside the slot. Whether that state is recent enough is for the caller to know.
+ * A read on a follower. It always sees the state after a whole log entry: entries are replayed between reads, and a large entry
+ * is built in a draft outside the slot. The caller decides whether that state is recent enough.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -19,8 +19,8 @@ export interface FollowerRead {
 }
 
 /**
- * Nothing is written unless it is `done`. After `miss` it may be made again once the data is `loaded()`. `refused`: it is
- * the leader's to answer, as a read in steps is, which the next entry would interrupt.
+ * Only `done` writes a reply. After `miss`, the read may be retried once `loaded()` resolves. After `refused`, the leader must
+ * answer. For example, a read in steps is refused, because the next replayed entry would interrupt it.
  */
 export type FollowerOutcome = "done" | "miss" | "refused";
 
@@ -31,7 +31,7 @@ export function readOnFollower(
 ): FollowerOutcome {
   const { data } = slot;
   const { stamp, deps, shortContext: context } = node;
-  // The time is this node's and not that of the last entry, so a key expires here without a word from the leader.
+  // Use this node's time, not that of the last entry, so that keys expire here even if the leader sends nothing.
   stamp.nowMs = slot.nowMs();
   stamp.seed = command.isRandom ? deps.seeds.nextUint32() : 0;
   stamp.level = deps.level();
@@ -48,7 +48,7 @@ export function readOnFollower(
   try {
     outcome = command.execute(context) === BLOCK ? "refused" : "done";
   } catch (thrown) {
-    // A fault of the command comes again at the leader, which reports it.
+    // Refuse on any other error. The command then fails again on the leader, which reports the error.
     outcome = thrown === MISS ? "miss" : "refused";
   }
   if (outcome === "miss") data.rollbackMiss();

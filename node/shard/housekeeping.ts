@@ -1,6 +1,6 @@
 /**
- * Counts the log entries of a slot that no client has asked for. Every entry that is not counted here passes for a client's
- * write, so a path that forgets to count makes a guard refuse (docs/decisions/0081-evidence-for-imports.md).
+ * Counts the log entries of a slot that no client has asked for. Every other entry is taken for a client's write. So if a code
+ * path forgets to count, an import's guard sees a client write and refuses (docs/decisions/0081-evidence-for-imports.md).
  *
  * Invariant: within a term, the last index minus these counts never falls below its value at the end of an earlier turn.
  */
@@ -32,7 +32,10 @@ export class Housekeeping {
     this.#log = log;
   }
 
-  /** Counts the entries after `indexBefore`. A consistent table may have put a no-op before the one that the caller made. */
+  /**
+   * Counts all entries after `indexBefore` as `kind`. There may be two, because a consistent table can put a no-op before the
+   * caller's entry.
+   */
   count(kind: keyof Counts, indexBefore: number): void {
     const { term, index, turn } = this.#log;
     assert(index >= indexBefore, "housekeeping only appends to the log");
@@ -49,7 +52,7 @@ export class Housekeeping {
     return streak?.term === term && index <= streak.lastIndex ? Math.min(index, streak.indexBefore) : index;
   }
 
-  /** The slot's last turn could not be logged. Its counts would otherwise hide as many later writes. */
+  /** Rolls back the counts of a turn that could not be logged. Otherwise they would hide the same number of later client writes. */
   undoTurn(): void {
     if (this.#turn !== this.#log.turn) return;
     this.#counts = this.#countsBeforeTurn;

@@ -1,15 +1,15 @@
 /**
- * The seeds of random commands that missed, for their next try: what was read for a command is what its draws wanted,
- * and other draws would want other records, again and again.
+ * Keeps the seed of a random command that had a cache miss, for its retry.
+ * With a new seed, the retry would pick other records than those that were loaded, and could miss again and again.
  *
- * A command that begins again is known by its arguments. Of several with the same ones it does not matter which one gets
- * which seed; so none is owned, and one that never comes back only leaves its seed to the next of its kind.
+ * A retry is recognized by its arguments. Commands with the same arguments may use each other's seeds.
+ * If a command is never retried, the next such command gets its seed.
  */
 
 import type { Argv } from "../base/argv.ts";
 import { hash32 } from "../base/bytes/hash.ts";
 
-/** Kept at most: of clients that left while their records were read. The oldest go first. */
+/** The most seeds that are kept, with the oldest dropped first. Seeds pile up when clients disconnect before their retry. */
 const MAX_KEPT = 1024;
 /** Commands are compared only up to these limits. Two that differ beyond them may exchange seeds. */
 const COMPARED_ARGUMENTS = 16;
@@ -27,7 +27,7 @@ export class KeptSeeds {
     return at < 0 ? undefined : this.#seeds.splice(at, 1)[0]?.seed;
   }
 
-  /** The command missed with `seed`: it is for its next try, once `loaded` resolves. */
+  /** Keeps the seed of a command that had a cache miss. It becomes available to `take` once `loaded` resolves. */
   keep(argvs: readonly Argv[], seed: number, loaded: Promise<void>): void {
     const digest = digestOf(argvs);
     void loaded.then(() => {

@@ -1,4 +1,4 @@
-/** What has happened to the keys of one table on this node. All its replicas here share one. CONFIG RESETSTAT does not touch it. */
+/** The keyspace counters of one table on this node, shared by all its local replicas. CONFIG RESETSTAT does not reset them. */
 
 export class KeyspaceCounts {
   /** Keys that reading commands found, and did not find. */

@@ -1,6 +1,4 @@
-/**
- * Lets old segments of the log go, and has the slots that keep them flushed first.
- */
+/** Deletes old segments of the log, and flushes the slots whose unflushed entries pin them. */
 
 import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
 import type { Binlog } from "../binlog/binlog.ts";
@@ -8,16 +6,19 @@ import type { SlotLog } from "../binlog/log-index.ts";
 import { decideRetention, type RetentionLimits, type RetentionSlot } from "../binlog/retention.ts";
 
 const CHECK_EVERY_MS = 1000;
-/** The archive's share of the space that the log and clients could use. It shrinks as the data grow, so it never fills a disk. */
+/**
+ * The log kept for the archive is limited to this share of the log's size plus the disk's room.
+ * The limit shrinks as the data grows, so that log never fills the disk.
+ */
 const ARCHIVE_SHARE = 1 / 4;
 
 export interface LogKeeperDeps {
   readonly log: Binlog;
   readonly clock: Clock;
   readonly slots: () => Iterable<RetentionSlot>;
-  /** Flushes a slot; its failures are the flusher's to report. */
+  /** Flushes a slot. The flusher reports failures itself. */
   readonly flush: (log: SlotLog) => Promise<void>;
-  /** What the disk takes before writes are refused. */
+  /** Returns the bytes that can still be written before writes are refused. */
   readonly roomBytes?: () => number;
   readonly fatal: (error: unknown) => void;
 }
@@ -25,7 +26,7 @@ export interface LogKeeperDeps {
 export class LogKeeper {
   /** Segments removed since the start. */
   droppedCount = 0;
-  /** A change holds from the next look on. */
+  /** A change takes effect at the next call of `keep`. */
   limits: RetentionLimits;
   readonly #deps: LogKeeperDeps;
   #timer: RepeatingTimer | undefined;
@@ -45,7 +46,7 @@ export class LogKeeper {
     await this.#timer?.stop();
   }
 
-  /** One look. */
+  /** Runs one retention pass: deletes the segments that are no longer needed, and flushes the slots that pin old segments. */
   async keep(): Promise<void> {
     const { log, slots, flush, roomBytes } = this.#deps;
     const { segments } = log.index;
@@ -53,13 +54,14 @@ export class LogKeeper {
     const logBytes = segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     const archiveBytes = roomBytes && (roomBytes() + logBytes) * ARCHIVE_SHARE;
     const { keepFrom, flushFirst } = decideRetention(segments, slots(), { ...this.limits, archiveBytes });
-    // What later segments say anew (positions, promises) must be durable before the earlier ones go, whatever the policy.
+    // Sync first, whatever the fsync policy. The positions and Raft states that newer segments repeat must be durable before
+    // older segments are deleted.
     if (keepFrom !== segments[0]) await log.syncer.sync();
     const droppedCount = await log.dropBefore(keepFrom);
     this.droppedCount += droppedCount;
     for (const pinning of flushFirst) {
       if (this.#isStopped) return;
-      // A full disk is the flusher's to report; the segment stays until the slot could be flushed.
+      // The flusher reports a full disk itself. The segment stays until a flush succeeds.
       await flush(pinning).catch(() => undefined);
     }
   }

@@ -1,9 +1,9 @@
-/** Queues by name, in which each waits until all who entered earlier have left. An empty queue takes no memory. */
+/** Named FIFO queues. Each caller waits until all earlier callers in its queue have left. An empty queue takes no memory. */
 
 export interface QueuePlace {
-  /** Resolves when it is this one's turn; undefined where it is already. */
+  /** Resolves when all earlier callers have left the queue. Undefined if the queue was empty. */
   readonly before: Promise<void> | undefined;
-  /** May be called before its turn has come. */
+  /** Leaves the queue. It may be called before `before` resolves. */
   readonly leave: () => void;
 }
 

@@ -1,6 +1,6 @@
 /**
- * What all slots of a node share while commands execute: the log, the time of the turn, the one context that commands
- * are given, the one stamp that transactions and entries are made with. Only one command runs at a time.
+ * The state that all slots of a node share while commands execute: the log, the turn's time, the command context, and the stamp
+ * for transactions and entries. Only one command runs at a time, so these objects are reused.
  */
 
 import { Activity } from "../base/activity.ts";
@@ -42,7 +42,7 @@ export interface MutableContext extends DataContext {
   table: TableId;
 }
 
-/** What an entry and its transaction are made with. */
+/** The time, seed, feature level and cache-miss mode for a transaction and its log entry. */
 export interface MutableStamp {
   nowMs: number;
   seed: number;
@@ -50,33 +50,33 @@ export interface MutableStamp {
   mayMiss: boolean;
 }
 
-/** A lasting run whose commands have all been executed. The next transaction over slots commits it. */
+/** A long script or EXEC (see LastingRun) whose commands have all been executed. The next multi-slot transaction commits it. */
 export interface FinishedRun {
   readonly replies: Buffer;
-  /** Answers the slots that were changed. @throws `CommandRefused` before it changes any. */
+  /** Commits the run, and returns the changed slots. @throws `CommandRefused` before it changes any. */
   commit(): readonly number[];
 }
 
 export interface ShardNodeDeps {
   readonly log: Binlog;
   readonly clock: Clock;
-  /** Absent: one that no other machine corrects. */
+  /** The node's time source. The default is a NodeTime that no other machine corrects. */
   readonly time?: NodeTime;
-  /** The node's. Absent: one of its own. */
+  /** The node's time account. If it is absent, ShardNode creates its own. */
   readonly account?: TimeAccount;
-  /** If it is absent, no other thread reads which command runs. */
+  /** Shows the running command to another thread. If it is absent, a private Activity is used. */
   readonly activity?: Activity | undefined;
   /** Seeds of entries that draw random numbers. */
   readonly seeds: Prng;
-  /** The command of an argument list, or the error text of its name or number of arguments. */
+  /** Returns the command for an argument list, or the error text for an unknown name or a wrong number of arguments. */
   readonly resolve: (argv: Argv) => Command<never> | string;
-  /** The error text for commands that need room while there is none; undefined: there is. */
+  /** Returns the error text for commands that need disk space, or undefined if there is room. */
   readonly refuseForRoom: () => string | undefined;
   /** The feature level that new entries are made at. */
   readonly level: () => number;
   /** See `Executors.diskReadCount`. */
   readonly diskReadCount?: () => number;
-  /** A command threw what it must not; its client is notified, nothing was changed. */
+  /** Called when a command throws an unexpected error. Its client gets an error reply, and nothing was changed. */
   readonly onCommandFailed: (error: unknown) => void;
   /** Ends the process: the database or the log cannot be read any more. */
   readonly fatal: (error: unknown) => void;
@@ -100,7 +100,7 @@ export class ShardNode {
   readonly sampler = new KeySampler((table, slot) => this.findSlot(table, slot)?.data);
   readonly stamp: MutableStamp = { nowMs: 0, seed: 0, level: 1, mayMiss: true };
   readonly emptyPolls = new EmptyPolls();
-  /** `tx` is set before each use. */
+  /** The reusable context for commands. `tx` is set before each use. */
   readonly context: MutableContext = {
     argv: new Argv(),
     reply: new ReplyWriter(),
@@ -114,7 +114,7 @@ export class ShardNode {
     logCountsOf: (slot) => this.findSlot(this.context.table, slot)?.housekeeping.read(),
     checkCeiling: (wouldGrow) => this.checkCeiling(this.context.table, wouldGrow),
   };
-  /** The context of a command that runs alone, and so may turn out to be long. */
+  /** The context for a single command outside EXEC and scripts. Such a command may throw LONG, and then runs in steps. */
   readonly shortContext: MutableContext = {
     argv: new Argv(),
     reply: this.context.reply,
@@ -134,23 +134,23 @@ export class ShardNode {
   readonly readOnlyTables = new Set<TableId>();
   /** The standby tables, which are also read-only. `Shards` sets them. */
   readonly standbyTables = new Map<TableId, StandbyState>();
-  /** The replica of a slot on this node. Set by who keeps them. */
+  /** Returns this node's replica of a slot. `Shards` sets this function. */
   findSlot: (table: TableId, slot: number) => RunSlot | undefined = () => undefined;
-  /** See `Shards.requestEnd`. Set by it. */
+  /** See `Shards.requestEnd`. `Shards` sets this function. */
   requestEnd: () => void = () => undefined;
   /** See `Executors.serveBlockedBy`. */
   serveBlocked: () => void = () => undefined;
-  /** These four are set through ScriptRuns. */
+  /** `scripts`, `cursors`, `heldTables` and `finished` are set through ScriptRuns. */
   scripts: ScriptHost | undefined;
   cursors: ScanCursors | undefined;
   readonly heldTables = new Set<TableId>();
   finished: FinishedRun | undefined;
-  /** Long writes wait here by their key, and the replays of long writes under one name. */
+  /** Queues that serialize long writes. Clients' writes queue by key, and replayed writes queue under a shared name. */
   readonly draftQueues = new NamedQueues();
   /** Replays that read ahead now (replay/read-ahead.ts). */
   readingAheadCount = 0;
   readonly stages: Stages = new Stages(this);
-  /** The replay's header, arguments, and replies that nobody reads. */
+  /** Scratch objects for replays: the entry header, the arguments, and a reply that is discarded. */
   readonly header = new EntryHeader();
   readonly replayArgv = new Argv();
   readonly replayReply = new ReplyWriter({ isLimited: false });
@@ -176,7 +176,10 @@ export class ShardNode {
     this.account = deps.account ?? new TimeAccount(deps.clock);
   }
 
-  /** The same object for as long as the node runs, also after the table's replicas have moved away. */
+  /**
+   * Returns the table's keyspace counters. The object stays the same while the node runs, even after the table's replicas have
+   * moved away.
+   */
   keyspaceOf(table: TableId): KeyspaceCounts {
     const counts = this.#tableKeyspaces.getOrInsertComputed(table, () => new KeyspaceCounts());
     return counts;
@@ -190,7 +193,7 @@ export class ShardNode {
     if (error !== undefined) throw new OperatingError("CommandRefused", error);
   }
 
-  /** Counts the lookups of a command that has just succeeded. One that missed the cache runs again. */
+  /** Adds a command's hits and misses to the counters. Call it only after success, because a command with a cache miss runs again. */
   countLookups(ofTable: KeyspaceCounts): void {
     ofTable.hits += lookups.found;
     ofTable.misses += lookups.absent;
@@ -198,7 +201,7 @@ export class ShardNode {
     this.keyspace.misses += lookups.absent;
   }
 
-  /** The node's time (node-time.ts) at the first question of this round of the event loop. */
+  /** Returns the node's time (node-time.ts). It is read once per turn, at the first use. */
   turnWallMs(): number {
     if (!this.#isTurnTimed) this.#time();
     return this.#wallMs;
@@ -225,7 +228,7 @@ export class ShardNode {
     for (const listener of this.servingListeners) listener();
   }
 
-  /** The turn is over: the next question reads the clocks again. */
+  /** Forgets the turn's cached time, so that the next use reads the clocks again. */
   endTurnTime(): void {
     this.#isTurnTimed = false;
   }
@@ -237,7 +240,7 @@ export class ShardNode {
     this.#leaseNowMs = this.lease.nowMs(wallMs, this.#monotonicMs);
     this.#isTurnTimed = true;
     this.sampler.noteTurn(this.#monotonicMs);
-    // Also where nobody ends the turn (a question of a timer): time must not stand still until the next one.
+    // Forget the cached time even if nobody ends this turn, as when a timer asked for it. Otherwise time would stand still.
     setImmediate(this.#forgetTime);
   }
 }

@@ -2,9 +2,11 @@
  * The state of one slot's replica: its role, time, watchers and applied position. slot-shard.ts executes commands on it.
  *
  * Invariants
- * 1. While it serves, its data are the state after the last entry of its log, the turn's included. A standby's may lag.
- * 2. The nowMs of its entries never goes back.
- * 3. A standby's leader only replays. It makes no entry except the first of an empty log, which leaves its time alone.
+ * 1. While the replica serves, its data reflects all entries of its log, including those of the current turn.
+ *    A standby's data may lag.
+ * 2. The `nowMs` of the slot's entries never decreases.
+ * 3. A standby's leader only replays. It makes no entry except the first of an empty log, and that entry does not advance the
+ *    slot's time.
  */
 
 import { assert } from "../base/assert.ts";
@@ -41,7 +43,7 @@ export abstract class ShardState implements RunSlot {
   readonly data: SlotData;
   readonly keyspace: KeyspaceCounts;
   readonly housekeeping: Housekeeping;
-  /** The position that the data is at. */
+  /** The log position and time of the last entry that was applied to the data. */
   readonly state: MutableState;
   /** Called after each turn that put entries of this slot into the log. The list is replaced, never changed. */
   writtenListeners: readonly (() => void)[] = [];
@@ -51,7 +53,7 @@ export abstract class ShardState implements RunSlot {
   followersAcknowledged = Number.POSITIVE_INFINITY;
   /** See `ReplicaLog.keepForArchive`. */
   archiveNeedsFrom = 1;
-  /** In a consistent table no flush, and no replay at a follower, goes beyond it. Infinity in other tables. */
+  /** The highest committed index. No flush, and no replay on a follower, goes beyond it. Infinity in an asynchronous table. */
   commitIndex = Number.POSITIVE_INFINITY;
   leadership: Leadership | undefined = undefined;
   /** Set while its table has a quota. */
@@ -66,13 +68,13 @@ export abstract class ShardState implements RunSlot {
   timedMs = 0;
   isClosed = false;
   protected readonly node: ShardNode;
-  /** Made when someone watches for the first time. */
+  /** Created when a key of this slot is first watched. */
   #watchers: KeyWatchers | undefined;
   #role: ReplicaRole = "recovering";
   #isFenced = false;
   #isReady = false;
   protected missCount = 0;
-  /** What the last miss waits for where it was that of a TableRun, which may have missed in other slots. */
+  /** The pending reads of the last cache miss, if that happened in a TableRun. They may be in other slots too. */
   protected runLoading: Promise<void> | undefined;
   readonly #replayer: SlotReplayer;
   #undoing: Promise<void> = Promise.resolve();
@@ -117,7 +119,7 @@ export abstract class ShardState implements RunSlot {
     return this.data.recordCount;
   }
 
-  /** Why it does not serve. */
+  /** The reason why this replica does not serve. */
   protected get absenceRefusal(): Refusal {
     if (this.#role === "follower") return NOT_LEADER;
     return this.#isFenced || this.#isReady ? FENCED : RECOVERING;
@@ -140,18 +142,27 @@ export abstract class ShardState implements RunSlot {
     this.#watchers?.notify();
   }
 
-  /** Whether records here have expired and only the time of the slot's last entry keeps them from being removed. */
+  /**
+   * Whether records have expired since the slot's last entry. They can be removed only after a new entry advances the slot's
+   * time.
+   */
   isExpiryDue(): boolean {
     const dueMs = this.data.nextExpiryMs;
     return dueMs > this.state.nowMs && dueMs <= this.nowMs() && this.isServing && this.standby === undefined;
   }
 
-  /** Moves the slot's time on by an entry without commands, within the current turn. False: not here, or not now. */
+  /**
+   * Advances the slot's time with a no-op entry in the current turn.
+   * Returns false if the replica does not serve, or cannot append now.
+   */
   advanceTime(): boolean {
     return this.isServing && this.node.deps.refuseForRoom() === undefined && this.logTime(Number.POSITIVE_INFINITY);
   }
 
-  /** A reply depends on this entry, so it is made also when the disk is low, as that of a DEL is. */
+  /**
+   * Appends a no-op unless the slot's time has reached `leastMs`. Returns false if it cannot append now.
+   * A reply depends on this entry, so low disk space does not prevent it, just as for DEL.
+   */
   logTime(leastMs: number): boolean {
     const node = this.node;
     if (this.state.nowMs >= leastMs) return true;
@@ -160,10 +171,10 @@ export abstract class ShardState implements RunSlot {
     return true;
   }
 
-  /** All of the log must be applied. */
+  /** Appends and applies an entry without commands. All earlier entries must be applied. */
   appendNoop(link?: GroupLink): void {
     this.begin(0);
-    // A later time could expire a key before the source's entry that extends it.
+    // A standby keeps its time. A later time could expire a key before the source's entry that extends its TTL arrives.
     if (this.standby !== undefined) this.node.stamp.nowMs = this.state.nowMs;
     const { index } = this.log;
     this.node.log.writer.appendNoop(this.log, this.node.stamp, link);
@@ -181,7 +192,7 @@ export abstract class ShardState implements RunSlot {
     try {
       return this.#watchers.versionOf(key, nowMs, () => readExpiry(this, key));
     } catch (thrown) {
-      // Only while the database is closed: nothing can be read then.
+      // A MISS happens here only while the database is closed. The version is unknown then.
       if (thrown !== MISS) throw thrown;
       return Number.NaN;
     }
@@ -216,7 +227,7 @@ export abstract class ShardState implements RunSlot {
     this.runLoading = undefined;
   }
 
-  /** All of the log is applied, in its role. */
+  /** Lets an unfenced leader begin to serve. The whole log must be applied. */
   becomeReady(): void {
     assert(this.state.index === this.log.index, "a replica is ready when all of its log is applied");
     this.#isReady = this.#role === "leader" && !this.#isFenced;
@@ -226,10 +237,14 @@ export abstract class ShardState implements RunSlot {
     this.node.notifyServing();
   }
 
-  /** A leader that is promoted with entries left to replay stops serving. The replicator's last call makes it ready again. */
+  /**
+   * Sets or clears the standby state. If the table is promoted while this leader has entries left to replay, it stops serving.
+   * The replicator's last call makes it ready again.
+   */
   setStandby(standby: StandbyState | undefined): void {
     this.standby = standby;
-    // Its applied pieces would count towards a quota that comes with the promotion.
+    // A standby deletes its staged pieces after applying them. Discount them, or they would count towards a quota after the
+    // promotion.
     if (standby !== undefined) this.data.estimateDeletedBytes?.();
     if (standby === undefined && this.#role === "leader" && this.state.index < this.log.index) this.setRole("leader");
   }
@@ -278,8 +293,8 @@ export abstract class ShardState implements RunSlot {
   }
 
   /**
-   * The turn could not be logged, and the log stands where it stood before: the data goes back there too, in the
-   * background; commands are refused meanwhile.
+   * Rolls the data back after a turn that could not be logged. The log has already been rolled back.
+   * This runs in the background, and commands are refused meanwhile.
    */
   undoTurn(): void {
     this.housekeeping.undoTurn();

@@ -1,6 +1,6 @@
 /**
  * All slots that have a replica on this node, and the turn that they share.
- * Invariant: after `endTurn` every effect of the turn is in the log's file, or none is anywhere.
+ * Invariant: after `endTurn`, either all effects of the turn are in the log's file, or all are rolled back.
  */
 
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
@@ -21,7 +21,7 @@ export class Shards implements Executors {
   readonly #node: ShardNode;
   /** By table, then by slot. */
   readonly #tables = new Map<TableId, (SlotShard | undefined)[]>();
-  /** How many shards have someone who wants to know of what was written. */
+  /** The number of `onWritten` listeners, over all slots. */
   #listenerCount = 0;
   /** Turns that could not be logged. */
   failedTurnCount = 0;
@@ -98,7 +98,7 @@ export class Shards implements Executors {
 
   readAsFollower(table: TableId, slot: number, read: FollowerRead): FollowerOutcome {
     const shard = this.find(table, slot);
-    // Data that are ahead of their log are being taken back.
+    // Data that is ahead of the log or the commit index is being rolled back, and must not be read.
     if (shard?.role !== "follower" || shard.state.index > Math.min(shard.log.index, shard.commitIndex))
       return "refused";
     if (read.command.traits.includes("leaderOnly")) return "refused";
@@ -195,7 +195,7 @@ export class Shards implements Executors {
     this.#scheduleEnd = schedule;
   }
 
-  /** Something other than a client has appended: the turn is ended soon, whether or not a client takes part in it. */
+  /** Schedules the end of the turn. Call it after appending outside a client's command, since no client may end that turn. */
   requestEnd(): void {
     if (this.#scheduleEnd !== undefined) this.#scheduleEnd();
     else if (!this.#isEndRequested) {

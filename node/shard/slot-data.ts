@@ -1,10 +1,11 @@
 /**
- * The data of one slot as its replica works with it: one transaction at a time, and the position that the data is at.
- * The engine stands behind it (engine-slot-data.ts).
+ * The interface to one slot's data: its transactions, and the log position that the data has reached.
+ * engine-slot-data.ts implements it.
  *
  * Invariants
- * 1. `begin` and then `commit` or `rollback`; never two transactions at once, but for readers beside a lasting one.
- * 2. After `commit` the data is the state behind the entry of that position, and no other.
+ * 1. Each `begin` is followed by `commit` or `rollback`. Only one transaction is open at a time, except that readers may run
+ *    beside a lasting transaction.
+ * 2. After `commit(state)`, the data is exactly the result of the log up to the entry `state`.
  */
 
 import type { BufferRange } from "../base/bytes/bytes.ts";
@@ -16,16 +17,16 @@ import type { RecordCopy, ValueSnapshot } from "../engine/transactions/value-sna
 import type { DatabaseKey, ReplacedDatabases } from "../meta/tables/databases.ts";
 
 /**
- * After this many misses of one command it reads on the main thread, so that it ends. By then a walk has read
- * ahead some 200 MB.
+ * After this many cache misses, a command reads synchronously on the main thread, so that it is sure to finish.
+ * By then, a scan has prefetched about 200 MB.
  */
 export const MAX_MISSES = 32;
 
-/** A command or transaction whose arguments take more cannot be logged. */
+/** A command or transaction whose arguments exceed this size cannot be logged. */
 export const MAX_ENTRY_BYTES = MAX_BODY_BYTES - 1024 * 1024;
 export const TOO_LARGE = "ERR the command is too large for the log";
 
-/** What a transaction is begun with. One object is reused. */
+/** The parameters of a transaction. One object is reused for many transactions. */
 export interface TransactionStamp {
   readonly nowMs: number;
   readonly seed: number;
@@ -40,9 +41,9 @@ export interface SlotState extends AppliedPosition {
 
 /** A transaction that stays open over many event-loop iterations. Meanwhile the slot may be read, but not changed. */
 export interface LastingTransaction {
-  /** Makes it the slot's open transaction again, for `tx`, `commit` and the other methods of SlotData. */
+  /** Makes this the slot's open transaction again, so that `tx`, `commit` and the other members of SlotData refer to it. */
   resume(): void;
-  /** A command has ended, and with it all Views that it was given. */
+  /** Call this after each command. It invalidates all Views that the command was given. */
   endCommand(): void;
   /** Resolves when what the last MISS needed has been read. Only scans miss, unless the database is closed. */
   loadMissed(): Promise<void>;
@@ -54,19 +55,19 @@ export interface SlotData {
   readonly recordCount: number;
   /** No record that can be removed expires before this; 0 where that is not known yet. Milliseconds since 1970. */
   readonly nextExpiryMs: number;
-  /** Keys and values, estimated. */
+  /** The estimated size of the slot's keys and values. */
   readonly sizeBytes: number;
-  /** See SlotSpace. Absent where deleted data leaves `sizeBytes` at once. */
+  /** See `SlotSpace.usedBytes`. Absent if deleted data is subtracted from `sizeBytes` at once. */
   readonly usedBytes?: number;
   /** From now on, `usedBytes` leaves out deleted data before the collector has removed them. */
   estimateDeletedBytes?(): void;
-  /** From now on, `usedBytes` leaves out so many bytes, which the slot's stage takes (long-runs/stages.ts). */
+  /** Excludes the slot's stage (long-runs/stages.ts), which takes `sizeBytes`, from `usedBytes`. */
   discountStage?(sizeBytes: number): void;
   readonly hasInternalRecords?: boolean;
-  /** Undefined unless the slot's table has an ordered index: how much of it is built here, from 0 to 1. */
+  /** The share of the ordered index that is built here, from 0 to 1. Undefined if the table has no ordered index. */
   readonly indexedShare?: number | undefined;
   readonly termEnds?: SlotRecord["termEnds"];
-  /** @param isBeside the transaction of another slot is open, and ends after this one. */
+  /** @param isBeside whether another slot's transaction is already open. That transaction must end after this one. */
   begin(stamp: TransactionStamp, isBeside?: boolean): void;
   /** As `begin`. The transaction can be rolled back whatever has happened to the slot since. */
   beginLasting(stamp: TransactionStamp): LastingTransaction;
@@ -84,27 +85,33 @@ export interface SlotData {
    */
   visitTouched(visit: (buf: Buffer, start: number, end: number, database: number) => void): boolean;
   readonly replaced: ReplacedDatabases;
-  /** Keeps the changes; the data is at `state` from now on. Also without changes. */
+  /** Commits the transaction, and advances the data's position to `state`, even if nothing changed. */
   commit(state: SlotState): void;
   rollback(): void;
-  /** As `rollback`, after MISS: what it needed is read in the background from now on. */
+  /** Rolls back after a MISS, and starts loading the missing data in the background. */
   rollbackMiss(): void;
   /** Resolves when what the last MISS needed has been read. */
   loaded(): Promise<void>;
-  /** For a long read: holds the value of a record that was read just now as it is. */
+  /** For a long read: returns a stable snapshot of the value of a record that has just been read. */
   openSnapshot(record: RecordCopy): ValueSnapshot;
   /** For a long write: a place in which a value is built beside the slot. */
   openDraft(): ValueDraft;
-  /** What a replay or a long write waits for before it goes on, while too much waits for the database; undefined: nothing. */
+  /**
+   * Backpressure for replays and long writes. Returns a promise to wait for while too much data is unflushed, and otherwise
+   * undefined.
+   */
   relief(): Promise<void> | undefined;
-  /** The highest index that the database has, or may have at its next opening: a full disk refused it. */
+  /**
+   * The highest index that the database may have. It includes a flush that failed on a full disk, which may reappear when the
+   * database is reopened.
+   */
   readonly storedIndex: number;
   /**
-   * Drops what the database does not have, unless it goes beyond `limit`; answers the state that the data is at then.
-   * No transaction meanwhile.
+   * Drops the unflushed changes, unless the database is past the index `limit`. Resolves to the data's resulting position.
+   * No transaction may run meanwhile.
    */
   dropUnflushed(limit: number): Promise<SlotState>;
-  /** Entries are about to be cut from the log: deletes what a flush that never ended has written for them. */
+  /** Deletes the pages that an unfinished flush has written. Call it before their entries are cut from the log. */
   dropPagesAhead?(): Promise<void>;
 }
 
@@ -114,7 +121,7 @@ export function copyRecord(tx: Transaction, key: Buffer): Buffer | undefined {
   return tx.readRecord(key, 0, key.length, view) ? Buffer.from(view.buf.subarray(view.start, view.end)) : undefined;
 }
 
-/** The same in a transaction of its own, read on this thread. Answers MISS only while the database is closed. */
+/** Like `copyRecord`, but in its own transaction and with a synchronous read. Returns MISS only while the database is closed. */
 export function peekRecord(
   data: SlotData,
   { database, key }: DatabaseKey,

@@ -1,15 +1,15 @@
 /**
- * A table's quota as its slots see it. node/quota implements it. Only commands of clients ask it, so a replay is never refused.
- * It is called in the middle of a command, so it only takes note.
+ * A table's quota as its slots see it. node/quota implements it. Only clients' commands consult it, so a replay is never refused.
+ * Its methods run in the middle of a command, so they must only record what happened.
  */
 
 import type { Argv } from "../base/argv.ts";
 import type { DataCommand } from "../commands/table/command.ts";
 
 export interface SlotQuota {
-  /** The error for a command that grows the table, which counts as refused. Undefined while there is room. */
+  /** Returns the error for a command that would grow a full table, and counts the refusal. Returns undefined while there is room. */
   refuseGrowth(): string | undefined;
-  /** As `refuseGrowth`, for the writes that a full table still takes. Undefined up to the hard ceiling. */
+  /** Like `refuseGrowth`, for the writes that a full table still accepts. It refuses them only above the hard ceiling. */
   refuseAboveCeiling(): string | undefined;
   /** A leader has changed its slot. */
   noteCommit(slot: number): void;

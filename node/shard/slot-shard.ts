@@ -43,7 +43,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
     const { activity } = this.node;
     activity.enter(this.log.table, command.activityCode);
-    // It catches whatever a command throws.
+    // No `finally` is needed, because `#execute` catches everything that a command throws.
     const outcome = this.#execute(command, argv, reply);
     activity.leave();
     return outcome;
@@ -102,7 +102,10 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return result === BLOCK ? "block" : "done";
   }
 
-  /** A random command is executed in any case, because it must keep its seed. */
+  /**
+   * Whether a single-key command would have a cache miss on its key.
+   * Always false for a random command, which must run so that its seed is kept.
+   */
   #wouldMiss({ hasOneKey, isRandom, keys }: DataCommand, argv: Argv): boolean {
     if (!hasOneKey || isRandom || keys.kind !== "range" || keys.first >= argv.count) return false;
     return this.data.wouldMiss?.(argv.buf, argv.start(keys.first), argv.end(keys.first)) === true;
@@ -176,7 +179,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return "refused";
   }
 
-  /** A fault of a command ends the command, whoever waits for it, and not the node: all it did was an overlay. */
+  /** Turns an error that a command threw into a refusal. The node keeps running, because the command wrote only to an overlay. */
   refuseFault(thrown: unknown): "refused" {
     if (thrown instanceof MemoryShortage) {
       this.refusal = { reason: "limit", ...toRefusalReply(thrown) };
@@ -197,12 +200,12 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return this.runLoading ?? this.data.loaded();
   }
 
-  /** The seed of a random command: where it begins again, the one that its records were read for. */
+  /** Returns the seed for a random command. A retry gets the seed for which its records were loaded. */
   #drawSeed(argvs: readonly Argv[]): number {
     return this.#keptSeeds?.take(argvs) ?? this.node.deps.seeds.nextUint32();
   }
 
-  /** A random command has just missed. */
+  /** Keeps the seed of a random command that has just had a cache miss, for its retry. */
   #keepSeed(argvs: readonly Argv[]): void {
     this.#keptSeeds ??= new KeptSeeds();
     this.#keptSeeds.keep(argvs, this.node.stamp.seed, this.loaded());
@@ -247,7 +250,8 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   }
 
   #commitFinished(finished: FinishedRun, reply: ReplyWriter): Outcome {
-    // The commit wakes blocked commands, which must run as themselves.
+    // Clear `finished` first. The commit wakes blocked commands, which would otherwise commit this run again instead of
+    // executing.
     this.node.finished = undefined;
     const mark = reply.begin();
     try {

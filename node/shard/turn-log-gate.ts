@@ -1,6 +1,4 @@
-/**
- * The engine's LogGate over the log and the turn: "the database never knows what the log does not".
- */
+/** Implements the engine's LogGate. It ensures that the database never stores a write that the log does not have. */
 
 import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
@@ -10,11 +8,15 @@ import type { TableId } from "../meta/ids.ts";
 import type { Shards } from "./shards.ts";
 
 export class TurnLogGate implements LogGate {
-  /** Set once both exist: the engine is made before the shards that stand on it. */
+  /** `log` and `shards` are set after construction, because the engine is created before the shards that use it. */
   log: Binlog | undefined;
   shards: Shards | undefined;
 
-  /** @throws OperatingError LogRefused: a turn failed since the call, or before it and `spaces` are still being undone. */
+  /**
+   * Resolves when all executed commands are durable in the log.
+   * @throws OperatingError LogRefused if a turn fails during the call, or if `spaces` are still being rolled back after an
+   * earlier failure.
+   */
   async syncExecuted(spaces: readonly AppliedSpace[]): Promise<void> {
     const { log, shards } = this;
     if (log === undefined || shards === undefined) return;

@@ -24,7 +24,7 @@ export interface InsightAgentDeps {
 export class InsightAgent implements Service {
   readonly #deps: InsightAgentDeps;
   readonly #stopping = new AbortController();
-  /** By question. One that is asked again meanwhile is skipped, so a slow disk piles up no work. */
+  /** The answers in progress, by question. A question that is already in progress is skipped, so a slow disk piles up no work. */
   readonly #answering = new Map<string, Promise<void>>();
   #polling: Promise<void> | undefined;
 
@@ -34,7 +34,7 @@ export class InsightAgent implements Service {
 
   async start(): Promise<void> {
     this.#deps.agent.onWatched = () => {
-      // After a failure, the next heartbeat starts it again.
+      // If polling fails, the next heartbeat restarts it.
       this.#polling ??= this.#pollWhileWatched()
         .catch(() => undefined)
         .finally(() => {
@@ -78,7 +78,7 @@ export class InsightAgent implements Service {
       const body = { nodeId: agent.caller.nodeId, id, answer: await answer(question, signal).finally(onDone) };
       await agent.ask("POST", "/v1/insight/answer", { schema: insightAnswerReplySchema, body, signal });
     } catch (error) {
-      // The manager reports this node as silent.
+      // A debug line is enough, because the manager reports that this node did not answer.
       if (!signal.aborted) log.debug({ question, reason: messageOf(error) }, "could not answer a manager's question");
     }
   }

@@ -12,14 +12,14 @@ import type { Candidate } from "../../shard/sampling/core/large-keys.ts";
 import { planDraw, type Stratum } from "./core/draw-plan.ts";
 import { measureKey, type SurveyWorld } from "./key-survey.ts";
 
-/** A slow disk ends the draw early. */
+/** The time limit for sampling. On a slow disk, it ends the sampling early. */
 const LIMIT_MS = 1000;
 /** The limit for all keys of one answer. Long keys make the sample smaller. */
 const MAX_KEY_BYTES = 1024 * 1024;
-/** A known key of at least this size counts for itself alone. */
+/** A known key of at least this size is reported separately, and is not extrapolated like a sampled key. */
 const LARGE_BYTES = 64 * 1024;
 
-/** By database and key, so a record that is drawn twice counts once. */
+/** A slot's sampled records, by database and key, so that a record that is drawn twice counts once. */
 type Found = Map<string, SlotSample["drawn"][number]>;
 
 export async function drawKeys(
@@ -61,7 +61,10 @@ export async function drawKeys(
   return { kind: "sample", led: sizes.map(({ slot }) => slot), slots };
 }
 
-/** A draw would miss one huge key among millions, so the large keys that commands have come across are added. */
+/**
+ * Returns the large keys that commands have accessed, with their current sizes.
+ * A random sample would miss one huge key among millions.
+ */
 async function measureLarge(
   world: SurveyWorld,
   { table }: QuestionOf<"sample">,
@@ -95,7 +98,7 @@ function nameOf({ database, key }: { readonly database: number; readonly key: st
   return `${database} ${key}`;
 }
 
-/** No split key is longer, so the rest of a key does not affect its range. */
+/** Truncates a key to the maximum length of a split key. The remaining bytes cannot affect which range the key is in. */
 function shorten(key: string): string {
   return key.slice(0, MAX_SPLIT_KEY_BYTES);
 }

@@ -23,16 +23,19 @@ import { parseKeyName } from "../../shard/sampling/key-sampler.ts";
 import type { Shards } from "../../shard/shards.ts";
 import type { SlotShard } from "../../shard/slot-shard.ts";
 
-/** One draw takes about so many records from so many slots at most, and ends early on a slow disk. */
+/**
+ * The limits for one sample: records in total (approximate), records per slot, slots, and time.
+ * A slow disk ends the sampling early.
+ */
 const DRAW = { records: 2048, slotRecords: 1024, slots: 256, limitMs: 400 };
-/** A record that was loaded can be evicted before it is read. */
+/** How often a record is loaded at most. A retry is needed if the cache evicts the record before it is read. */
 const MAX_LOADS = 3;
 
 export interface SurveyWorld {
   readonly clock: Clock;
   readonly shards: Shards;
   readonly engine: Engine;
-  /** From 0 to 1. */
+  /** Returns a random number from 0 to 1. */
   readonly random: () => number;
 }
 
@@ -109,7 +112,7 @@ async function drawRecords(
   return { largest, count: drawnCount };
 }
 
-/** Undefined where the key is gone or damaged, or this node does not lead its slot. */
+/** Returns a key's type and size. Returns undefined if the key is gone or damaged, or if this node does not lead its slot. */
 export async function measureKey(
   { clock, engine }: SurveyWorld,
   shard: SlotShard | undefined,

@@ -1,5 +1,5 @@
 /**
- * Where the logs of the slots that this node serves end, for a named backup.
+ * Lists the last log position of each slot that this node serves, for a named backup.
  *
  * Invariants
  * 1. Only a serving leader answers. It holds the lease, so no other node has acknowledged a write that it lacks.
@@ -24,8 +24,10 @@ export function listLogEnds(replicas: Iterable<ReplicaLog>, tables: readonly Tab
 }
 
 /**
- * Lowers each index past the no-ops, expired fields and evictions at the end of its log. The term stays, so only an archive that has
- * followed this leader reaches the position. The index stays above 0, which would mean an empty slot.
+ * Moves each position back over the housekeeping entries at the end of its log: no-ops, removals of expired fields, and
+ * evictions.
+ * The term is unchanged, so only an archive that has followed this leader reaches the position.
+ * An index is never lowered to 0, which would mean an empty slot.
  */
 export function skipHousekeeping(ends: AnswerOf<"positions">, shards: Shards): AnswerOf<"positions"> {
   const slots: AnswerOf<"positions">["slots"] = [];

@@ -20,7 +20,7 @@ export interface AnswerSources {
   readonly plane: DataPlane;
   readonly calls: Calls;
   readonly server: ClientServer;
-  /** Commands a second of a replica that leads. */
+  /** Returns the commands per second of a leader replica. */
   readonly rateOf: (replica: ReplicaId) => number;
 }
 

@@ -1,11 +1,11 @@
-/** What this node's clients have sent since the managers last asked, in all and by table. */
+/** Measures the traffic of this node's clients since the managers last asked, in total and by table. */
 
 import { type Clock, delay } from "../../base/clock.ts";
 import type { CommandCounts } from "../../calls/command-counts.ts";
 import type { AnswerOf, TrafficCounts } from "../../meta/api/insight-relay.ts";
 import type { TableId } from "../../meta/ids.ts";
 
-/** An older reading says nothing about the present, so a new one is taken and a short time is measured. */
+/** If the last reading is older than this, it is discarded, and the traffic is measured over the next FIRST_SPAN_MS. */
 const MAX_AGE_MS = 5000;
 const FIRST_SPAN_MS = 250;
 
@@ -66,7 +66,7 @@ export class TrafficMeter {
   }
 }
 
-/** A MOVED is routing, and no error. */
+/** Returns the current counters. MOVED replies are routing, so they do not count as errors. */
 function readTotals(counts: CommandCounts, { hits, misses }: Pick<Totals, "hits" | "misses">): Totals {
   const errors = counts.errors() - counts.errors("redirect");
   return { commands: counts.commands(), errors, hits, misses, durations: [...counts.latency().counts] };

@@ -42,15 +42,18 @@ export class VerifyAgent implements Service {
   async #keepPolling(): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      // The heartbeats report managers that cannot be reached.
+      // Ignore the error, because the heartbeat loop already logs unreachable managers.
       const reply = await this.#poll().catch(() => undefined);
       if (reply === undefined) await delay(this.#clock, RETRY_MS, signal).catch(() => undefined);
-      // The caller repeats or gives up a step whose result is lost.
+      // Ignore errors. If a step's result is lost, `pika verify` repeats the step or gives up.
       else for (const relayed of reply.steps) this.#run(relayed).catch(() => undefined);
     }
   }
 
-  /** Undefined while a manager may lead that does not know the call. */
+  /**
+   * Polls for steps. Returns undefined, without a request, until the node is registered and the feature level ensures that all
+   * managers know this route.
+   */
   async #poll(): Promise<VerifyPollReply | undefined> {
     const agent = this.#agent;
     if (!agent.isConfirmed || (agent.current()?.featureLevel ?? 1) < VERIFY_LEVEL) return undefined;

@@ -14,9 +14,9 @@ import type { StoredSlot } from "../../shard/hash/stored-slot.ts";
 import type { ReplayPause } from "../../shard/replay/pause.ts";
 import type { SlotReplica } from "../../shard/replica/slot-replica.ts";
 
-/** How long a paused follower waits for the index. */
+/** How long a paused follower waits to be given the log index at which to hash. */
 const PAUSE_LIMIT_MS = 5000;
-/** How long a replica may take to reach the index and flush. */
+/** How long a replica may take to reach the requested log index and flush. */
 const SEEK_LIMIT_MS = 10_000;
 const SEEK_POLL_MS = 2;
 
@@ -45,7 +45,7 @@ export class VerifyJob {
   /** Resolves when the job is done or has failed. */
   readonly ended: Promise<void> = aborted(this.#ended.signal);
 
-  /** Resolves when the position is known, or the job has failed. */
+  /** Resolves when the log position of the snapshot to hash is known, or the job has failed. */
   get pinned(): Promise<void> {
     return this.#pinned.promise;
   }
@@ -61,7 +61,7 @@ export class VerifyJob {
     this.#setDeadline(PAUSE_LIMIT_MS, () => this.fail("interrupted", "the leader did not name a log index in time"));
   }
 
-  /** Starts hashing at `at`, which needs a pause before it, or else at the current position. */
+  /** Starts hashing at the log position `at`, or at the current position if `at` is undefined. To pass `at`, call `pause` first. */
   hash(at: VerifyPosition | undefined): void {
     if (this.state.state !== "open" && this.state.state !== "paused") return;
     this.state = { state: "seeking" };

@@ -6,7 +6,7 @@ import type { SlotHost } from "../../shard/replica/slot-host.ts";
 import { VerifyJob } from "./verify-job.ts";
 
 const MAX_RUNNING_JOBS = 2;
-/** Ended jobs are kept for a repeated step, until there are so many jobs in all. */
+/** Ended jobs are kept in case a step is repeated. The oldest is dropped when the node has this many jobs. */
 const MAX_JOBS = 64;
 const ABANDONED_MS = 10_000;
 /** A step is answered after this at the latest. */
@@ -54,7 +54,7 @@ export class VerifyJobs {
     await Promise.all(this.#closing);
   }
 
-  /** Returns the reason where it refuses. */
+  /** Creates a job. Returns the reason for a refusal, or undefined on success. */
   #open({ job, table, slot, replica }: VerifyStep): string | undefined {
     const found = this.#host.find(table, slot);
     if (found?.replica !== replica) return "the node does not have the replica";

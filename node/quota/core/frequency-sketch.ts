@@ -1,6 +1,8 @@
 /**
- * How often each key is used, in fixed memory: a count-min sketch that raises only the lower of a key's two counters.
- * A sweep halves all counters once in sixteen uses for each key, so keys that were once popular fade. Pure.
+ * Estimates how often each key is used, in fixed memory. It is a count-min sketch that raises only the lower of a key's two
+ * counters.
+ * A gradual sweep halves all counters, so keys that were once popular fade.
+ * One sweep takes sixteen times as many uses as there are keys. Pure.
  */
 
 import { SketchCells, type UseSketch } from "./use-sketch.ts";
@@ -11,7 +13,7 @@ const MIN_KEYS = 256;
 
 export class FrequencySketch implements UseSketch {
   #cells = new SketchCells();
-  /** After a change of size, and until the next sweep has ended. A key takes its count from there at its first use. */
+  /** The cells from before a resize, kept until the next sweep ends. A key's first use copies its count from them. */
   #former: SketchCells | undefined;
   #sweepStep = this.#stepFor(0);
   #sweepDue = 0;
@@ -50,7 +52,7 @@ export class FrequencySketch implements UseSketch {
     this.#sweepStep = this.#stepFor(keyCount);
   }
 
-  /** Cells that are halved with each use. */
+  /** Returns how many cells the sweep halves per use of a key. */
   #stepFor(keyCount: number): number {
     const { length } = this.#cells.bytes;
     return length / (USES_A_KEY * Math.max(MIN_KEYS, Math.min(keyCount, length / 4)));

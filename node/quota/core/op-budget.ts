@@ -8,22 +8,25 @@
 
 import { assert } from "../../base/assert.ts";
 
-/** At rest the balance holds the commands of so long. Reports must take much less, or the rate would swing. */
+/**
+ * In the steady state, the balance holds this many seconds of commands.
+ * Reports between nodes must arrive much faster, or the rate would oscillate.
+ */
 const SETTLE_SECONDS = 0.25;
 /** Small limits need a balance of a few commands. */
 const LEAST_BALANCE = 4;
 /** Lets busy nodes make up for the shares that others leave unused. */
 const HEADROOM = 1.25;
-/** What may run at once after a pause. */
+/** After an idle period, this many seconds' worth of commands may run in one burst. */
 const BURST_SECONDS = 0.05;
 const LEAST_BURST = 2;
-/** No script holds its table's clients up for longer. */
+/** Caps the debt, so that the commands of one script cannot block the table's clients for longer than this. */
 const MAX_DEBT_SECONDS = 5;
-/** Nodes compare their copies of the balance by its mean over so long, in which reports in flight do not matter. */
+/** Nodes compare their copies of the balance by its mean over this period. That evens out the effect of reports in flight. */
 const MEAN_SECONDS = 1;
-/** The part of a difference that one comparison removes. */
+/** The fraction of the difference from the other nodes' balance that one call of `converge` removes. */
 const CONVERGENCE = 0.1;
-/** So much use is reported at once. */
+/** A report is due as soon as the unreported commands amount to this many seconds of the limit. */
 const REPORT_SECONDS = 0.02;
 
 export class OpBudget {
@@ -50,7 +53,7 @@ export class OpBudget {
     this.#atMs = nowMs;
   }
 
-  /** While it is, no command runs, not even with a token that was taken before. */
+  /** Whether the balance is used up. No command runs then, not even with a token that was taken earlier. */
   get isInDebt(): boolean {
     return this.#balance <= 0;
   }
@@ -68,7 +71,7 @@ export class OpBudget {
     return this.#unreportedCount >= REPORT_SECONDS * this.limit;
   }
 
-  /** How far the mean balance is below its maximum, in milliseconds of the limit. */
+  /** How far the mean balance is below its maximum, as the milliseconds that it takes to refill at the limit's rate. */
   get debtMs(): number {
     return Math.max(0, Math.round((1000 * (this.#maxBalance - this.#meanBalance)) / this.limit));
   }
@@ -89,7 +92,7 @@ export class OpBudget {
     this.#tokens = Math.min(this.#maxTokens, this.#tokens - count);
   }
 
-  /** Commands have run here. */
+  /** Charges commands that ran on this node, and counts them for the next report. */
   spend(count: number): void {
     this.#unreportedCount += count;
     this.drain(count);
@@ -101,14 +104,17 @@ export class OpBudget {
     return count;
   }
 
-  /** Copies of the balance drift apart when a node starts or stalls. @param debtMs the mean of the other busy nodes. */
+  /**
+   * Moves this node's balance towards that of the other nodes. The copies drift apart when a node starts or stalls.
+   * @param debtMs the mean `debtMs` of the other busy nodes.
+   */
   converge(debtMs: number): void {
     const change = CONVERGENCE * (this.#maxBalance - (debtMs * this.limit) / 1000 - this.#meanBalance);
     this.#balance += change;
     this.#meanBalance += change;
   }
 
-  /** Commands have run at another node, or here. */
+  /** Subtracts commands from the balance, whichever node ran them. */
   drain(count: number): void {
     this.#balance = Math.max(-MAX_DEBT_SECONDS * this.limit, this.#balance - count);
   }

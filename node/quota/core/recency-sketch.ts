@@ -1,26 +1,26 @@
 /**
- * When each key was last used, in fixed memory. Time is counted in epochs, each of which ends after a sixteenth of the keys were
- * used. A use writes the epoch into both cells of the key, and the older of the two is its estimate. Pure.
+ * Estimates when each key was last used, in fixed memory. Time is counted in epochs, and an epoch ends when a sixteenth of the
+ * keys have been used. A use writes the current epoch into the key's two cells. The older of the two cells is the estimate. Pure.
  *
- * Invariant: epoch numbers come round, so a sweep clears each cell before its number is used again.
+ * Invariant: epoch numbers wrap around, so a sweep clears each cell before its number is reused.
  */
 
 import { assert } from "../../base/assert.ts";
 import { SketchCells, type UseSketch } from "./use-sketch.ts";
 
-/** Epochs are numbered from 1 to this. A cell of 0 knows of no use. */
+/** Epochs are numbered from 1 to this value. A cell that holds 0 has no recorded use. */
 const EPOCHS = 255;
 const EPOCHS_A_TURNOVER = 16;
 const MIN_EPOCH_KEYS = 8;
-/** The sweep clears cells of this age, and passes each cell within so many epochs. */
+/** The sweep clears cells that are HORIZON_EPOCHS old. It visits each cell at least once in SWEEP_EPOCHS. */
 const HORIZON_EPOCHS = 160;
 const SWEEP_EPOCHS = 64;
-/** After a change of size, the former cells answer for keys that the new ones do not know. */
+/** For this many epochs after a resize, the old cells are consulted for keys that the new cells do not know. */
 const FORMER_EPOCHS = 28;
 /** `noteEvictable` sweeps at most this many cells at once. */
 const MAX_SWEPT_CELLS = 256 * 1024;
 const UNKNOWN_RANK = -1;
-/** Smaller differences of idle time mean nothing between nodes. */
+/** Added to every idle time, so that smaller differences do not matter when nodes compare their keys. */
 const LEAST_IDLE_MS = 20;
 
 export class RecencySketch implements UseSketch {
@@ -28,9 +28,9 @@ export class RecencySketch implements UseSketch {
   #former: SketchCells | undefined;
   #formerEpochsLeft = 0;
   #epoch = 1;
-  /** By epoch. They differ, so that they can serve as ranks. */
+  /** The start time of each epoch. The times are strictly increasing, so that they can serve as ranks. */
   readonly #startsMs = new Float64Array(EPOCHS + 1);
-  /** By epoch: its last use. An epoch lasts long where the same few keys are used again and again. */
+  /** The time of the last use in each epoch. An epoch lasts long if the same few keys are used repeatedly. */
   readonly #endsMs = new Float64Array(EPOCHS + 1);
   #epochKeys = MIN_EPOCH_KEYS;
   #usedKeys = 0;
@@ -53,8 +53,8 @@ export class RecencySketch implements UseSketch {
   }
 
   /**
-   * For policies that may evict only some of the keys. If those are few, they would all be replaced within one epoch, and tie.
-   * So an epoch also ends when a sixteenth of them are new.
+   * Advances the epochs under a policy that may evict only some keys. An epoch then also ends when a sixteenth of the evictable
+   * keys are new. Otherwise a small set of evictable keys could all be replaced within one epoch, and have the same rank.
    */
   noteEvictable(newCount: number, evictableCount: number, nowMs: number): void {
     const usesAKey = (EPOCHS_A_TURNOVER * this.#epochKeys) / evictableCount - 1;
@@ -63,7 +63,7 @@ export class RecencySketch implements UseSketch {
     if (useCount > 0) this.#advance(useCount, nowMs);
   }
 
-  /** When the epoch of its last use began. */
+  /** Returns the start time of the epoch in which the key was last used, or UNKNOWN_RANK. */
   rankOf(hash: number): number {
     const epoch = this.#lastEpoch(this.#cells, hash) || (this.#former ? this.#lastEpoch(this.#former, hash) : 0);
     return epoch === 0 ? UNKNOWN_RANK : (this.#startsMs[epoch] as number);

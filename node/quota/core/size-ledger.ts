@@ -2,11 +2,12 @@
  * One node's account of a table's size, and the rules that follow from it (docs/decisions/0040-quotas.md). Pure.
  *
  * Invariants
- * 1. Each slot counts once, with the last size that was heard. So a failover neither doubles nor loses it.
- * 2. The growth that other leaders have not confirmed stays within a window, so they miss at most 3 % of the limit.
- * 3. Above the limit, the node with the coldest keys evicts first. Nodes with similar keys join within the next 2 %, and the others never.
+ * 1. Each slot counts once, with its last reported size. So a failover neither doubles nor loses that size.
+ * 2. The growth that other leaders have not confirmed is limited, so they underestimate the size by at most 3 % of the limit.
+ * 3. Above the limit, the node with the coldest keys evicts first. Nodes with similarly cold keys join before the table is 2 %
+ *    above the limit. Nodes with much warmer keys do not evict.
  * 4. From 4 % above the limit, writers may add half of what eviction frees.
- * 5. A size that is not verified may be too high. It can make writes be refused, but never causes an eviction.
+ * 5. An unverified size may be too high. It can cause writes to be refused, but never causes an eviction.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -16,18 +17,21 @@ const EVICTION_BAND = 0.02;
 const SLOWDOWN_SHARE = 1.04;
 /** The hard ceiling is twice the limit, and at least this far above it. */
 const LEAST_HEADROOM_BYTES = 64 * 1024 * 1024;
-/** A change of this share of the limit is reported at once. It is also the most that slowed writers can save up. */
+/**
+ * A size change of this share of the limit is reported at once. The same share caps the credit that slowed writers earn from
+ * eviction.
+ */
 const STEP_SHARE = 0.005;
-/** Coldness travels as its logarithm: so many steps for a factor of two. */
+/** Coldness is sent on a logarithmic scale, with this many steps for a factor of two. */
 const STEPS_AN_OCTAVE = 16;
 const MIDDLE_STEP = 2 ** 15;
-/** A node whose keys are so many steps warmer than the coldest waits for half of the band. */
+/** A node whose keys are this many steps warmer than the coldest node's starts to evict at half of EVICTION_BAND above the limit. */
 const HALF_BAND_STEPS = 4;
 
 export const WARMEST_STEP = 1;
 export const COLDEST_STEP = 2 * MIDDLE_STEP - 1;
 
-/** A positive coldness as it is compared and sent: from 1 to 65,535. */
+/** Converts a positive coldness to the logarithmic step, from 1 to 65,535, that nodes send and compare. */
 export function coldnessStep(coldness: number): number {
   return Math.max(
     WARMEST_STEP,
@@ -48,12 +52,15 @@ export class SizeLedger {
   /** By slot: 1 where the size is not verified. */
   readonly #isUnverified: Uint8Array;
   #verifiedBytes = 0;
-  /** A peer has reported so much that the sums were rounded. */
+  /** Whether a peer has reported sizes so large that the sums exceed the safe integers, and are inexact. */
   #isRounded = false;
   readonly #changed = new Set<number>();
   #unreportedBytes = 0;
   #creditBytes = 0;
-  /** The part of the band in which this node leaves the eviction to others. Infinite where it leaves all of it to them. */
+  /**
+   * How far above the limit this node starts to evict, as a share of EVICTION_BAND.
+   * Infinity means that it leaves all eviction to other nodes.
+   */
   #deference = 0;
 
   constructor(slotCount: number, maxBytes: number) {
@@ -70,7 +77,7 @@ export class SizeLedger {
     return this.maxBytes + Math.max(this.maxBytes, LEAST_HEADROOM_BYTES);
   }
 
-  /** Only verified sizes count. */
+  /** Whether the verified sizes alone exceed the hard ceiling. */
   get exceedsCeiling(): boolean {
     return this.#verifiedBytes > this.ceilingBytes;
   }
@@ -79,7 +86,7 @@ export class SizeLedger {
     return this.#changed.size > 0;
   }
 
-  /** Whether the others must hear of the changes before the next regular report. */
+  /** Whether the size changes must be sent to the other nodes before the next regular report. */
   get isReportDue(): boolean {
     return (
       Math.abs(this.#unreportedBytes) >= STEP_SHARE * this.maxBytes || 2 * this.unconfirmedBytes > this.#windowBytes
@@ -95,7 +102,7 @@ export class SizeLedger {
     return this.#creditBytes <= 0 && this.#isFarOver;
   }
 
-  /** What this node is to evict now. Nothing unless it is positive. */
+  /** The bytes that this node should evict now. Zero or less means none. */
   get excessBytes(): number {
     return this.#verifiedBytes - this.maxBytes * (1 + EVICTION_BAND * this.#deference);
   }
@@ -113,7 +120,7 @@ export class SizeLedger {
     return this.#verifiedBytes > SLOWDOWN_SHARE * this.maxBytes;
   }
 
-  /** The size of a slot that this node leads. */
+  /** Records the size of a slot that this node leads, and queues a change for the next report. */
   setLed(slot: number, sizeBytes: number, isVerified = true): void {
     const growthBytes = sizeBytes - (this.#sizes[slot] as number);
     if (growthBytes === 0 && isVerified === (this.#isUnverified[slot] === 0)) return;
@@ -124,7 +131,7 @@ export class SizeLedger {
     this.setHeard(slot, sizeBytes, isVerified);
   }
 
-  /** The size of a slot that another node leads, or none. */
+  /** Records the size of a slot that another node leads, or that has no leader. */
   setHeard(slot: number, sizeBytes: number, isVerified = true): void {
     assert(slot < this.#sizes.length && sizeBytes >= 0, "a size is that of a slot of the table, and is not negative");
     const growthBytes = sizeBytes - (this.#sizes[slot] as number);
@@ -158,7 +165,10 @@ export class SizeLedger {
     this.#isRounded = usedBytes > Number.MAX_SAFE_INTEGER;
   }
 
-  /** All in the steps of `coldnessStep`. `coldest` is that of the other nodes, or 0 if none of them can evict. */
+  /**
+   * Decides how far this node leaves eviction to nodes with colder keys. All arguments are in the steps of `coldnessStep`.
+   * `coldest` is the highest coldness among the other nodes, or 0 if none of them can evict.
+   */
   compareColdness(own: number, coldest: number, toleranceSteps: number): void {
     this.leastColdness = coldest - toleranceSteps;
     const bandShare = 1 - 2 ** (Math.min(0, own - coldest) / HALF_BAND_STEPS);
@@ -171,7 +181,7 @@ export class SizeLedger {
     this.#changed.add(slot);
   }
 
-  /** The sizes for a report. */
+  /** Returns the slot sizes that have changed since the last report, and marks them as reported. */
   takeChanges(): { readonly slot: number; readonly usedBytes: number; readonly isVerified: boolean }[] {
     const sizes = Array.from(this.#changed, (slot) => ({
       slot,
@@ -183,7 +193,7 @@ export class SizeLedger {
     return sizes;
   }
 
-  /** The other leaders have a report that was made when `unconfirmedBytes` was this. */
+  /** Records that the other leaders have received a report. `sizeBytes` is the value that `unconfirmedBytes` had when it was sent. */
   confirm(sizeBytes: number): void {
     assert(sizeBytes >= 0, "a confirmation never adds to the unconfirmed growth");
     this.unconfirmedBytes = Math.max(0, this.unconfirmedBytes - sizeBytes);

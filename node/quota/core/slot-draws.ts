@@ -10,12 +10,18 @@ import type { Prng } from "../../base/prng.ts";
 
 /** One sample takes about this many records. */
 const SAMPLE_RECORDS = 640;
-/** It reads large slots in about `runs` runs, and takes about `wholeSlots` small ones whole, at most. */
+/**
+ * A sample reads large slots in about `runs` runs of consecutive keys.
+ * It reads at most about `wholeSlots` small slots completely.
+ */
 const HASH_RUNS = { runs: 5, wholeSlots: 16 };
-/** The keys of a range tend to be all hot or all cold. A sample of few ranges would often have no cold key. */
+/**
+ * Range tables get more runs. The keys of a range tend to be all hot or all cold, so a sample of few ranges would often have no
+ * cold key.
+ */
 const RANGE_RUNS = { runs: 20, wholeSlots: 64 };
 
-/** How many records to take from which slots. Both arrays are by the same index. @param keyCounts all above 0. */
+/** Returns how many records to sample from each slot, in the order of `keyCounts`. Every key count must be above 0. */
 export function drawSlots(keyCounts: readonly number[], areRanges: boolean, random: Prng): number[] {
   const { runs, wholeSlots } = areRanges ? RANGE_RUNS : HASH_RUNS;
   const total = keyCounts.reduce((sum, keyCount) => sum + keyCount, 0);

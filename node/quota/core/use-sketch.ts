@@ -1,6 +1,6 @@
 /**
- * What the sketches of recency and frequency share: one byte a cell, two cells a key, and a size that follows the number of
- * keys up to a limit. Keys that share cells can only look more used than they are. Pure.
+ * The common parts of the recency and frequency sketches. A cell is one byte, and each key maps to two cells. The number of cells
+ * follows the number of keys, up to a limit. A collision can only make a key look more used than it is. Pure.
  */
 
 const CELLS_A_KEY = 8;
@@ -10,11 +10,11 @@ const MAX_CELLS = 2 ** 30;
 export interface UseSketch {
   /** Notes a use of the key with this unsigned 32-bit hash. */
   touch(hash: number, nowMs: number): void;
-  /** The key with the lowest rank is evicted first. A use never lowers it. */
+  /** Returns a key's rank. The key with the lowest rank is evicted first, and using a key never lowers its rank. */
   rankOf(hash: number): number;
-  /** A positive number that grows as keys of this rank are less worth keeping. Nodes compare it. */
+  /** Returns the coldness of a rank: a positive number that nodes can compare. Colder keys are less worth keeping. */
   coldnessOf(rank: number, nowMs: number): number;
-  /** Adapts to so many keys, within so many bytes. */
+  /** Resizes the sketch for `keyCount` keys, within `limitBytes` of memory. */
   fit(keyCount: number, limitBytes: number): void;
 }
 
@@ -36,7 +36,10 @@ export class SketchCells {
     return Math.imul(hash ^ (hash >>> 15), 0x9e3779b1) >>> this.#shift;
   }
 
-  /** Empty cells of a better size. Undefined where these are good enough, since a change loses history. */
+  /**
+   * Returns new, empty cells if the size should change, and otherwise undefined.
+   * A resize loses history, so a small mismatch is tolerated.
+   */
   resized(keyCount: number, limitBytes: number): SketchCells | undefined {
     const { length } = this.bytes;
     const most = Math.max(MIN_CELLS, Math.min(MAX_CELLS, 2 ** Math.floor(Math.log2(limitBytes))));

@@ -13,7 +13,7 @@ export interface Candidate extends SampledRecord {
 }
 
 export interface Victim extends Candidate {
-  /** When it was chosen. The lowest goes first. */
+  /** The key's rank at the time when it was chosen. The lowest rank is evicted first. */
   readonly rank: number;
 }
 
@@ -26,7 +26,7 @@ export function typicalRankOf(
 }
 
 export class VictimPool {
-  /** The coldest last. */
+  /** The chosen victims, sorted with the coldest last. */
   #victims: Victim[] = [];
   #runnersUp: readonly Victim[] = [];
 
@@ -39,7 +39,10 @@ export class VictimPool {
     return this.#victims[this.#victims.length >> 1]?.rank;
   }
 
-  /** @param keepsRunnersUp false where ranks say nothing about a key beyond this sample. */
+  /**
+   * Chooses new victims from `sample`.
+   * @param keepsRunnersUp whether earlier candidates compete again. Pass false if a rank is meaningful only within one sample.
+   */
   refill(sample: readonly Candidate[], rankOf: (candidate: Candidate) => number, keepsRunnersUp: boolean): void {
     const earlier = keepsRunnersUp ? [...this.#runnersUp, ...this.#victims] : [];
     const byName = new Map([...earlier, ...sample].map((one) => [`${one.database} ${one.key}`, one]));
@@ -55,7 +58,10 @@ export class VictimPool {
     this.#victims = ranked.slice(0, count).reverse();
   }
 
-  /** The coldest victims, until they have `sizeBytes` or are `maxCount`. Victims that fail `isStill` are dropped. */
+  /**
+   * Removes and returns the coldest victims, until their sizes reach `sizeBytes` or their number reaches `maxCount`.
+   * Victims that fail `isStill` are dropped.
+   */
   take(sizeBytes: number, maxCount: number, isStill: (victim: Victim) => boolean): Victim[] {
     const taken: Victim[] = [];
     for (let leftBytes = sizeBytes; leftBytes > 0 && taken.length < maxCount; ) {

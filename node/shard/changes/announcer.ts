@@ -1,9 +1,9 @@
-/** The port through which what runs on a slot publishes: scripts, and keyspace notifications. clients/pubsub implements it. */
+/** The interface through which scripts and keyspace notifications publish messages. clients/pubsub implements it. */
 
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 
-/** Its buffers are not changed any more. */
+/** A message to publish. Its buffers must not be modified. */
 export interface Publication {
   readonly isSharded: boolean;
   readonly channel: Buffer;
@@ -11,12 +11,15 @@ export interface Publication {
 }
 
 export interface Announcer {
-  /** What PUBLISH would answer now, or its error. It sends nothing, so a run that begins again leaves no trace. */
+  /**
+   * Returns the receiver count or the error that PUBLISH would reply with now.
+   * It sends nothing, so a script can safely be run again.
+   */
   countListeners(table: TableId, publication: Publication): number | string;
   /** To be called after the commit. The message is sent once the turn is in the log, and never if it is undone. */
   announce(table: TableId, what: Publication | KeyEvent): void;
   /** Whether any table has keyspace notifications switched on. */
   readonly hasEventClasses: boolean;
-  /** The table's classes of events (meta/event-classes.ts); 0 while nobody in it listens to anything. */
+  /** Returns the table's enabled event classes (meta/event-classes.ts), or 0 while the table has no subscribers. */
   heardClassesOf(table: TableId): number;
 }

@@ -1,18 +1,18 @@
-/** How a node learns what happens to the keys of the slots that it leads. It costs one test while nobody listens. */
+/** Notifies a listener of changes to the keys of the slots that this node leads. Without a listener, it costs a single check. */
 
 import type { TableId } from "../../meta/ids.ts";
 import { KeyLocks } from "../long-runs/key-locks.ts";
 import type { SlotData } from "../slot-data.ts";
 
-/** It is called in the middle of a command, so it only takes note. */
+/** The methods are called in the middle of a command, so they must only record the change. */
 export interface KeyListener {
-  /** Whether it wants to hear of the table. */
+  /** Whether the listener wants the changes of this table. */
   listensTo(table: TableId): boolean;
-  /** A key of any database was written, deleted, or removed after it had expired. One character is a byte. */
+  /** A key of any database was written, deleted, or removed after it had expired. `name` has one character per byte. */
   onChanged(table: TableId, name: string): void;
   /** A database was emptied or swapped. */
   onFlushed(table: TableId): void;
-  /** A slot may change without a word from now on, or has gone back: its leader stepped down, or a turn was undone. */
+  /** The table's keys may change without notification, because a slot's leader has stepped down or a turn was rolled back. */
   onLost(table: TableId): void;
 }
 

@@ -1,23 +1,23 @@
 /**
- * Who waits for changes of keys of one slot: version numbers for WATCH, hooks for blocked clients.
- * Costs nothing while nobody watches: `isActive` is false then, and a commit does not look for the keys it touched.
+ * Tracks changes to the keys of one slot, with version numbers for WATCH and hooks for blocked clients.
+ * While no key is watched, `isActive` is false, and a commit does not collect the keys that it touched.
  *
  * Invariants
- * 1. A key's version is never given twice: whatever happens to the key between two questions, their answers differ.
- *    The other way round an answer may differ without a change (when versions were forgotten): EXEC then answers nil.
+ * 1. A version number is never reused: if a key changes between two calls of `versionOf`, the results differ.
+ *    They may also differ without a change, if the version was forgotten. EXEC then replies nil.
  * 2. A hook is called at most once.
- * 3. A version is remembered only until all who asked for it have released it, so the limits of watches bound the memory.
+ * 3. A version is kept only until all its holders have released it, so the limits on watches bound the memory.
  */
 
 import { type DatabaseKey, nameOf, type ReplacedDatabases } from "../../meta/tables/databases.ts";
 
-/** A version that was not asked for this long is forgotten, so that a WATCH without an end costs nothing for ever. */
+/** A version that has not been requested for this long is forgotten, so that an abandoned WATCH does not hold memory forever. */
 const FORGET_AFTER_MS = 10 * 60 * 1000;
 const SWEEP_EVERY_MS = 60 * 1000;
 
-/** When a key changes without a command. Milliseconds since 1970, and 0 for never. */
+/** The times at which a key changes by expiry, in milliseconds since 1970. 0 means never. */
 export interface KeyExpiry {
-  /** When its record ends. */
+  /** When the whole key expires. */
   readonly endMs: number;
   /** For a hash: the next expiry of a field, and the latest one that has passed. */
   readonly nextFieldMs?: number;
@@ -26,13 +26,13 @@ export interface KeyExpiry {
 
 interface Version {
   version: number;
-  /** The version that it began with. */
+  /** The initial value of `version`. A release of a lower version belongs to an earlier entry for the key. */
   readonly firstVersion: number;
-  /** How often it was asked for and not released. */
+  /** The number of `versionOf` calls that have not been released yet. */
   holdCount: number;
-  /** The version is forgotten then, because a field expires. 0 never. */
+  /** When the next hash field expires, which invalidates this version. 0 means never. */
   readonly nextFieldMs: number;
-  /** When the record expires, 0 never; what is expired already when it is first asked for counts as absent. */
+  /** When the record expires, or 0 for never. A record that has already expired at the first `versionOf` counts as absent. */
   readonly expireAtMs: number;
   hasExpired: boolean;
   /** There was no record, or an expired one. */
@@ -52,8 +52,8 @@ export class KeyWatchers {
   }
 
   /**
-   * The key's version, which the caller must `release`.
-   * `readExpiry` answers undefined where there is no record. It is called when that is not known yet.
+   * Returns the key's version, which the caller must `release`.
+   * `readExpiry` is called if the key's expiry is not known yet. It returns undefined if the key has no record.
    */
   versionOf(key: DatabaseKey, nowMs: number, readExpiry: () => KeyExpiry | undefined): number {
     const name = nameOf(key);
@@ -82,7 +82,7 @@ export class KeyWatchers {
     return known.version;
   }
 
-  /** Gives back one answer of `versionOf`. */
+  /** Releases a version that `versionOf` has returned. */
   release(key: DatabaseKey, version: number): void {
     const name = nameOf(key);
     const known = this.#versions.get(name);
@@ -93,7 +93,7 @@ export class KeyWatchers {
   onTouched(key: DatabaseKey, changed: () => void): () => void {
     const name = nameOf(key);
     const hooks = this.#hooks.getOrInsertComputed(name, () => new Set());
-    // A hook of its own for each call, so that forgetting one leaves another of the same function.
+    // Wrap the callback, so that two registrations of the same function can be removed separately.
     const hook = () => changed();
     hooks.add(hook);
     return () => {
@@ -103,8 +103,9 @@ export class KeyWatchers {
   }
 
   /**
-   * The key of that `nameOf` is being changed: its hooks fall due. Removing a record that had expired changes nothing.
-   * @param isAbsent is asked once the change is committed.
+   * Records a change of the key `name` (see `nameOf`), and queues its hooks for `notify`.
+   * Removing an expired record does not change the key's version.
+   * @param isAbsent is called once the change is committed.
    */
   touch(name: string, isAbsent?: (key: DatabaseKey) => boolean): void {
     if (isAbsent !== undefined && this.#versions.get(name)?.hasExpired) this.#keepIfAbsent(name, isAbsent);

@@ -1,6 +1,6 @@
 /**
- * Runs commands of clients so that their keyspace events are known. Only a leader does; a replay has no events.
- * While no table has notifications switched on, a command pays one test of `isOn`.
+ * Runs clients' commands, and derives their keyspace events. Only a leader does this, so a replay emits no events.
+ * While no table has notifications enabled, the cost per command is one check of `isOn`.
  */
 
 import { findEvents } from "../../commands/events/event-rules.ts";
@@ -13,14 +13,14 @@ import type { TableId } from "../../meta/ids.ts";
 import type { DatabaseKey } from "../../meta/tables/databases.ts";
 import type { Announcer } from "./announcer.ts";
 
-/** Enough of a reply for its kind, and for an integer. */
+/** How much of a reply is inspected to derive events. It is enough for the reply's type, and for an integer. */
 export const REPLY_HEAD_BYTES = 24;
 const NOTHING = (): void => {};
 
 export class KeyspaceEvents {
-  /** Announces the events of the command that was run last. To be called after its commit, and not if there is none. */
+  /** Publishes the events of the last command that was run. Call it only after that command has been committed. */
   announceLast = NOTHING;
-  /** How many these are. */
+  /** The number of events that `announceLast` would publish. */
   lastCount = 0;
   readonly #node: { readonly announcer: Announcer | undefined };
 
@@ -32,7 +32,7 @@ export class KeyspaceEvents {
     return this.#node.announcer?.hasEventClasses === true;
   }
 
-  /** In place of `command.execute(context)`. */
+  /** Calls `command.execute(context)`, and collects the command's events for `announceLast`. */
   run(table: TableId, command: EventSource & Pick<DataCommand, "execute">, context: DataContext): typeof BLOCK | void {
     const classes = this.#classesFor(table, command);
     this.announceLast = NOTHING;
@@ -49,8 +49,9 @@ export class KeyspaceEvents {
   }
 
   /**
-   * As `run`, for a command that runs in steps: it is to use the returned `tx`. `finish` takes the beginning of its reply, and
-   * returns what announces its events. Undefined where nobody wants them.
+   * Like `run`, for a command that runs in steps. The command must use the returned `tx`.
+   * `finish` takes the start of the command's reply, and returns a function that publishes the events.
+   * Returns undefined if no events are wanted.
    */
   follow(
     table: TableId,

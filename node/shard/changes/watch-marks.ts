@@ -1,9 +1,11 @@
 /**
- * Lets any leader of a slot tell whether watched keys have changed. A WATCH marks the position of the log and the
- * expiries of its keys. A later leader reads its own log from that position on.
+ * Lets any leader of a slot find out whether watched keys have changed. A WATCH records a mark: the log position and the expiries
+ * of its keys. A later leader reads its own log from that position on.
  *
- * Invariant: whatever cannot be determined counts as a change. That is so where the log has another entry at the position,
- * does not reach back to it, or has more behind it than one turn may read.
+ * Invariant: if the log cannot prove that the keys are unchanged, they count as changed. That happens in three cases:
+ * - The log has a different entry at the mark's position.
+ * - The log does not reach back to that position.
+ * - More entries follow that position than one turn may read.
  * The log cannot show writes that a failover has lost, so the caller must rule those out.
  */
 
@@ -30,11 +32,14 @@ import type { ShardNode } from "../shard-node.ts";
 import { peekRecord, type SlotData, type SlotState } from "../slot-data.ts";
 import type { KeyExpiry } from "./key-watchers.ts";
 
-/** The weight of the entries that one check reads: some 600 small writes, in a millisecond or two. */
+/**
+ * The work limit of one check, in entry bytes plus ARGUMENT_BYTES per argument.
+ * It covers about 600 small writes, in a millisecond or two.
+ */
 export const MAX_SCAN_BYTES = 1024 * 1024;
-/** An argument, or an entry without any, costs about as much work as so many bytes do. */
+/** The work that is charged for each argument, and for each no-op entry, expressed in bytes. */
 const ARGUMENT_BYTES = 512;
-/** The former leader's clock may be ahead by so much, and may have shown a client that a key has expired. */
+/** How far the former leader's clock may have been ahead. That leader may already have shown a client that a key has expired. */
 export const CLOCK_SKEW_MS = 1000;
 
 /** A replica that serves. Its data are at the end of its log, except in a standby. */
@@ -48,8 +53,8 @@ interface WatchedSlot {
 const hash = new Hash();
 
 /**
- * Undefined where the key has no record. A damaged key counts as one without an expiry: its writes are still noticed, and the
- * commands that need its value get the error.
+ * Returns the key's expiry times, or undefined if it has no record. A damaged key is treated as having no expiry.
+ * Writes to it are still noticed, and commands that need its value get the error.
  * @throws MISS while the database is closed.
  */
 export function readExpiry(slot: WatchedSlot, key: DatabaseKey): KeyExpiry | undefined {
@@ -78,7 +83,7 @@ function readIntactExpiry(slot: WatchedSlot, key: DatabaseKey): KeyExpiry | unde
   }
 }
 
-/** False also where that cannot be read now. */
+/** Whether the key is missing or expired. Returns false if its record cannot be read now. */
 export function isAbsent(slot: WatchedSlot, key: DatabaseKey): boolean {
   try {
     const value = peekRecord(slot.data, key, slot.nowMs());
@@ -88,7 +93,7 @@ export function isAbsent(slot: WatchedSlot, key: DatabaseKey): boolean {
   }
 }
 
-/** Undefined while the database is closed. */
+/** Returns the mark for a WATCH of `keys`, or undefined while the database is closed. */
 export function markKeys(slot: WatchedSlot, keys: readonly DatabaseKey[]): WatchMark | undefined {
   const { term, index, crc } = slot.state;
   const nowMs = slot.nowMs();
@@ -128,12 +133,12 @@ export function areUnchanged(node: ShardNode, slot: WatchedSlot, watched: readon
   return scan.endsAt(log);
 }
 
-/** Whether the keys that had expired at the mark, and no others, have expired by this leader's clock. */
+/** Whether, by this leader's clock, exactly the same keys are expired as when the mark was made. */
 function hasSameExpiries({ lastExpiredMs, nextExpiryMs }: WatchMark, nowMs: number): boolean {
   return lastExpiredMs <= nowMs && (nextExpiryMs === 0 || nowMs + CLOCK_SKEW_MS < nextExpiryMs);
 }
 
-/** Goes through the entries behind the first mark. The keys of each mark are looked for from its position on. */
+/** Scans the log entries after the first mark for writes to watched keys. A mark's keys count only from that mark's position on. */
 class LogScan {
   readonly #node: ShardNode;
   readonly #watched: readonly MarkedKeys[];
@@ -152,7 +157,7 @@ class LogScan {
     this.#passedIndex = watched[0]?.mark.position.index;
   }
 
-  /** Whether the entry is known to leave the keys alone. */
+  /** Whether the entry is known not to change any watched key. */
   passes(entry: EntryBytes): boolean {
     const header = this.#header;
     readHeader(entry.view, entry.start, header);
@@ -193,7 +198,7 @@ class LogScan {
       const command = this.#node.deps.resolve(argv);
       if (typeof command === "string") return false;
       const positions = findKeyPositions(command.keys, argv);
-      // A write without keys, such as FLUSHDB, may change any.
+      // A write without keys, such as FLUSHDB, may change any key.
       if (positions === undefined || positions.length === 0) return false;
       for (const database of command.traits.includes("acrossDatabases") ? this.#databases : [argv.database]) {
         const isWatched = (at: number) => this.#names.has(nameOfKey(database, argv.buf, argv.start(at), argv.end(at)));

@@ -6,7 +6,10 @@ import type { SnapshotEntry } from "../replica/replica-log.ts";
 /** It takes about a millisecond to compress this much. */
 const SAMPLE_BYTES = 64 * 1024;
 
-/** Above 0, and at most 1. Deflate compresses better than the engines do, so what does not fit by this share does not fit. */
+/**
+ * Returns the sample's compressed size as a share of its raw size, above 0 and at most 1.
+ * Deflate compresses better than the engines do, so a snapshot needs at least this share on disk.
+ */
 export function estimateCompressedShare(entries: Iterable<SnapshotEntry>): number {
   const sample = Buffer.allocUnsafe(SAMPLE_BYTES);
   let length = 0;

@@ -1,6 +1,6 @@
 /**
- * The ranges by which a resumed copy is compared with a new snapshot (docs/formats/peer-wire.md). They are small because
- * keys lie in the order of their hashes: writes since the last snapshot would touch every large range.
+ * A resumed copy is compared with a new snapshot in ranges of keys (docs/formats/peer-wire.md). The ranges are small because keys
+ * are stored in hash order: the writes since the last snapshot would touch every large range.
  */
 
 import { hash } from "node:crypto";
@@ -11,7 +11,7 @@ import type { SnapshotEntry, SnapshotRange } from "../replica/replica-log.ts";
 const RANGE_ENTRIES = 16;
 const RANGE_BYTES = 4096;
 const RANGE_DIGEST_BYTES = 16;
-/** Longer values are hashed where they lie, and their hash stands in for them. */
+/** A value longer than this is not copied into a range's digest input. Its SHA-256 is used instead. */
 const COPIED_VALUE_BYTES = 1024;
 
 const scratch = new ByteWriter();
@@ -22,7 +22,7 @@ export function sizeOfEntries(entries: Iterable<SnapshotEntry>): number {
   return sizeBytes;
 }
 
-/** Whether a range ends with so many entries, whose values have so many bytes. */
+/** Whether a range with `count` entries and `valueBytes` bytes of values is full. */
 export function isRangeFull(count: number, valueBytes: number): boolean {
   return count >= RANGE_ENTRIES || valueBytes >= RANGE_BYTES;
 }
@@ -41,7 +41,7 @@ export function cutIntoRanges(entries: readonly SnapshotEntry[]): (readonly Snap
   return ranges;
 }
 
-/** @param entries at least one. */
+/** Returns the last key and the digest of a range. `entries` must not be empty. */
 export function describeRange(entries: readonly SnapshotEntry[]): SnapshotRange {
   scratch.length = 0;
   for (const { key, value } of entries) {

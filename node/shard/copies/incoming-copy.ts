@@ -1,11 +1,14 @@
 /**
- * Makes an incoming generation hold exactly the entries of a snapshot, whatever an earlier copy has left in it.
+ * Makes an incoming generation hold exactly the entries of a snapshot.
+ * The generation may hold leftover entries of an interrupted copy.
  *
  * Invariants
- * 1. What was left is read once, in the order of its keys. Each entry is in a range that matches the snapshot's, or is deleted.
- * 2. An entry is written only after all that was left up to its key has been read, and behind the deletions from that.
- * 3. At most two batches are in flight while the next one is made, and one with deletions is in flight alone.
- * 4. Once a batch has failed, so does the next call, and no other batch is begun.
+ * 1. The leftover entries are read once, in key order. Each is kept if its range matches the snapshot's range, and deleted
+ *    otherwise.
+ * 2. An entry is written only after all leftovers up to its key have been read.
+ *    The write is ordered after the deletions of those leftovers.
+ * 3. At most two batches are in flight while the next is built. A batch with deletions is in flight alone.
+ * 4. Once a batch has failed, the next call fails too, and no other batch is begun.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -32,12 +35,12 @@ import { describeRange, isRangeFull, sizeOfEntries } from "./copy-ranges.ts";
 export const WRITE_BYTES = 1536 * 1024;
 const GENERATION_BYTES = 8;
 const USUAL_KEY_BYTES = 512;
-/** What is read from the database, or put into a batch, in one turn: less than a millisecond. */
+/** The most entries that one turn reads from the database or puts into a batch. That takes less than a millisecond. */
 const SLICE_ENTRIES = 1024;
 const SLICE_BYTES = 256 * 1024;
-/** Deletions wait for the next write, up to so many. */
+/** Deletions of stale keys are deferred to the next write, until this many have accumulated. */
 const MAX_STALE_KEYS = 1024;
-/** RocksDB stages the second one while it syncs the first. */
+/** With two batches in flight, RocksDB prepares the second while it syncs the first. */
 const MAX_BATCHES_IN_FLIGHT = 2;
 
 export interface IncomingCopyDeps {
@@ -45,11 +48,11 @@ export interface IncomingCopyDeps {
   readonly write: Store["write"];
   readonly writer: RecordWriter;
   readonly pace: Pace;
-  /** Ends the reading of what was left, of which there may be gigabytes between two keys of the snapshot. */
+  /** Aborts the reading of an earlier copy's leftovers. There may be gigabytes of them between two keys of the snapshot. */
   readonly signal: AbortSignal | undefined;
 }
 
-/** The next entries of a generation as a snapshot has them; none at the end. */
+/** Returns the next entries of a generation, without the generation prefix in their keys. Returns none at the end. */
 export async function readSlice(iterator: StoreIterator | undefined, maxBytes = SLICE_BYTES): Promise<SnapshotEntry[]> {
   const entries = (await iterator?.next(SLICE_ENTRIES, maxBytes)) ?? [];
   return entries.map((entry) => withoutKeyPrefix(entry, GENERATION_BYTES));
@@ -61,16 +64,16 @@ export class IncomingCopy {
   nextTreeId = 1;
   readonly #deps: IncomingCopyDeps;
   readonly #key = new ScratchBuffer(USUAL_KEY_BYTES);
-  /** The oldest comes first. They never reject. */
+  /** The batch writes in flight, oldest first. The promises never reject. */
   readonly #inFlight: Promise<void>[] = [];
   #hasDeletionsInFlight = false;
   #failure: { readonly error: unknown } | undefined;
   #isAllRead: boolean;
   #iterator: StoreIterator | undefined;
-  /** Read and not looked at yet, the highest key first. */
+  /** Leftover entries that have been read but not compared yet, with the highest key first. */
   #ahead: SnapshotEntry[] = [];
   #staleKeys: Buffer[] = [];
-  /** Has what `append` has taken since the last write. */
+  /** The batch that collects the entries of `append` until it is written. */
   #open: StoreBatch | undefined;
 
   constructor(generation: Generation, isResumed: boolean, deps: IncomingCopyDeps) {
@@ -96,7 +99,7 @@ export class IncomingCopy {
     return { isWanted, hasMore: !this.#isAllRead, keptCount, keptBytes };
   }
 
-  /** Durable once `finish` has resolved. It walks `entries` once. */
+  /** Writes entries of the snapshot. They are durable once `finish` has resolved. `entries` is iterated only once. */
   async write(entries: Iterable<SnapshotEntry>): Promise<void> {
     if (this.#isAllRead) return await this.#writeBatch(entries);
     const all = [...entries];
@@ -106,8 +109,8 @@ export class IncomingCopy {
   }
 
   /**
-   * In place of `write`, for a copy that was not resumed. It copies the entries at once, so that their buffers die young,
-   * and writes them when they come to `batchBytes`.
+   * An alternative to `write` for a copy that was not resumed. It copies the entries into a batch at once, so that their buffers
+   * can be collected early. The batch is written when it reaches `batchBytes`.
    */
   async append(entries: Iterable<SnapshotEntry>, batchBytes: number): Promise<void> {
     assert(this.#isAllRead && this.#staleKeys.length === 0, "only a new copy is appended to");
@@ -118,7 +121,7 @@ export class IncomingCopy {
     if (this.#open.sizeBytes >= batchBytes) await this.#sendOpen();
   }
 
-  /** Deletes what was left behind the snapshot's last key. */
+  /** Deletes the leftover entries after the snapshot's last key, and waits until all batches are written. */
   async finish(): Promise<void> {
     this.#markStale(await this.#takeThrough(undefined));
     if (this.#staleKeys.length > 0) await this.#writeBatch([]);
@@ -127,7 +130,7 @@ export class IncomingCopy {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 
-  /** Resolves with whether all that it was given is written. */
+  /** Ends the copy. Resolves to true if all entries that it was given have been written. */
   async close(): Promise<boolean> {
     const unsent = this.#open;
     this.#open = undefined;
@@ -147,7 +150,10 @@ export class IncomingCopy {
     this.#iterator = undefined;
   }
 
-  /** Takes what was left up to a key, or all. It returns as much as a range can hold, and the rest is stale. */
+  /**
+   * Consumes the leftover entries up to `lastKey`, or all of them if it is undefined.
+   * Returns as many as fit in one range, and marks the rest as stale.
+   */
   async #takeThrough(lastKey: Buffer | undefined): Promise<readonly SnapshotEntry[]> {
     const taken: SnapshotEntry[] = [];
     for (let valueBytes = 0; !this.#isAllRead; ) {
@@ -190,7 +196,8 @@ export class IncomingCopy {
     const { store, pace } = this.#deps;
     if (pace.isOver()) await pace.nextSlice();
     const batch = store.newBatch();
-    // A resumed copy compares whatever it finds, so half a batch does no harm. A stale key may be put again, though.
+    // A partly written batch does no harm, because a resumed copy compares whatever it finds.
+    // But a batch with deletions must not be split, because it may delete a key and then put it again.
     const mayBeSplit = this.#staleKeys.length === 0;
     for (const key of this.#staleKeys.splice(0)) batch.delete(this.#storeKey(key, 0, key.length));
     await this.#fill(batch, entries);
@@ -220,7 +227,8 @@ export class IncomingCopy {
       throw this.#failure.error;
     }
     this.#hasDeletionsInFlight = !mayBeSplit;
-    // LevelDB's later synced batches do not cover it (docs/decisions/0010): it must be durable before the switch.
+    // Sync every batch, because it must be durable before the slot switches.
+    // In LevelDB, a later synced batch does not make this one durable (docs/decisions/0010).
     const written = this.#deps.write(batch, { sync: true, mayBeSplit });
     this.#inFlight.push(
       written.catch((error: unknown) => {
@@ -239,7 +247,7 @@ export class IncomingCopy {
     else batch.put(key, entry.value);
   }
 
-  /** Valid until the next call. */
+  /** Returns the key with the generation prefix. The buffer is valid until the next call. */
   #storeKey(buf: Buffer, start: number, end: number): Buffer {
     const whole = this.#key.first(GENERATION_BYTES + end - start);
     writeU64(whole, 0, this.generation);
@@ -247,7 +255,10 @@ export class IncomingCopy {
     return whole;
   }
 
-  /** A tree that waits for the collector does so here, too: its id must not be given to another one. */
+  /**
+   * Raises `nextTreeId` above the tree that `key` belongs to. Dropped trees count too: they await garbage collection, so their
+   * ids must not be reused.
+   */
   #noteTree(key: Buffer, kindAt: number): void {
     const isOfTree = key[kindAt] === KIND_PAGE || key[kindAt] === KIND_DROPPED_TREE;
     if (isOfTree) this.nextTreeId = Math.max(this.nextTreeId, key.readUIntBE(kindAt + 1, 6) + 1);

@@ -47,7 +47,10 @@ export interface KeySource {
   readonly pace: Pace;
 }
 
-/** All entries have the slot's term, index and time. Closes `stored`. @throws OperatingError ValueTooLarge */
+/**
+ * Yields one encoded entry for each live key, all with the slot's term, index and time. Closes `stored`.
+ * @throws OperatingError ValueTooLarge
+ */
 export async function* readKeyEntries(stored: StoredSlot, source: KeySource): AsyncGenerator<Buffer> {
   const { table, slot, generation, store, pace } = source;
   const { position, nowMs, hashKey } = stored;

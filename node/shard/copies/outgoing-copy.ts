@@ -17,7 +17,7 @@ export class OutgoingCopy implements SnapshotSource {
   readonly sizeBytes: number;
   readonly #iterator: StoreIterator | undefined;
   readonly #pace: Pace;
-  /** Read and not given out yet, the highest key first. */
+  /** The entries that have been read but not returned yet, with the highest key first. */
   #slice: SnapshotEntry[] = [];
   #reading: Promise<SnapshotEntry[]> | undefined;
 
@@ -55,7 +55,7 @@ export class OutgoingCopy implements SnapshotSource {
     this.#slice = (await (this.#reading ?? readSlice(this.#iterator))).reverse();
     if (this.#slice.length === 0) return;
     this.#reading = readSlice(this.#iterator);
-    // A failure is thrown when that slice is wanted.
+    // Avoid an unhandled rejection. The error is thrown when the prefetched slice is awaited.
     this.#reading.catch(() => undefined);
     if (this.#pace.isOver()) await this.#pace.nextSlice();
   }

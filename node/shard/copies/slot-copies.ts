@@ -1,10 +1,9 @@
 /**
- * Copies of a slot as a whole, over the engine: snapshots to send and to take in, and to hash when replicas are
- * compared.
+ * Snapshots of a whole slot in the engine. They are sent, received, and hashed to compare replicas.
  *
  * Invariants
- * 1. A snapshot is the state at the applied index that the slot record read in it says; writes go on meanwhile.
- * 2. An incoming snapshot lies in a generation of its own until `commit` switches the slot to it (slot-switch.ts).
+ * 1. A snapshot is the slot's state at the applied index in the snapshot's own slot record. Writes continue while it is open.
+ * 2. An incoming snapshot is stored in a generation of its own until `commit` switches the slot to it (slot-switch.ts).
  */
 
 import { assert } from "../../base/assert.ts";
@@ -45,7 +44,10 @@ export class EngineSlotCopies implements SlotCopies {
     return this.#deps.room.refuseCopy(sizeBytes);
   }
 
-  /** @throws OperatingError StoreFull, when what is dirty cannot be flushed, and SourceDiskShort (source-room.ts). */
+  /**
+   * Opens a snapshot to send.
+   * @throws OperatingError StoreFull if the dirty records cannot be flushed, or SourceDiskShort (source-room.ts).
+   */
   async open(shard: SlotShard, receiverIndex: number, skipsIndex: boolean): Promise<SnapshotSource> {
     const { engine, room } = this.#deps;
     const space = spaceOf(engine, shard);
@@ -94,11 +96,11 @@ export class EngineSlotCopies implements SlotCopies {
   }
 
   dropPartial(shard: SlotShard): void {
-    // What the database refuses now is discarded before the next copy.
+    // If the database refuses this now, the partial copy is discarded before the next copy.
     this.#deps.engine.incoming.discardKept(shard).catch(() => undefined);
   }
 
-  /** Below this level a source may not know how. */
+  /** Whether interrupted copies can be resumed. Below FAILOVER_LEVEL, the sending node may not support that. */
   #canResume(): boolean {
     return this.#deps.node.deps.level() >= FAILOVER_LEVEL;
   }
@@ -126,7 +128,10 @@ export class EngineSlotCopies implements SlotCopies {
     return new Pace(this.#deps.engine.account, "copy", table);
   }
 
-  /** Lets `open` use a snapshot briefly. The record is undefined where the slot has never had data. */
+  /**
+   * Calls `open` with a database snapshot and the slot's record in it, and then closes the snapshot.
+   * The record is undefined if the slot has never had data.
+   */
   async #freeze<T>(
     shard: SlotShard,
     open: (snapshot: StoreSnapshot, record: SlotRecord | undefined) => T | Promise<T>,
@@ -144,8 +149,8 @@ export class EngineSlotCopies implements SlotCopies {
 }
 
 /**
- * Keeps a copy out of the SST files that hold its mark and its slot's record. The key range of such a file would cover the slot's old
- * data, so a compaction would rewrite both generations, and double the disk space that they take.
+ * Flushes the memtable, so that a copy's data shares no SST file with the copy's marker or the slot's record. The key range of
+ * such a file would cover the slot's old data. A compaction would then rewrite both generations, and double their disk use.
  */
 async function separateFiles({ table, slot }: SlotShard, { engine, store }: SlotCopiesDeps): Promise<void> {
   if ((engine.slot(table, slot)?.sizeBytes ?? 0) < COMPACT_FROM_BYTES) return;

@@ -1,6 +1,6 @@
 /**
- * Switches a slot to an incoming generation. The log stores the switch first, and the database second.
- * If the log refuses it, nothing has happened. If the database refuses it afterwards, the node ends, and recovery undoes it.
+ * Switches a slot to an incoming generation. The switch is written to the log first, and then to the database.
+ * If the log write fails, nothing has changed. If the database write fails, the node exits, and recovery undoes the switch.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -27,14 +27,14 @@ export interface SlotCopiesDeps {
 export interface SlotSwitch {
   /** The slot's log goes on after `record.applied`. */
   readonly record: SlotRecord;
-  /** Called in the same step in which the log gets the position. It throws to prevent the switch. */
+  /** Called synchronously just before the position is appended to the log. It may throw to prevent the switch. */
   readonly beforeLogging?: () => void;
-  /** From this call on, the generation must not be discarded. */
+  /** Called once the switch is in the log. From then on, the generation must not be discarded. */
   readonly onLogged: () => void;
 }
 
 /**
- * The slot must not be ready to serve.
+ * Switches the slot to the generation in `change.record`. The slot must not be ready to serve.
  * @throws OperatingError StoreFull, or SnapshotRefused if the log cannot be written.
  */
 export async function switchSlot(shard: SlotShard, change: SlotSwitch, deps: SlotCopiesDeps): Promise<void> {
@@ -73,7 +73,8 @@ async function logPosition(
   const { writer, syncer } = deps.node.log;
   writer.appendPosition(log, log.replica, position);
   await endTurns(deps);
-  // A turn that fails takes the log back. The failure of another turn says nothing about this one.
+  // A failed turn rolls the log back, so the log's position shows whether this record was written.
+  // A turn's error would not, because it may belong to another turn.
   if (log.index !== position.index || log.crc !== position.crc) {
     throw new OperatingError("SnapshotRefused", "cannot write the snapshot's position to the binlog; retrying");
   }

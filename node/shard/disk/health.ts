@@ -15,7 +15,7 @@ import type { DiskReport, DiskState } from "../../meta/reports/disk-report.ts";
 
 /** How long a better state must last if the disk has plenty of room again. */
 const QUICK_RECOVERY_MS = 5000;
-/** How long it must last otherwise. */
+/** How long a better state must last if room is still low, or after a quota or I/O error. */
 const SLOW_RECOVERY_MS = 60_000;
 /** `Low` ends only when the room is this many times the threshold. */
 const LOW_HYSTERESIS = 1.5;
@@ -71,8 +71,9 @@ export class DiskHealth {
   }
 
   /**
-   * The next update may improve the state at once, unless a write has failed. A node starts with the default watermark, and
-   * gets the cluster's a moment later. A small disk would otherwise count as full, and lead nothing, after every start.
+   * Lets the next update improve the state at once, unless a write has failed. A node starts with the default watermark, and gets
+   * the cluster's a moment later. Without this, a node with a small disk would count as full, and lead nothing, after every
+   * start.
    */
   noteNewWatermark(): void {
     if (this.#errorCode === undefined) this.#seenMs = Number.NEGATIVE_INFINITY;
@@ -82,7 +83,7 @@ export class DiskHealth {
   update(measure: DiskMeasure): void {
     this.#measure = measure;
     const isLow = measure.roomBytes < (this.state === "Ok" ? 1 : LOW_HYSTERESIS) * measure.lowBytes;
-    // The full disk explains the error, and the free space will show when it is over.
+    // Forget an out-of-space error while the disk measures as full. The free space then shows the recovery, without a probe.
     if (measure.isFull && stateOfError(this.#errorCode ?? "") === "Full") this.#errorCode = undefined;
     const state = measure.isFull ? "Full" : (this.#probe() ?? (isLow ? "Low" : "Ok"));
     // After a quota or an I/O error, one small write that succeeds proves little.
@@ -90,7 +91,10 @@ export class DiskHealth {
     this.#observe(state, isLow || isDoubtful ? SLOW_RECOVERY_MS : QUICK_RECOVERY_MS);
   }
 
-  /** Free space says nothing about a quota or a read-only file system, and an idle node writes no log. */
+  /**
+   * After a failed write, tries a test write. Returns the error's state if that fails too, and otherwise undefined.
+   * The test is needed because free space does not reveal a quota or a read-only file system, and an idle node writes no log.
+   */
   #probe(): DiskState | undefined {
     if (this.#errorCode === undefined) return undefined;
     try {

@@ -1,9 +1,9 @@
 /**
- * The reserve file: real blocks kept in the data directory, given up when the disk is full, so that the
- * log, a flush, a compaction and the database's recovery have room while clients' writes are refused.
- * Made slice by slice, so that no turn waits for it; of random bytes, so that no file system stores it in less.
- * Invariants: its bytes mean nothing and are never synced: what a power loss takes of it is written again.
- * Refuses nothing: where it cannot be made it is not there.
+ * The reserve file occupies disk blocks in the data directory, and is deleted when the disk is full.
+ * The log, flushes, compactions and the database's recovery then have room, while clients' writes are refused.
+ * It is written in slices, so that no turn waits for it. Its bytes are random, so that no file system can compress them.
+ * Invariant: the contents mean nothing and are never synced. Any part that a power loss removes is written again.
+ * If the file cannot be written, the node runs without it.
  */
 
 import { randomBytes } from "node:crypto";
@@ -17,12 +17,12 @@ const PROBE_NAME = "write-probe";
 const PROBE_BYTES = 4096;
 
 export class DiskReserve {
-  /** What it holds now. */
+  /** The current size of the reserve file. */
   heldBytes = 0;
   readonly #files: FileSystem;
   readonly #path: string;
 
-  /** Finds what is there. @param directory the data directory. */
+  /** Reads the size of an existing reserve file in the data directory `directory`. */
   constructor(files: FileSystem, directory: string) {
     this.#files = files;
     this.#path = `${directory}/${RESERVE_NAME}`;
@@ -48,12 +48,12 @@ export class DiskReserve {
         file.close();
       }
     } catch {
-      // Full, or somebody removed it: away with what there is, and it is begun again.
+      // The disk is full, or the file was removed. Delete the rest, so that the next call starts over.
       this.release();
     }
   }
 
-  /** Gives its room back. False where it held none. */
+  /** Deletes the reserve file. Returns whether that freed any space. */
   release(): boolean {
     const hadRoom = this.heldBytes > 0;
     this.heldBytes = 0;
@@ -67,8 +67,8 @@ export class DiskReserve {
 }
 
 /**
- * Runs `open`; where the disk is full it gives up the reserve in `directory` and runs it again.
- * @throws what `open` throws the second time, or where there was no reserve.
+ * Runs `open`. If that fails on a full disk, deletes the reserve file in `directory`, and runs `open` again.
+ * @throws the error of the second attempt, or that of the first if there is no retry.
  */
 export function openWithReserve<T>(files: FileSystem, directory: string, open: () => T): T {
   try {
@@ -82,7 +82,7 @@ export function openWithReserve<T>(files: FileSystem, directory: string, open: (
 /** Writes and removes a small file in the data directory. @throws the file system's error. */
 export function probeDisk(files: FileSystem, directory: string): void {
   const path = `${directory}/${PROBE_NAME}`;
-  // A crash may have left the last one.
+  // A crash may have left the previous probe file behind.
   const file = files.open(path, files.list(directory).includes(PROBE_NAME) ? "write" : "create");
   try {
     file.write(randomBytes(PROBE_BYTES), { start: 0, end: PROBE_BYTES }, 0);

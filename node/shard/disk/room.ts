@@ -1,8 +1,9 @@
 /**
- * Whether the disk has room for more data: below a low watermark writes that need room are refused with a clear error,
- * while deletes, flushes and compactions go on. Looked at once a second, and at once after a write
- * that found the disk full. A write that found it full also gives up the reserve (reserve.ts); what the reserve
- * lacks then is no room for clients, so that they do not use up what recovery needs.
+ * Decides whether the disk has room for more data. Below the watermark, writes that need room are refused with a clear error.
+ * Deletes, flushes and compactions continue.
+ * The state is updated once a second, and at once when a write finds the disk full. Such a write also releases the reserve file
+ * (reserve.ts). The space needed to rebuild the reserve does not count as room for clients, so they cannot use up what recovery
+ * needs.
  */
 
 import { type Clock, every, type Timer } from "../../base/clock.ts";
@@ -16,22 +17,25 @@ import { SourceRoom, type SourceSpace } from "./source-room.ts";
 
 const CHECK_EVERY_MS = 1000;
 const MIB = 1024 * 1024;
-/** What the database needs to be opened: two memtables of 16 MiB become SST files, and the log goes on beside it. */
+/** The free space needed to open the database: two memtables of 16 MiB become SST files, and the log grows meanwhile. */
 const OPEN_BYTES = 48 * MIB;
-/** The same for larger memtables, as a share of the reserve, which grows with them. */
+/** With larger memtables, opening the database needs this share of the reserve's size. The reserve grows with the memtables. */
 const OPEN_SHARE = 3 / 4;
 /** The reserve takes no more than this share of a disk, except on a very small one. */
 const RESERVE_SHARE = 1 / 16;
-/** Each opening of RocksDB preallocates 4 MiB for a new manifest, before it recovers its memtables and removes the old one. */
+/**
+ * The least reserve on a small disk. Each time RocksDB opens, it preallocates 4 MiB for a new manifest before it recovers its
+ * memtables and removes the old manifest.
+ */
 const SMALL_DISK_RESERVE_BYTES = 8 * MIB;
 const SMALL_DISK_RESERVE_SHARE = 1 / 4;
-/** Copies leave this much room to clients, or the reserve's share of a small disk. */
+/** Copies leave this much room for clients. On a small disk, they leave RESERVE_SHARE of the disk instead. */
 const COPY_MARGIN_BYTES = 256 * MIB;
 
 /** A database that finds the disk full twice within this time, although space is free, is out of inodes or quota. */
 const REOPEN_AGAIN_MS = 30_000;
 
-/** What the database needs to compact, and the log to go on, while nobody may write. */
+/** Returns the default watermark: the space that compactions and the log need while clients' writes are refused. */
 function defaultWatermarkBytes(diskBytes: number): number {
   return Math.max(512 * MIB, diskBytes * WATERMARK_SHARE);
 }
@@ -60,7 +64,7 @@ export class DiskRoom {
   dataBytes: () => number = () => 0;
   /** What the database says that its largest compaction needs. It raises the default watermark. */
   compactionBytes = 0;
-  /** The part of that which may soon be written to blob files. Copies leave it free, whatever the watermark. */
+  /** The part of `compactionBytes` that may soon be written to blob files. Copies leave it free, whatever the watermark. */
   blobCompactionBytes = 0;
   #watermarkBytes: number | undefined;
   readonly #options: DiskRoomOptions;
@@ -84,8 +88,8 @@ export class DiskRoom {
   }
 
   /**
-   * Before the database and the log are opened: gives up the reserve where they might not find room.
-   * The directory is there.
+   * Deletes the reserve file if the database and the log might otherwise lack the room to open. Call it before opening them.
+   * The data directory must exist.
    */
   prepareStart(): void {
     this.#reserve = new DiskReserve(this.#files, this.#options.directory);
@@ -119,17 +123,20 @@ export class DiskRoom {
     return this.#hasRoom;
   }
 
-  /** What the disk takes before writes are refused. */
+  /** The bytes that can still be written before writes are refused. */
   get roomBytes(): number {
     return this.#hasRoom ? Math.max(0, Math.floor(this.availableBytes - this.#floorBytes)) : 0;
   }
 
-  /** What copies may take. It is less than `roomBytes` only under a watermark that is too low for a compaction. */
+  /** The bytes that incoming copies may use. This is less than `roomBytes` only if the watermark is too low for a compaction. */
   get copyRoomBytes(): number {
     return Math.max(0, Math.min(this.roomBytes, Math.floor(this.availableBytes - this.blobCompactionBytes)));
   }
 
-  /** Why a copy may not write so much more; undefined if it may. It measures again, since a copy fills a disk quickly. */
+  /**
+   * Returns the reason why a copy may not write `sizeBytes` more, or undefined if it may.
+   * It measures the disk again, because a copy fills it quickly.
+   */
   refuseCopy(sizeBytes: number): string | undefined {
     const { marginBytes } = this.#measureSpace();
     if (this.copyRoomBytes >= sizeBytes + marginBytes) return undefined;
@@ -154,7 +161,7 @@ export class DiskRoom {
     this.#setFull("the disk is full");
   }
 
-  /** The database found the disk full: gives up the reserve; whether there is room now to open it anew. */
+  /** Releases the reserve after the database has found the disk full. Returns whether there is now room to reopen the database. */
   makeRoom(): boolean {
     this.#reserve?.release();
     this.#check();
@@ -183,7 +190,7 @@ export class DiskRoom {
       this.availableBytes = availableBytes;
       this.sizeBytes = sizeBytes;
     } catch {
-      // A disk that does not answer once says nothing of its room: what was measured last holds.
+      // If the measurement fails, keep the previous values.
     }
   }
 

@@ -1,26 +1,33 @@
 /**
- * Keeps copies from filling the disk of their source. A snapshot makes the database keep the files that compactions
- * replace, so under writes it can double the disk use. It is therefore closed before the free space reaches the watermark.
+ * Keeps copies from filling the disk of their source. A snapshot makes the database keep the files that compactions replace, so
+ * under writes it can double the disk use. It is therefore closed before the free space reaches the watermark.
+ * "Room" is the free space above the watermark, and the "margin" is the room that copies leave for clients.
  *
  * Invariants
- * 1. A snapshot is closed when the room above the watermark is below the margin, and below half of what it began with.
- * 2. None is opened while some room is left, but less than the margin, and the disk is filling.
- * 3. A disk that is short but steady, or below the watermark, can still be copied from: moves are how it gets room.
+ * 1. A snapshot is closed when the room is below the margin, and below half of the room at the snapshot's start.
+ * 2. No snapshot is opened while the room is between 0 and the margin, and the disk is filling.
+ * 3. A disk that is low but steady, or below the watermark, can still be copied from, because moves are how it regains room.
  */
 
 import { OperatingError } from "../../base/errors.ts";
 import { formatBytes } from "../../base/text/format-bytes.ts";
 import type { StoreIterator } from "../../engine/store/store.ts";
 
-/** The disk is filling if it has lost the slack within so many checks, which are a second apart. */
+/**
+ * The disk counts as filling if it has lost more than SLACK_SHARE of the margin within this many checks.
+ * Checks are a second apart.
+ */
 const RECENT_CHECKS = 10;
-/** The slack, as a share of the margin. A snapshot that began below the watermark may cost this much. */
+/**
+ * The loss of free space that is tolerated, as a share of `marginBytes`.
+ * A snapshot that began below the watermark may cost this much.
+ */
 const SLACK_SHARE = 1 / 4;
 const REMEDY = "enlarge the source's disk, or write less during the copy";
 
 export interface SourceSpace {
   readonly availableBytes: number;
-  /** What the disk takes before it reaches the watermark. */
+  /** The free bytes above the watermark. */
   readonly roomBytes: number;
   /** The room that copies leave to clients. */
   readonly marginBytes: number;
@@ -37,12 +44,15 @@ export class SourceRoom {
   readonly #held = new Set<HeldSnapshot>();
   readonly #recentBytes: number[] = [];
 
-  /** @param measure asks the disk. */
+  /** @param measure measures the disk's free space now. */
   constructor(measure: () => SourceSpace) {
     this.#measure = measure;
   }
 
-  /** Takes the regular measurement. It also ends snapshots whose receiver has stopped reading. */
+  /**
+   * Records the periodic measurement, and closes snapshots that cost too much space.
+   * This covers snapshots whose receiver has stopped reading.
+   */
   check(space: SourceSpace): void {
     if (this.#recentBytes.push(space.availableBytes) > RECENT_CHECKS) this.#recentBytes.shift();
     this.#closeCostly(space);
@@ -73,7 +83,7 @@ export class SourceRoom {
     const next: StoreIterator["next"] = async (count, maxBytes) => {
       this.#closeCostly(this.#measure());
       throwFailure();
-      // A read that the closing has cut short must not pass for the end of the slot.
+      // Check again after the read. Closing the iterator can cut a read short, which must not look like the end of the slot.
       return await iterator.next(count, maxBytes).finally(throwFailure);
     };
     return { next, close };
@@ -83,7 +93,7 @@ export class SourceRoom {
     for (const held of this.#held) {
       if (!isCostly(held.start, space)) continue;
       held.failure = shortError(space, "the copy was stopped, because its snapshot keeps old files");
-      // The copy's own `close` gets the failure.
+      // If closing fails, the copy gets that error when it calls `close` itself.
       held.close().catch(() => undefined);
     }
   }

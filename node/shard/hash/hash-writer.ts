@@ -9,7 +9,10 @@ export const STEP_BYTES = 256 * 1024;
 
 /** Lets long work yield to the event loop. */
 export interface Throttle {
-  /** A promise to wait for where the step is used up. @throws the reason why the work was cancelled. */
+  /**
+   * Returns a promise to wait for if the time slice is used up, and otherwise undefined.
+   * @throws the reason why the work was cancelled.
+   */
   pause(): Promise<void> | undefined;
 }
 
@@ -47,7 +50,7 @@ export class HashWriter {
     return undefined;
   }
 
-  /** Hex. */
+  /** Returns the digest in hex. */
   finish(): string {
     this.#flush();
     return this.#hash.digest("hex");

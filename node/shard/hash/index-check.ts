@@ -1,7 +1,7 @@
 /**
- * Compares a slot's ordered index with its records while these are hashed. The two lie in different orders, so each record adds
- * a 32-bit hash of what its entry should say, and each entry takes its own away. The result is no part of the slot's hash,
- * because replicas may be at different stages of a build.
+ * Compares a slot's ordered index with its records while the records are hashed. The two are sorted differently, so a checksum is
+ * used. Each record adds a 32-bit hash of its expected index entry, and each index entry subtracts its own hash.
+ * The result is not part of the slot's hash, because replicas may be at different stages of building the index.
  */
 
 import { readU32 } from "../../base/bytes/bytes.ts";
@@ -41,14 +41,17 @@ export class IndexCheck {
     this.#sum = (this.#sum + this.#hashOf(key, recordKeyOffset(key), indexed)) | 0;
   }
 
-  /** After the last record. @throws OperatingError `IndexWrong` if the index differs, which is then built again. */
+  /**
+   * Reads the index and compares it. Call this after the last `addRecord`.
+   * @throws OperatingError `IndexWrong` if the index differs. The index is then rebuilt.
+   */
   async finish(throttle: Throttle): Promise<void> {
     const { runs, discard } = this.#index;
     const inputs = runs.map((blocks) => ({ blocks, cursor: new RunCursor(), isEnd: false }));
     const findEmpty = () => inputs.find(({ cursor, isEnd }) => !isEnd && cursor.waiting.length === 0);
     let merge: SourceMerge | undefined;
     while (merge === undefined || merge.first !== undefined) {
-      // A cursor ends where no block waits for it.
+      // Refill the cursors first, because a cursor without a queued block would report the end of its run.
       for (let input = findEmpty(); input !== undefined; input = findEmpty()) {
         const slice = await input.blocks.next(READ_BLOCKS);
         input.cursor.waiting.push(...slice.map(({ value }) => value));
@@ -75,7 +78,7 @@ export class IndexCheck {
     merge.skip();
   }
 
-  /** 0 for a key that no client sees. */
+  /** Returns the hash of an index entry, or 0 if the key is expired or outside the clients' databases. */
   #hashOf(key: Buffer, start: number, { keyspace, type, endMs }: Indexed): number {
     const { hashKey, nowMs } = this.#slot;
     if ((endMs !== 0 && endMs <= nowMs) || !this.#index.keyspaces.includes(keyspace)) return 0;

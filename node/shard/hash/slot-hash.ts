@@ -1,8 +1,9 @@
 /**
  * The hash by which replicas are compared: a SHA-256 of every live key's database, name, type, expiry and value.
- * It does not depend on the engine, generations, key spaces, tree ids or pages. Keys that have expired by the slot's time are
- * left out, because each replica removes them when it likes. The expired fields of a live hash count: their removal is logged.
- * A stage is no value, and is left out too.
+ * It does not depend on the engine, generations, key spaces, tree ids or pages.
+ * - Keys that have expired by the slot's time are left out, because each replica removes them on its own schedule.
+ * - The expired fields of a live hash are included, because their removal is logged.
+ * - A stage record is not a value, and is left out.
  * Nodes of different releases compare this hash, so a change to it needs a feature level.
  */
 
@@ -31,7 +32,7 @@ import { hashInline, hashTrees } from "./value-hash.ts";
 const READ_RECORDS = 256;
 
 export interface SlotHash {
-  /** Hex. */
+  /** The SHA-256, in hex. */
   readonly hash: string;
   /** Live keys of the clients' databases. */
   readonly keyCount: number;
@@ -78,7 +79,7 @@ function hashRecord(out: HashWriter, slot: StoredSlot, { key, value }: StoreEntr
   const type = recordType(value, 0);
   const payload = new ByteReader(damaged, value);
   payload.skip(recordPayloadStart(value, 0));
-  // No command finds a record that is stored under another hash.
+  // Include the stored key hash, because commands cannot find a record that is stored under a wrong hash.
   out.number(recordKeyHash(key) >>> 0);
   out.field(key.subarray(recordKeyOffset(key)));
   out.number(type);

@@ -17,17 +17,17 @@ export interface StoredIndex {
   readonly runs: readonly StoreIterator[];
   /** The key spaces of the clients' databases. */
   readonly keyspaces: readonly Keyspace[];
-  /** Has the replica build it again. */
+  /** Discards the index, so that the replica rebuilds it. */
   readonly discard: () => void;
 }
 
 export interface StoredSlotSource {
   readonly engine: Pick<Engine, "iterateWhole">;
-  /** The one that `record` was read in. The caller closes it. */
+  /** The snapshot from which `record` was read. The caller closes it. */
   readonly snapshot: StoreSnapshot;
   readonly record: SlotRecord | undefined;
   readonly hashKey: HashKey;
-  /** If it is given, a complete ordered index is opened too. */
+  /** Discards the slot's ordered index. The index is opened only if this is given, and only if it is complete. */
   readonly discardIndex?: (() => void) | undefined;
 }
 

@@ -40,7 +40,7 @@ const READ_PAGES = 32;
 const ZEROS = Buffer.alloc(STEP_BYTES);
 export const NO_BYTES = ZEROS.subarray(0, 0);
 
-/** The key is empty in a list and in a string, whose elements are its chunks. */
+/** One element of a tree. Lists and strings have empty keys. The elements of a string are its chunks. */
 export type Element = readonly [key: Buffer, value: Buffer];
 
 export function damaged(problem: string): OperatingError {
@@ -48,7 +48,7 @@ export function damaged(problem: string): OperatingError {
 }
 
 export class StoredTree {
-  /** Elements, or the bytes of a string. */
+  /** The number of elements. For a string, the number of bytes. */
   readonly count: number;
   readonly #slot: StoredSlot;
   readonly #kind: TreeKind;
@@ -178,7 +178,10 @@ function viewOf(buf: Buffer): View {
   return Object.assign(new View(), { buf, start: 0, end: buf.length });
 }
 
-/** Takes from `waiting`, which descends, what comes before an element of the leaf or replaces it. */
+/**
+ * Merges write-buffer elements into a leaf's elements, and returns the result. `waiting` is in descending key order.
+ * Its elements up to the leaf's last key are consumed, and replace leaf elements with the same key.
+ */
 function mergeInto(leaf: readonly Element[], waiting: Element[]): Element[] {
   const merged: Element[] = [];
   for (const element of leaf) {

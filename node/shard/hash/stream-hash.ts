@@ -1,6 +1,6 @@
 /**
- * Hashes a stream (docs/formats/keys.md, "Streams") without the numbers of its nodes, groups and consumers, which depend on
- * its history. Groups and consumers count by their rank in name order instead.
+ * Hashes a stream (docs/formats/keys.md, "Streams"). The internal numbers that identify its nodes, groups and consumers depend on
+ * its history, so they are left out. Groups and consumers are identified by their rank in name order instead.
  * Memory: a few numbers for each group, and for each consumer of one group.
  */
 
@@ -41,7 +41,10 @@ function restOf(reader: ByteReader): Buffer {
   return reader.raw(reader.remaining);
 }
 
-/** The exclusive or of the hashes of a groups' tree's elements, because their order depends on the numbers. */
+/**
+ * Hashes the tree of a stream's consumer groups. The elements' hashes are combined by XOR, because their order depends on
+ * internal numbers.
+ */
 class GroupSum {
   readonly sum = Buffer.alloc(32);
   readonly #groupRanks = new Map<number, number>();

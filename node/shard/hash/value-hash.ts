@@ -26,7 +26,7 @@ export interface StoredValue {
   readonly slot: StoredSlot;
   readonly type: number;
   readonly payload: ByteReader;
-  /** In an inline hash: each value begins with a time. */
+  /** Whether this is an inline hash whose field values each begin with an expiry time. */
   readonly hasExpiries?: boolean;
 }
 
@@ -56,7 +56,7 @@ export async function hashTrees(out: HashWriter, { slot, type, payload }: Stored
   } while (payload.remaining > 0);
 }
 
-/** The elements of each tree that the collection would have, in the tree's order. */
+/** Converts an inline collection to the elements that each of its trees would have, in tree order. */
 function readAsTrees({ slot: { hashKey }, type, payload, hasExpiries }: StoredValue): Element[][] {
   const readAll = (read: () => Element): Element[] => Array.from({ length: payload.count(1) }, read);
   const byHash = (elements: Element[]): Element[] =>

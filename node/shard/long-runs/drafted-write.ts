@@ -1,7 +1,7 @@
 /**
- * DraftedWrite: builds the value of a large write in a draft beside the slot, a few slices a step, so that the transaction
- * that commits it has little left to do. A leader and a replay use it alike.
- * Invariant: `execute` always has the effect and the reply of the command. Where the draft was given up, it is the command.
+ * Builds the value of a large write in a draft outside the slot, a few slices per step.
+ * The transaction that commits it then has little left to do. Both leaders and replays use it.
+ * Invariant: `execute` always has the command's effect and reply. If the draft was abandoned, `execute` runs the whole command.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -23,7 +23,7 @@ export interface SlicedCommand {
   readonly command: DataCommand;
   readonly argv: Argv;
   readonly slices: WriteSlices;
-  /** The feature level that its entry has, or is expected to get. */
+  /** The feature level that the command's log entry has, or is expected to get. */
   readonly level: number;
 }
 
@@ -34,13 +34,13 @@ export class DraftedWrite {
   readonly #slices: WriteSlices;
   readonly #level: number;
   readonly #key: Buffer;
-  /** In the slot. The draft has one record, which is in its database 0. */
+  /** The key's database in the slot. The draft keeps its single record in its own database 0. */
   readonly #database: number;
   readonly #data: SlotData;
   readonly #clock: Clock;
   #draft: ValueDraft | undefined;
   #phase: "new" | "slicing" | "ready" = "new";
-  /** The live record that the slices began with, and the one that they ended with. */
+  /** The key's live record before the first slice. `#newValue` is the record after the last slice. */
   #oldValue: Buffer | undefined;
   #newValue: Buffer | undefined;
   #isChanged = false;
@@ -58,7 +58,10 @@ export class DraftedWrite {
     this.#draft = data.openDraft();
   }
 
-  /** `ready`: this step did nothing, and `execute` may follow at the same `nowMs`. */
+  /**
+   * Runs the next slices. Returns `ready` only from a step that had nothing left to do.
+   * `execute` may then follow with the same `nowMs`.
+   */
   step(nowMs: number): "more" | "miss" | "ready" {
     if (this.#phase === "new" && this.#slices.needsOldValue) this.#readOldValue(nowMs);
     if (this.#oldValue !== undefined && isRecordExpired(this.#oldValue, 0, nowMs)) this.close();
@@ -75,7 +78,7 @@ export class DraftedWrite {
   execute(context: DataContext): void {
     const draft = this.#draft;
     this.#isAdopted = false;
-    // The pages depend on the level, which may have been raised meanwhile.
+    // Do not use the draft if the feature level has been raised meanwhile, because its pages depend on the level.
     if (draft === undefined || levelOf(context) !== this.#level) {
       this.#command.execute(context);
       return;
@@ -92,7 +95,10 @@ export class DraftedWrite {
     if (this.#isAdopted) this.#draft?.moveToSlot(this.#oldValue === undefined);
   }
 
-  /** Gives the draft up, because the write has ended or the key has changed under it. Not within a transaction. */
+  /**
+   * Abandons the draft, because the write has ended or another command has changed the key.
+   * Do not call this inside a transaction.
+   */
   close(): void {
     this.#draft?.close();
     this.#draft = undefined;

@@ -1,14 +1,15 @@
 /**
- * The keys of commands that run in steps on a leader (stepped-run.ts). Writes to these keys wait until the command ends. All
- * other commands go on, and so do reads of these keys.
+ * Locks on the keys of commands that run in steps on a leader (stepped-run.ts). Writes to these keys wait until the command ends.
+ * Reads of these keys, and all other commands, continue.
  *
  * Invariants
- * 1. Correctness does not depend on the waiting. A commit that touches a locked key all the same marks the lock as broken.
- * 2. Two locks conflict if their keys overlap and one of the commands writes. They are then held in the order of their
- *    arrival, and waiting writes run between them.
- * 3. While a write waits, no further lock on its keys is taken. So it waits only for the commands that run already.
- * 4. A lock covers its names in all databases.
- * 5. A script is taken at its word about its keys, unless it declares none or the lock's command has had to start again.
+ * 1. Correctness does not depend on the waiting. If a commit touches a locked key anyway, the lock is marked as broken.
+ * 2. Two locks conflict if their keys overlap and one of the commands writes.
+ *    They are then held in the order of their arrival, and waiting writes run between them.
+ * 3. While a write waits, no further lock on its keys is taken. So it waits only for the commands that already run.
+ * 4. A lock covers its key names in all databases.
+ * 5. A script is assumed to touch only its declared keys. It is assumed to touch any key if it declares none, or if the lock's
+ *    command has been restarted.
  */
 
 import type { TableId } from "../../meta/ids.ts";
@@ -23,12 +24,12 @@ export interface LockRequest extends KeyedCommand {
 export class KeyLock {
   readonly table: TableId;
   readonly keys: KeySet;
-  /** Set by its owner, once the earlier locks are released. */
+  /** Set by the lock's owner, once the earlier conflicting locks are released. */
   isHeld = false;
-  /** One of its keys has changed while it was held. */
+  /** Whether a locked key has changed while the lock was held. */
   isBroken = false;
   readonly #request: LockRequest;
-  /** The commands of each call that waits for it. */
+  /** The commands of each call that waits for this lock. */
   readonly #waiters: (readonly KeyedCommand[])[] = [];
   readonly #released = Promise.withResolvers<void>();
   readonly #forget: () => void;
@@ -44,7 +45,7 @@ export class KeyLock {
     return this.#released.promise;
   }
 
-  /** Resolves when the lock is released. Until then, later locks leave the keys of these commands alone. */
+  /** Resolves when this lock is released. Until then, no later lock is taken on the keys of `steps`. */
   wait(steps: readonly KeyedCommand[]): Promise<void> {
     this.#waiters.push(steps);
     return this.released;
@@ -55,7 +56,7 @@ export class KeyLock {
     return isWritten && this.table === other.table && this.keys.overlaps(other.keys);
   }
 
-  /** Whether one of the commands may write one of its keys. */
+  /** Whether any of the commands may write a key of this lock. */
   blocks(steps: readonly KeyedCommand[]): boolean {
     const { isRestart } = this.#request;
     const isDistrusted = ({ command }: KeyedCommand) => isRestart && command.program !== undefined;
@@ -74,10 +75,10 @@ export class KeyLock {
 }
 
 export class KeyLocks {
-  /** In the order of their arrival. A lane has at most one. */
+  /** The unreleased locks, in order of arrival. A lane has at most one. */
   #locks: readonly KeyLock[] = [];
 
-  /** The one test that every write pays for. */
+  /** Whether any lock exists. Without locks, this check is the only cost for a write. */
   get isAny(): boolean {
     return this.#locks.length > 0;
   }
@@ -91,7 +92,10 @@ export class KeyLocks {
     return lock;
   }
 
-  /** The last unreleased lock that came before this one: of all, or of those that conflict with it. */
+  /**
+   * Returns the nearest unreleased lock that was queued before `lock`.
+   * With `conflicting`, only locks that conflict with `lock` count.
+   */
   lastBefore(lock: KeyLock, which: "all" | "conflicting"): KeyLock | undefined {
     for (let at = this.#locks.indexOf(lock) - 1; at >= 0; at--) {
       const other = this.#locks[at] as KeyLock;
@@ -100,24 +104,24 @@ export class KeyLocks {
     return undefined;
   }
 
-  /** A lock that must be released before this one is taken, because a write to this one's keys waits for it. */
+  /** Returns a lock on which a write to the keys of `lock` is waiting, if any. It must be released before `lock` is taken. */
   findAwaited(lock: KeyLock): KeyLock | undefined {
     return this.#locks.find((other) => other.hasWaiterFor(lock));
   }
 
-  /** Whether a command in steps holds the key. One character of the name is a byte. */
+  /** Whether a command in steps holds a lock on the key. `name` has one character per byte. */
   isLocked(table: TableId, name: string): boolean {
     if (!this.isAny) return false;
     const key = Buffer.from(name, "latin1");
     return this.#locks.some((lock) => lock.isHeld && lock.table === table && lock.keys.has(key, 0, key.length));
   }
 
-  /** A lock that one of these commands would break. The caller is to `wait` for it. */
+  /** Returns a held lock on a key that one of these commands may write, if any. The caller must `wait` for it. */
   findBlocking(table: TableId, steps: readonly KeyedCommand[]): KeyLock | undefined {
     return this.#locks.find((lock) => lock.isHeld && lock.table === table && lock.blocks(steps));
   }
 
-  /** To be called before the slot's open transaction is committed. */
+  /** Marks as broken the held locks whose keys the slot's open transaction has touched. Call it before the commit. */
   noteCommit(table: TableId, data: SlotData): void {
     for (const lock of this.#locks) {
       if (!lock.isHeld || lock.table !== table) continue;

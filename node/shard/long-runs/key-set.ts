@@ -1,6 +1,6 @@
 /**
- * The keys that a command may read or write, for comparing them with those of another. It refers to the command's arguments,
- * and builds its index only when it is first asked, so a command of a million keys pays nothing while it is alone.
+ * The keys that a command may read or write, for overlap checks with other commands. The set points into the command's arguments,
+ * and builds its index at the first lookup. So a command with a million keys builds no index while it runs alone.
  */
 
 import { randomInt } from "node:crypto";
@@ -11,9 +11,9 @@ import type { DataCommand } from "../../commands/table/command.ts";
 import { findKeyPrefixes } from "../../commands/table/key-slots.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
 
-/** More prefixes are replaced by the one that they share, because each name is compared with all of them. */
+/** More prefixes than this are replaced by their common prefix, because each lookup compares the key with every prefix. */
 const MAX_PREFIXES = 16;
-/** Secret, so that clients cannot make keys collide. No result depends on it. */
+/** A random hash key, so that clients cannot make keys collide. No result depends on it. */
 const HASH_KEY: HashKey = { k0: randomInt(2 ** 32), k1: randomInt(2 ** 32) };
 const WHOLE_TABLE = [Buffer.alloc(0)];
 
@@ -25,7 +25,7 @@ export interface KeyedCommand {
 export class KeySet {
   readonly #argv: Argv;
   readonly #positions: readonly number[];
-  /** The prefixes of SORT's patterns. A command that names no key has the empty prefix. */
+  /** The key prefixes of SORT's patterns. A command that names no key gets the empty prefix, which matches every key. */
   readonly #prefixes: readonly Buffer[];
   /** A hash table of positions, with linear probing. 0 is a free cell. */
   #cells: Int32Array | undefined;
@@ -52,7 +52,7 @@ export class KeySet {
     );
   }
 
-  /** Whether one of its keys may begin with the prefix. */
+  /** Whether any key in this set may begin with `prefix`. */
   #reaches(prefix: Buffer): boolean {
     const argv = this.#argv;
     return (

@@ -17,7 +17,8 @@ export class LongRead extends SlotRun {
   #snapshot: ValueSnapshot | undefined;
 
   protected advance(reply: ReplyWriter): StepOutcome {
-    // Any step may find a field expired, and then the slot must be able to log its time (leaderships.ts).
+    // In a consistent table, pause while a script holds the table. Any step may find an expired field, and the slot must then be
+    // able to log its time (leaderships.ts).
     if (this.host.isConsistent && this.node.heldTables.has(this.host.log.table)) return "more";
     this.host.noteUse();
     this.#snapshot ??= this.#openSnapshot();

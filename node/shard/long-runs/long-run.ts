@@ -1,4 +1,4 @@
-/** What long reads and long writes share: when they are refused, and that they let go of all they hold when they end. */
+/** The base class of long reads and long writes. It decides when a run is refused, and releases the run's resources when it ends. */
 
 import type { Argv } from "../../base/argv.ts";
 import { assert } from "../../base/assert.ts";
@@ -11,7 +11,7 @@ import type { KeyspaceCounts } from "../keyspace-counts.ts";
 import type { ShardNode } from "../shard-node.ts";
 import type { SlotData } from "../slot-data.ts";
 
-/** How long a run keeps its work while its leader does not serve. */
+/** How long a run waits for its leader to serve again before it is refused. */
 const MAX_UNSERVED_MS = 2000;
 const SERVING_POLL_MS = 2;
 
@@ -19,7 +19,7 @@ const SERVING_POLL_MS = 2;
 export interface PreparedWrite {
   readonly command: DataCommand;
   execute(context: Omit<DataContext, "argv">): void;
-  /** Called where `execute` changed something: makes the log entry, and the commit follows. */
+  /** Appends the log entry. It is called just before the commit, and only if `execute` changed data. */
   append(): void;
 }
 
@@ -84,7 +84,7 @@ export abstract class SlotRun implements LongRun {
   protected abstract advance(reply: ReplyWriter): StepOutcome;
   protected abstract release(): void;
 
-  /** What it waits for before a step, in place of being refused. */
+  /** A subclass may return a promise here, to make the next step wait instead of being refused. */
   protected holdOn(): Promise<void> | undefined {
     return undefined;
   }
@@ -95,8 +95,8 @@ export abstract class SlotRun implements LongRun {
   }
 
   /**
-   * A leader pauses when a renewal of its lease is late, or while much of a consistent table is uncommitted.
-   * A run that began again at each such pause might never end.
+   * Returns a short delay while the leader has paused serving, for up to MAX_UNSERVED_MS. A leader pauses when its lease renewal
+   * is late, or when a consistent table has too much uncommitted data. A run that restarted at each pause might never end.
    */
   #awaitServing(): Promise<void> | undefined {
     if (this.host.isServing || !this.host.isLeading) {

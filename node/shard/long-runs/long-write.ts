@@ -13,7 +13,7 @@ import type { StepOutcome } from "../executor.ts";
 import { DraftedWrite } from "./drafted-write.ts";
 import { type PreparedWrite, SlotRun } from "./long-run.ts";
 
-/** Whether a write gains by running in steps: for its value, or at least for its log entry. */
+/** Whether a write should run in steps, because its value or its log entry is large. */
 export function isLongWrite(command: DataCommand, argv: Argv): boolean {
   if (command.flags.includes("blocking") || command.flags.includes("random")) return false;
   return argv.sizeBytes() >= LARGE_ENTRY_BYTES || sliceWrite(command, argv) !== undefined;
@@ -51,7 +51,10 @@ export class LongWrite extends SlotRun {
     this.#leaveQueue?.();
   }
 
-  /** What it waits for before it takes memory: earlier long writes of its collection, and a database that is behind. */
+  /**
+   * Returns a promise, if needed, that the run awaits before it takes memory.
+   * It waits for earlier long writes to the same collection, and for lagging flushes.
+   */
   #queueUp(): Promise<void> | undefined {
     const { data, log } = this.host;
     this.#hasWaited = true;

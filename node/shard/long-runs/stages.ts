@@ -1,11 +1,11 @@
 /**
- * The stages of the slots that this node leads (commands/multi-slot/staged-pages.ts). A command in steps logs a large value into
- * the target slot's stage, one entry for each piece, and its last entry takes the stage over.
+ * Manages the stages of the slots that this node leads (commands/multi-slot/staged-pages.ts). A command in steps logs a large
+ * value into the target slot's stage, with one entry for each piece. Its last entry turns the stage into the key's value.
  *
  * Invariants
- * 1. One command at a time uses a slot's stage. The others wait in their order.
- * 2. A stage that no command uses is deleted by a logged DEL: that of a command which was given up, of an earlier leader, or of
- *    the source of a promoted standby. That waits while the table is read-only.
+ * 1. One command at a time uses a slot's stage. The others wait in order.
+ * 2. An unused stage is deleted by a logged DEL, but not while the table is read-only.
+ *    Such a stage is left by an abandoned command, an earlier leader, or the source of a promoted standby.
  * 3. A leader's quota does not count the stage.
  */
 
@@ -26,13 +26,16 @@ import { peekRecord, type TransactionStamp } from "../slot-data.ts";
 import type { RunSlot } from "../transactions/run-slot.ts";
 
 const SWEEP_MS = 200;
-/** What the record of a stage adds to its slot, at most. */
+/** The most bytes that a stage's record adds to its slot's size. */
 const RECORD_BYTES = 128;
-/** With this many pieces for each of its commands in steps, a consistent table has half of what it lets be uncommitted. */
+/**
+ * The most uncommitted pieces for one command in steps. If all such commands of a consistent table reach it, they use half of the
+ * table's limit on uncommitted data.
+ */
 const MAX_UNCOMMITTED_ENTRIES = 8;
 const COMMIT_POLL_MS = 2;
 
-/** What it needs of the ShardNode. */
+/** The parts of ShardNode that Stages uses. */
 interface StagesNode {
   readonly deps: {
     readonly clock: Clock;
@@ -59,7 +62,7 @@ export class Stages {
     this.#node = node;
   }
 
-  /** Queues for the slot's stage. The place must be left. */
+  /** Joins the queue for the slot's stage. The caller must call `leave` on the result. */
   enter(slot: RunSlot): QueuePlace {
     return this.#queues.enter(nameOf(slot));
   }
@@ -71,8 +74,8 @@ export class Stages {
   }
 
   /**
-   * Resolves when a consistent table's majority has most pieces, and the slot serves. Undefined if there is nothing to wait for.
-   * A leader without a majority steps down, which ends the wait too.
+   * In a consistent table, resolves when all but the last MAX_UNCOMMITTED_ENTRIES entries are committed and the slot serves.
+   * Returns undefined if there is nothing to wait for. A leader without a majority steps down, which also ends the wait.
    */
   awaitCommit(slot: RunSlot): Promise<void> | undefined {
     if (slot.commitIndex === Number.POSITIVE_INFINITY) return undefined;
@@ -81,13 +84,13 @@ export class Stages {
     return mustWait() ? this.#pollWhile(mustWait) : undefined;
   }
 
-  /** The slot has no stage any more, or this node has stopped leading it. */
+  /** Stops tracking a slot whose stage is gone, or that this node no longer leads. */
   forget(slot: RunSlot): void {
     slot.data.discountStage?.(0);
     this.#slots.delete(slot);
   }
 
-  /** The slot has begun to lead, or its table was promoted. No transaction is open. */
+  /** Looks for a leftover stage when a replica becomes the leader, or its table is promoted. No transaction may be open. */
   adopt(slot: RunSlot): void {
     this.forget(slot);
     if (slot.standby !== undefined || slot.data.hasInternalRecords !== true) return;
@@ -97,7 +100,7 @@ export class Stages {
       if (value === MISS) throw MISS;
       slot.data.discountStage?.(RECORD_BYTES + stagedBytesOf(value.subarray(recordPayloadStart(value, 0))));
     } catch {
-      // The sweep reads it again, and reports a failure.
+      // The stage's record could not be read. The sweep reads it again, and reports any failure.
     }
     this.#watch(slot);
   }
@@ -140,7 +143,7 @@ export class Stages {
     return true;
   }
 
-  /** @param stagedBytes what the stage takes after the command. */
+  /** Executes and logs a command on the stage. `stagedBytes` is the stage's size after the command. */
   #write(slot: RunSlot, argv: Argv, stagedBytes: number): void {
     const { deps, log, stamp } = this.#node;
     const { data } = slot;

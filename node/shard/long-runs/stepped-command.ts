@@ -1,11 +1,12 @@
 /**
- * SteppedCommand: executes a command in steps, without a transaction that stays open. It reads copies of the slots' records and
- * pages, and writes into memory of its own (engine/transactions/trial-transaction.ts). Its pages then go to a draft, so the transaction that
- * commits it only writes the records. A leader and a replay use it alike.
+ * Executes a command in steps, without keeping a transaction open. The command reads copies of the slots' records and pages, and
+ * writes to a private trial transaction (engine/transactions/trial-transaction.ts). The written pages then move to a draft, so
+ * the committing transaction writes only the records. Both leaders and replays use this class.
  *
  * Invariants
- * 1. Its owner makes sure that no key which it has read changes, and gives it up from `validUntilMs` on.
- * 2. Then `apply` has the effect that the command would have in that transaction, down to the ids of new trees.
+ * 1. The caller ensures that no key changes after the command has read it, and abandons the command from `validUntilMs` on.
+ * 2. Given that, `apply` has the same effect as running the command in the committing transaction, including the ids of new
+ *    trees.
  */
 
 import { present } from "../../base/assert.ts";
@@ -42,7 +43,10 @@ const STEP_MS = 2;
 const STEP_PAUSES = 32;
 /** Pages that go to the draft in one transaction. */
 const DRAFT_PAGES = 32;
-/** Copies of pages that are kept for the lookups in a tree. A page with one large element has any size. */
+/**
+ * The size limit for the page copies that are cached for tree lookups.
+ * It is in bytes, because a page with one large element can have any size.
+ */
 const MAX_KEPT_BYTES = 4 * 1024 * 1024;
 const NO_BYTES = Buffer.alloc(0);
 const view = new View();
@@ -80,7 +84,7 @@ export class SteppedCommand {
   readonly #readers = new Map<number, SlotReader>();
   #atCommit: AtCommit | void = undefined;
   #draft: ValueDraft | undefined;
-  /** By the trial's ids: a tree's id in the slot, or in the draft if it is new. */
+  /** Maps each tree of the trial transaction to its id in the slot, or to its id in the draft if the tree is new. */
   #treeIds: readonly TreeId[] = [];
   #changesOldTrees = false;
 
@@ -104,7 +108,7 @@ export class SteppedCommand {
     );
   }
 
-  /** When the first of the keys expires that it has read or written, in ms since 1970. */
+  /** The earliest expiry among the keys that the command has read or written, in ms since 1970. */
   get validUntilMs(): number {
     return this.#readers
       .values()
@@ -120,7 +124,7 @@ export class SteppedCommand {
     else this.#atCommit = yield* stepping.begin(context);
   }
 
-  /** After `execute` of a command whose keys all lie in the home slot: moves its pages to a draft. */
+  /** Moves the written pages to a draft. Call it after `execute`, and only if all of the command's keys are in the home slot. */
   *prepareCommit(): Steps {
     let newCount = 0;
     this.#treeIds = this.trial.trees.map(({ origin }) => origin?.tree ?? FIRST_DRAFT_TREE + newCount++);
@@ -167,13 +171,13 @@ export class SteppedCommand {
     this.#draft?.moveToSlot(!this.#changesOldTrees);
   }
 
-  /** Frees the draft, unless the slot has taken it. Not within a transaction. */
+  /** Frees the draft, unless it has moved to the slot. Do not call this inside a transaction. */
   close(): void {
     this.#draft?.close();
     this.#draft = undefined;
   }
 
-  /** Each page leaves the trial as it is taken, so that a large value is in memory once. */
+  /** Yields the changed pages. Each is removed from the trial transaction first, so that a large value is in memory only once. */
   *#takePages(): Generator<PageWrite, void> {
     for (const [i, { origin, written, deleted, isDiscarded }] of this.trial.trees.entries()) {
       if (origin !== undefined && isDiscarded) continue;
@@ -215,7 +219,7 @@ interface PageWrite {
 }
 
 function putPage(tx: Transaction, { tree, page, bytes, isOld }: PageWrite): void {
-  // The slot's size stays right only if the transaction knows the size of what it replaces.
+  // Read the old page first. The transaction needs its size to keep the slot's size correct.
   if (isOld) tx.readPage(tree, page, view);
   if (bytes === undefined) tx.deletePage(tree, page);
   else tx.writePage(tree, page, bytes);
@@ -257,7 +261,8 @@ class SlotReader extends ReadOnlyTransaction {
     if (this.show(this.#pages.get(tree)?.get(page), out)) return;
     const bytes = this.#copyPage(tree, page);
     this.show(bytes, out);
-    // A string is read in order. Copies of its leaves that were kept would grow old, and wait for a full garbage collection.
+    // Do not cache a string's leaves, which are read only in order. Cached copies would reach the old heap generation, and stay
+    // until a full garbage collection.
     if (bytes[0] === BYTES) noteValues(bytes.length);
     else this.#keepPage(tree, page, bytes);
   }

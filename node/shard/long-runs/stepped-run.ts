@@ -1,13 +1,14 @@
 /**
- * SteppedRun: a command whose work grows with its data, run in steps on the leader. It locks its keys (key-locks.ts), executes the
- * command beside the slots (stepped-command.ts), passes the reply on in parts, and commits in its last step.
- * A command over several slots is logged as its effects, as in table-run.ts. They are prepared in steps, too.
- * A large value goes ahead of them in pieces, into the stage of its slot (stages.ts), which no client sees.
+ * Runs a command whose work grows with its data, in steps on the leader. The run locks its keys (key-locks.ts), executes the
+ * command outside the slots (stepped-command.ts), passes the reply on in parts, and commits in its last step.
+ * A command over several slots is logged as its effects, as in table-run.ts. The effects are prepared in steps too.
+ * A large value is logged before them, in pieces, into its slot's stage (stages.ts), which no client sees.
  *
  * Invariants
- * 1. Its reply and its effect are those that the command would have in one go, at the time of the last step.
- * 2. If one of its keys changes or expires meanwhile, it is refused without an effect, and its caller begins it again.
- *    After MAX_RESTARTS it does all its work in one step, so it always ends. Only pieces that pile up in memory make it wait.
+ * 1. The reply and the effect are as if the command had run in one go, at the time of the last step.
+ * 2. If one of its keys changes or expires meanwhile, the run is refused without effect, and the caller restarts it. After
+ *    MAX_RESTARTS, the run does all its work in one step, so it always ends.
+ *    It then pauses only if staged pieces pile up in memory.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -43,16 +44,16 @@ import { oneSlot, SteppedCommand, type StepSlots, type StepStamp, takeStep } fro
 const MAX_RESTARTS = 2;
 /** A step passes on at most this much of the reply. */
 const REPLY_STEP_BYTES = 512 * 1024;
-/** With less free memory only the oldest run goes on. The others begin again when the earlier ones have ended. */
+/** With less free memory than this, only the oldest run continues. Each other run restarts when all earlier runs have ended. */
 const SPARE_BYTES = 8 * 1024 * 1024;
 /** A page that was read is copied to its piece, to the log's buffer and to the cache. */
 const PAGE_COPIES = 3;
 
-/** What a call keeps from one run to the next. */
+/** The state that a call keeps across restarts of its run. */
 interface History {
   restartCount: number;
   mustRunAlone: boolean;
-  /** A run has logged pieces. */
+  /** Whether any run of this call has logged pieces to a stage. */
   hasStaged?: boolean;
 }
 
@@ -65,7 +66,10 @@ interface PreparedWrite {
   readonly stepped: SteppedCommand;
 }
 
-/** Without `expiredMs`: putting an old one back would lose what other commands have noted since. */
+/**
+ * Copies the lookup counters, to be restored later. It omits `expiredMs`, because restoring that would overwrite other commands'
+ * updates.
+ */
 function countedLookups(): { found: number; absent: number } {
   return { found: lookups.found, absent: lookups.absent };
 }
@@ -76,25 +80,25 @@ export class SteppedRun extends SlotRun {
   /** The table's layout, where the keys may lie in several slots. */
   readonly #layout: SlotLayout | undefined;
   readonly #history = histories.get(this.argv) ?? { restartCount: 0, mustRunAlone: false };
-  /** The slots that it has met, each with its count of interruptions at that time. */
+  /** The slots that the run has accessed, each with its `interruptionCount` at the first access. */
   readonly #slots = new Map<RunSlot, number>();
   readonly #commands: SteppedCommand[] = [];
   readonly #writes: PreparedWrite[] = [];
   readonly #reply = new ReplyWriter();
-  /** What the step before has passed on of `#reply`. */
+  /** The bytes of `#reply` that earlier steps have passed to the caller. */
   #passedBytes = 0;
   #replyHead: Buffer | undefined;
   #isReplyFinal = steppingOf(this.command)?.keepsReply !== true;
   #lookups = { found: 0, absent: 0 };
   #lock: KeyLock | undefined;
-  /** Until when all of `#commands` but the last are valid. They have done their reading. */
+  /** The time until which all `#commands` except the last stay valid. It can be cached because they have finished reading. */
   #earlierUntilMs = Number.POSITIVE_INFINITY;
   #work: { readonly stamp: StepStamp; readonly steps: Steps } | undefined;
   #payload: PreparedCommands | undefined;
   #announce: (() => void) | undefined;
-  /** The slot whose stage it uses or waits for. */
+  /** The slot whose stage this run uses or waits for, and the run's place in that queue. */
   #stage: { readonly slot: RunSlot; readonly place: QueuePlace } | undefined;
-  /** Set by the work before it yields: what it needs before it goes on. */
+  /** A promise that `#work` sets before it yields. The next step must wait for it. */
   #awaited: Promise<void> | undefined;
 
   constructor(host: RunHost, node: ShardNode, call: BatchStep & { readonly layout: SlotLayout | undefined }) {
@@ -126,12 +130,18 @@ export class SteppedRun extends SlotRun {
     this.#lock?.release();
   }
 
-  /** A consistent table serves nothing while much is uncommitted. Its own pieces may be the cause, so it must not begin again. */
+  /**
+   * Waits for staged pieces to commit. A consistent table stops serving while too much is uncommitted.
+   * This run's own pieces may be the cause, so the run must wait instead of restarting.
+   */
   protected override holdOn(): Promise<void> | undefined {
     return this.#stage && this.node.stages.awaitCommit(this.#stage.slot);
   }
 
-  /** What it waits for before it takes memory: earlier runs on its keys, and a database that is behind. */
+  /**
+   * Returns a promise, if needed, that the run awaits before it takes memory.
+   * It waits for earlier runs on the same keys, and for lagging flushes.
+   */
   #queueUp(lock: KeyLock): Promise<void> | undefined {
     const earlier = this.node.changes.locks.lastBefore(lock, this.#history.mustRunAlone ? "all" : "conflicting");
     this.blocker = earlier && "lock";
@@ -142,7 +152,7 @@ export class SteppedRun extends SlotRun {
 
   #advanceLocked(lock: KeyLock, reply: ReplyWriter): StepOutcome {
     const { host, node } = this;
-    // A long script has uncommitted writes that rest on the table as it is.
+    // Wait while a long script holds the table. The script's uncommitted writes rely on the table not changing.
     if (node.heldTables.has(host.log.table)) {
       this.blocker = "script";
       return "more";
@@ -172,7 +182,7 @@ export class SteppedRun extends SlotRun {
     this.#passReply(reply, isWhole ? Number.POSITIVE_INFINITY : REPLY_STEP_BYTES);
     if (this.#awaited !== undefined) return this.waitFor(this.#awaited);
     if (!isWhole && (!isDone || this.#reply.length > 0)) return "more";
-    // This step may have read a key that was live at the first step, and is not any more.
+    // Check the expiry again. This step may have read a key that was live at the first step, but has expired since.
     const nowMs = this.#nowMs();
     if (!isWhole && nowMs >= this.#validUntilMs()) return "more";
     this.#commit({ ...stamp, nowMs });
@@ -187,7 +197,7 @@ export class SteppedRun extends SlotRun {
     if (layout !== undefined) {
       const dataOf = (slot: number) => this.#enter(slot).data;
       slots = { home: host.log.slot, slotOf: (buf, start, end) => slotOf(buf, start, end, layout), dataOf };
-      // All slots see one time, which is not before that of any of them.
+      // Enter every served slot now, so that the command's single timestamp is not earlier than any slot's time.
       for (let slot = 0; slot < layout.slots; slot++)
         if (node.findSlot(host.log.table, slot)?.isServing) this.#enter(slot);
     }
@@ -244,13 +254,14 @@ export class SteppedRun extends SlotRun {
     }
   }
 
-  /** Returns the effect that takes the pieces over. */
+  /** Logs a large value in pieces to its slot's stage. Returns the command that turns the stage into the key's value. */
   *#logPieces(value: PagedValue): Steps<Argv> {
     const { stages, deps } = this.node;
     const { key } = value.target;
     const slot = this.#enter(slotOf(key, 0, key.length, this.#layout as SlotLayout));
     const admitPage = (sizeBytes: number) => requireMemory(this.#reply, this.command.name, PAGE_COPIES * sizeBytes);
-    // A low disk stops a value that is more than any one entry, and a run whose earlier pieces may have filled it.
+    // Check the disk's room before each piece in two cases: the value exceeds the largest entry, or an earlier attempt's pieces
+    // may have filled the disk.
     const needsRoom = value.sizeBytes > MAX_ENTRY_BYTES || this.#history.hasStaged;
     this.#stage = { slot, place: stages.enter(slot) };
     this.#awaited = this.#stage.place.before;
@@ -292,7 +303,7 @@ export class SteppedRun extends SlotRun {
     }
     for (const { stepped } of this.#writes) stepped.beforeCommit();
     if (this.#stage !== undefined) node.stages.forget(this.#stage.slot);
-    // The first transaction ends last, because its end may evict what the others point to.
+    // End the first transaction last, because ending it may evict cached data that the other transactions point to.
     for (const slot of open.reverse()) {
       if (slot.data.hasChanges()) slot.keepChanges();
       else slot.data.rollback();
@@ -329,7 +340,8 @@ export class SteppedRun extends SlotRun {
   }
 
   #validUntilMs(): number {
-    // A field that expires changes no page, so a read may show it. A write must replay alike at the time of its entry.
+    // Only a write is also limited by field expiries, because it must replay identically at its entry's time.
+    // An expiring field changes no page, so a read may still show it.
     const mayWrite = this.command.flags.includes("write");
     const last = this.#commands.at(-1);
     if (last === undefined) return this.#earlierUntilMs;
@@ -340,7 +352,7 @@ export class SteppedRun extends SlotRun {
     );
   }
 
-  /** @throws NOT_SERVED */
+  /** Returns a slot of the table, and adds it to `#slots`. @throws NOT_SERVED if this node does not serve it. */
   #enter(number: number): RunSlot {
     const slot = this.node.findSlot(this.host.log.table, number);
     if (!slot?.isServing) throw NOT_SERVED;
@@ -348,7 +360,7 @@ export class SteppedRun extends SlotRun {
     return slot;
   }
 
-  /** The latest time of its slots. @throws NOT_SERVED where one of them has stopped serving since it was met. */
+  /** Returns the latest time among the run's slots. @throws NOT_SERVED if one of them has stopped serving since its first access. */
   #nowMs(): number {
     let nowMs = 0;
     for (const [slot, interruptionCount] of this.#slots) {

@@ -1,8 +1,8 @@
 /**
- * Executes a log entry on a slot's data: the same code for recovery, followers, a standby's leader and the undo of a failed turn.
- * A source trailer is stored before the entry's commands run, so that a cache miss on it wastes none of their work.
- * What the entry holds was executed before with the same result; its replies go nowhere.
- * Refuses an entry that this program cannot execute (OperatingError LogEntryUnknown): it was made by a newer version.
+ * Executes a log entry on a slot's data. Recovery, followers, a standby's leader and the rollback of a failed turn all use this
+ * code. The commands have the same result as at their first execution, and their replies are discarded.
+ * A source trailer is stored before the entry's commands run, so that a cache miss on the trailer wastes none of their work.
+ * An entry that this program cannot execute was made by a newer version, and causes the OperatingError LogEntryUnknown.
  */
 
 import { REPLAY_CODE } from "../../base/activity.ts";
@@ -34,16 +34,19 @@ import type { ShardNode } from "../shard-node.ts";
 import type { SlotData, SlotState, TransactionStamp } from "../slot-data.ts";
 import { storeSourcePosition } from "../standby/standby-keys.ts";
 
-/** No smaller entry is long: each argument takes four bytes for its length. */
+/** An entry below this size cannot be a long write, because each argument takes at least four bytes for its length. */
 const LEAST_LONG_BYTES = 4 * LONG_WRITE_ARGUMENTS;
-/** An entry of more commands is replayed in slices. A long script leaves such entries in many slots at once. */
+/** An entry with more commands than this is replayed in slices. A long script leaves such entries in many slots at once. */
 const MAX_SHORT_COMMANDS = 256;
-/** The cache gives way before an entry of more bytes, as it did on the leader. */
+/** Before a larger entry is replayed, the cache is shrunk to make room for it, as it was on the leader. */
 const UNMEASURED_ENTRY_BYTES = 1024 * 1024;
-/** Copies of an entry beside its body. A sliced write goes straight into the cache, and others are held by their transaction first. */
+/**
+ * The extra memory that replaying an entry needs, as a multiple of its size. A sliced write goes straight into the cache.
+ * Other writes are held by their transaction first.
+ */
 const COPIES = { sliced: 1.5, other: 3 };
 
-/** The position behind the last entry executed. One object of a slot, changed in place. */
+/** The position of a slot's last executed entry. Each slot has one such object, which is updated in place. */
 export interface MutableState extends SlotState {
   index: number;
   term: number;
@@ -55,14 +58,17 @@ export interface MutableState extends SlotState {
 export interface ReplayedData {
   readonly data: SlotData;
   readonly state: MutableState;
-  /** The open transaction has the changes of an entry, and is committed next. */
+  /** Called just before the transaction with a replayed entry's changes is committed. */
   beforeReplayCommit(): void;
 }
 
 interface ReplayTarget<Slot = ReplayedData> {
   readonly slot: Slot;
   readonly mayMiss: boolean;
-  /** The entry may throw LONG. Nothing has happened then, and `readSteppedEntry` gives what is to be executed in steps. */
+  /**
+   * Whether the replay may throw LONG. Nothing has changed then, and the caller uses `readSteppedEntry` to replay the entry in
+   * steps.
+   */
   readonly mayBeLong?: boolean;
 }
 
@@ -84,7 +90,10 @@ export interface LongBatch {
   readonly bytes: EntryBytes;
 }
 
-/** Executes `entry` and moves `state` behind it. False: something must be read first (`data.loaded()`), nothing happened. */
+/**
+ * Executes `entry`, and advances the slot's `state` to it. Returns false, without any change, after a cache miss.
+ * Retry after `data.loaded()`.
+ */
 export function replayEntry(node: ShardNode, target: ReplayTarget, entry: EntryBytes): boolean {
   const { header } = node;
   readHeader(entry.view, entry.start, header);
@@ -102,7 +111,7 @@ export function replayEntry(node: ShardNode, target: ReplayTarget, entry: EntryB
   }
 }
 
-/** Executes an entry ahead of its turn and rolls it back, so that what it misses is read. */
+/** Executes a later entry early and rolls it back, only to start loading the data that it needs. */
 export function tryOutEntry(node: ShardNode, data: SlotData, entry: EntryBytes): void {
   const target = { slot: { data }, mayMiss: true, mayBeLong: true };
   readHeader(entry.view, entry.start, node.header);
@@ -110,11 +119,11 @@ export function tryOutEntry(node: ShardNode, data: SlotData, entry: EntryBytes):
     begin(node, target, node.header);
     if (executeCommands(node, target, entry)) data.rollback();
   } catch {
-    // It has been rolled back. If the failure is the entry's own, its turn brings it again.
+    // The transaction has been rolled back. If the entry itself is at fault, its real replay throws the error again.
   }
 }
 
-/** The entry's write where that can be executed in slices. Undefined for all others, which `replayEntry` executes or refuses. */
+/** Returns the entry's write if it can be executed in slices. Otherwise returns undefined, and the entry is left to `replayEntry`. */
 export function readLongEntry(node: ShardNode, entry: EntryBytes): LongEntry | undefined {
   const only = entry.end - entry.start < LEAST_LONG_BYTES ? undefined : readOnlyCommand(node, entry);
   if (only === undefined || !sliceWrite(only.command, only.argv)) return undefined;
@@ -123,7 +132,7 @@ export function readLongEntry(node: ShardNode, entry: EntryBytes): LongEntry | u
   return { ...kept, slices: sliceWrite(kept.command, kept.argv) };
 }
 
-/** The entry for which `replayEntry` has thrown LONG. */
+/** Prepares an entry for a replay in steps, after `replayEntry` has thrown LONG for it. */
 export function readSteppedEntry(node: ShardNode, entry: EntryBytes): LongEntry | LongBatch {
   const only = readOnlyCommand(node, entry);
   if (only !== undefined) return keep(only, entry);
@@ -188,7 +197,7 @@ function readOnlyCommand(node: ShardNode, entry: EntryBytes): LongEntry | undefi
   return { command, argv, slices: undefined, header, crc: entry.crc, trailer: trailer && Buffer.from(trailer) };
 }
 
-/** Only a large entry lies in memory of its own. */
+/** Copies the arguments out of the log reader's reused buffer. A large entry has its own buffer, and needs no copy. */
 function keep(read: LongEntry, entry: EntryBytes): LongEntry {
   return entry.end - entry.start >= LARGE_ENTRY_BYTES ? read : { ...read, argv: read.argv.own() };
 }
@@ -246,7 +255,7 @@ function commit({ slot }: ReplayTarget, header: EntryHeader, crc: number): void 
   data.commit(state);
 }
 
-/** Ends the transaction. Answers false after a MISS, and throws all else again. */
+/** Rolls the transaction back. Returns false if `thrown` is MISS, and otherwise rethrows it. */
 function abort(data: SlotData, thrown: unknown): false {
   if (thrown === MISS) {
     data.rollbackMiss();
@@ -256,7 +265,7 @@ function abort(data: SlotData, thrown: unknown): false {
   throw thrown;
 }
 
-/** False after a MISS, which has ended the transaction. */
+/** Stores the source position from an entry's trailer. After a MISS, it rolls the transaction back and returns false. */
 function storeTrailer(data: SlotData, { table }: EntryHeader, trailer: Buffer): boolean {
   try {
     storeSourcePosition(data.tx, table, trailer);
@@ -281,7 +290,7 @@ function executeCommands(node: ShardNode, { slot: { data }, mayBeLong }: TriedTa
   }
 }
 
-/** Executes the entry's command that lies `at` and has that `position` among them. Returns where the next one lies. */
+/** Executes the command at byte offset `at`, which is number `position` in its entry. Returns the offset of the next command. */
 function executeNext(
   { context, replayArgv, replayReply, activity, deps }: ShardNode,
   { tx }: SlotData,
@@ -311,14 +320,17 @@ function executeNext(
 }
 
 /**
- * The seed of the `position`-th writing command of an entry. Commands that only read are not logged, so what they draw
- * must not move the numbers of those behind them.
+ * Returns the seed for write number `position` of an entry. Each write has its own seed because reads are not logged: their
+ * random draws must not affect later writes.
  */
 export function seedInBatch(seed: number, position: number): number {
   return (seed + Math.imul(position, 0x9e3779b1)) >>> 0;
 }
 
-/** The reply of a command that would block where it may not: that of its time-out, but a move answers as LMOVE does. */
+/**
+ * Writes the reply of a blocking command that may not block. That is its timeout reply, except that a blocking list move replies
+ * nil, like LMOVE.
+ */
 export function writeTimeout(command: DataCommand, reply: ReplyWriter): void {
   if (command.overKey === undefined && command.group === "list") reply.nil();
   else if (command.replyTimeout) command.replyTimeout(reply);

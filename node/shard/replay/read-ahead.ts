@@ -1,9 +1,9 @@
 /**
- * Starts the disk reads of entries that a replay will come to, so that they overlap. Otherwise a replay would wait for the disk
- * once for each entry, and fall behind a leader whose clients wait side by side. It only fills the cache.
+ * Prefetches the data of the entries that a replay will reach next, so that the disk reads overlap. Otherwise a replay would wait
+ * for the disk once per entry, and fall behind a leader whose clients read in parallel. It only fills the cache.
  *
- * Records are read by their keys. Only the command knows which pages of a collection it needs. So such an entry is tried out
- * on today's data and rolled back, once its record has had time to arrive.
+ * Records are prefetched by key. But only the command knows which pages of a collection it needs.
+ * So such an entry is executed on the current data and rolled back, once its record has had time to load.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -14,21 +14,24 @@ import type { ShardNode } from "../shard-node.ts";
 import type { SlotData } from "../slot-data.ts";
 import { tryOutEntry } from "./entry-replay.ts";
 
-/** Entries that all replays of a node look ahead together. Clients' reads queue behind theirs. */
+/**
+ * How many entries all replays of a node look ahead in total. It is limited because clients' disk reads queue behind the
+ * prefetches.
+ */
 const NODE_DISTANCE = 1024;
 const LEAST_DISTANCE = 16;
-/** Keys that one look at the log may name, so that it stays short. */
+/** The most keys that one call of `start` prefetches, so that the call stays short. */
 const MAX_KEYS = 2048;
-/** A larger entry has many elements, and reads their pages together by itself. */
+/** Entries above this size are not executed ahead. They have many elements, and batch their own page reads. */
 const MAX_TRIED_BYTES = 4096;
 
-/** A replay that gets through fewer entries between two misses has gained little from what was read ahead. */
+/** If a replay advances fewer entries than this between two cache misses, prefetching has gained little. */
 const LEAST_GAIN = 8;
 
-/** Returns false to stop behind the entry. */
+/** Returns false to stop after this entry. */
 type Visitor = (data: SlotData, entry: EntryBytes) => boolean;
 
-/** Visits those of the replay's next `distance` entries that it has not visited yet. It may leave out large ones. */
+/** Visits the replay's next `distance` entries, except those that an earlier call has visited. It may leave out large entries. */
 export type Lookahead = (distance: number, visit: Visitor) => void;
 
 const header = new EntryHeader();
@@ -42,10 +45,10 @@ export class ReplayReadAhead {
   #keysLeft = 0;
   #visitedCount = 0;
   #hasCollections = false;
-  /** Misses in a row with less than LEAST_GAIN before each. */
+  /** The number of consecutive misses before which the replay advanced fewer than LEAST_GAIN entries. */
   #slowCount = 0;
 
-  /** It must be closed. */
+  /** The caller must call `close` when the replay ends. */
   constructor(node: ShardNode, makeLookahead: () => Lookahead) {
     this.#node = node;
     this.#makeLookahead = makeLookahead;
@@ -54,7 +57,10 @@ export class ReplayReadAhead {
     node.readingAheadCount++;
   }
 
-  /** Call it after each miss of the replay. It replaces the promise of `SlotData.loaded`. */
+  /**
+   * Starts prefetching. Call it after each cache miss of the replay.
+   * Get the promise of `SlotData.loaded` first, because this call replaces it.
+   */
   start(): void {
     const distance = Math.max(LEAST_DISTANCE, Math.floor(NODE_DISTANCE / this.#node.readingAheadCount));
     const hadCollections = this.#hasCollections;
@@ -63,7 +69,8 @@ export class ReplayReadAhead {
     this.#keys(distance, this.#readKeys);
     this.#slowCount = this.#visitedCount < LEAST_GAIN ? this.#slowCount + 1 : 0;
     if (!hadCollections) return;
-    // A trial reads one level of a tree. So the entries are tried again, less and less often while that does not help.
+    // One trial execution loads only one level of a tree. So while the replay stays slow, try the entries again, with exponential
+    // backoff.
     if (this.#slowCount > 1 && Number.isInteger(Math.log2(this.#slowCount))) this.#pages = this.#makeLookahead();
     this.#pages(distance >> 1, this.#readPages);
   }
@@ -83,7 +90,10 @@ export class ReplayReadAhead {
     return true;
   };
 
-  /** Has `data` read the entry's records. Answers whether one of its commands works on a collection. */
+  /**
+   * Prefetches the entry's records into `data`, if that is given. Returns whether any of the entry's commands works on a
+   * collection.
+   */
   #visitKeys(entry: EntryBytes, data?: SlotData): boolean {
     readHeader(entry.view, entry.start, header);
     if (header.kind !== KIND_COMMANDS) return false;
@@ -91,7 +101,7 @@ export class ReplayReadAhead {
     for (let left = header.count, at = entry.start + ENTRY_HEADER_BYTES; left > 0; left--) {
       at = readCommand(entry, { at, end: entry.end }, argv);
       const command = at < 0 ? undefined : this.#node.deps.resolve(argv);
-      // The replay refuses such an entry when it comes to it.
+      // Skip an entry with an unknown or damaged command. The replay reports it when it gets there.
       if (typeof command !== "object" || command.scope !== "data") return false;
       hasCollection ||= command.group !== "string" && command.group !== "generic";
       if (data === undefined) continue;

@@ -1,7 +1,8 @@
 /**
- * Executes a slot's log behind its state, in slices of the node's time account: small entries in batches, a large write
- * in steps. A node replays one large write at a time, whatever the number of its slots, and one more for slots
- * that it is to lead, since clients wait for those.
+ * Executes the unapplied entries of a slot's log, in slices of the node's time account.
+ * Small entries run in batches, and a large write in steps.
+ * A node replays one large write at a time, however many slots it has.
+ * Slots that it is about to lead have a second such queue, because clients wait for them.
  */
 
 import { REPLAY_CODE } from "../../base/activity.ts";
@@ -40,7 +41,7 @@ export interface ReplayedSlot extends ReplayedData {
   replay(entry: EntryBytes, mayMiss: boolean, mayBeLong: boolean): boolean;
 }
 
-/** Why a slice ended before its time: at an entry that is long or is being loaded, or by a miss. */
+/** Why a slice ended early: the next entry is long, is still being loaded, or had a cache miss. */
 interface SliceEnd {
   long?: LongEntry | LongBatch | undefined;
   loading?: Promise<void>;
@@ -66,7 +67,7 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
       missCount = end.missCount;
       isJustLoaded = end.loading !== undefined && place !== undefined;
       if ((end.long || end.loading) && place === undefined) {
-        // The entry is read again when its turn has come, so that slots that wait hold no memory.
+        // Drop the entry while the slot waits in the queue, so that waiting slots hold no memory. It is read again afterwards.
         end.long = undefined;
         place = node.draftQueues.enter(slot.role === "leader" ? "replay to lead" : "replay");
         await place.before;
@@ -130,7 +131,8 @@ function replaySlice(
       end.missCount = slot.replay(entry, end.missCount < MAX_MISSES, true) ? 0 : end.missCount + 1;
     } catch (thrown) {
       if (thrown !== LONG) throw thrown;
-      // Its misses still count. It is tried again when its turn has come, and may get this far only without missing.
+      // Keep `missCount`. The entry is tried again after its wait in the queue, and may reach LONG only once it reads
+      // synchronously.
       end.long = readSteppedEntry(node, entry);
       return false;
     }

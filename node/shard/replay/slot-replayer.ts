@@ -1,18 +1,18 @@
-/** Decides when a slot's log is replayed. One piece of work at a time replays it, takes its data back, or replaces them. */
+/** Decides when a slot's log is replayed. Replaying the log, rewinding the data and replacing the data never overlap. */
 
 import type { ShardNode } from "../shard-node.ts";
 import { ReplayPause } from "./pause.ts";
 import { type ReplayedSlot, replayUpTo } from "./slot-replay.ts";
 
 interface CommittedSlot extends ReplayedSlot {
-  /** A follower replays nothing beyond it. */
+  /** A follower replays no entry beyond this index. */
   readonly commitIndex: number;
 }
 
 export class SlotReplayer {
   readonly #node: ShardNode;
   readonly #slot: CommittedSlot;
-  /** Resolves when the current work has ended, well or not. Undefined while there is none. */
+  /** Resolves when the running replay, rewind or replacement ends, even if it fails. Undefined while none runs. */
   #held: Promise<void> | undefined;
   #pause: ReplayPause | undefined;
 
@@ -48,8 +48,8 @@ export class SlotReplayer {
   }
 
   /**
-   * Takes the data back to `index` if they are past it, and then does `work`, before anything else is executed.
-   * Resolves to false, having done neither, if the database is past `index`.
+   * Rewinds the data to `index` if it is past that index, and then runs `work` before anything else is executed.
+   * Resolves to false, without doing either, if the database on disk is already past `index`.
    */
   async rewind(index: number, work: () => Promise<void>): Promise<boolean> {
     const { data, state } = this.#slot;
@@ -79,7 +79,7 @@ export class SlotReplayer {
     return role === "leader" ? written : Math.min(written, commitIndex);
   }
 
-  /** Only the caller is notified of the work's failure. */
+  /** Marks the replayer as busy until `work` ends. A failure rejects the returned promise, but not `#held`. */
   #hold(work: Promise<void>): Promise<void> {
     const ended = work.finally(() => {
       this.#held = undefined;
@@ -88,7 +88,7 @@ export class SlotReplayer {
     return ended;
   }
 
-  /** Resolves to false if the database is past `index`. */
+  /** Drops the unflushed changes, and replays the log up to `index`. Resolves to false if the database is already past `index`. */
   async #dropAndReplay(index: number): Promise<boolean> {
     const { data, state } = this.#slot;
     Object.assign(state, await data.dropUnflushed(index));

@@ -1,6 +1,6 @@
 /**
- * Replays the log at start, in one pass over the file: for the slots that need not wait for their role.
- * The dirty limit holds: while too much is dirty, the replay waits for the flusher.
+ * Replays the log at startup, in one pass over the files, for the slots that need not wait for their role.
+ * While too much data is dirty, the replay waits for the flusher.
  */
 
 import { type Clock, delay } from "../../base/clock.ts";
@@ -18,7 +18,7 @@ import { type Lookahead, ReplayReadAhead } from "./read-ahead.ts";
 const SLICE_RECORDS = 2000;
 
 export interface StartReplayOptions {
-  /** Whether the slot is replayed now; else once it is known whether it leads. */
+  /** Whether to replay the slot now. Other slots are replayed once their role is known. */
   readonly isWanted: (shard: SlotShard) => boolean;
   /** How long to wait for the flusher, in ms. */
   readonly pauseMs: () => number;
@@ -60,7 +60,7 @@ async function replayInFileOrder(
   const visit: ScanVisitor = (slotLog, entry) => {
     const shard = wanted.get(slotLog);
     if (shard === undefined || entry.index !== shard.state.index + 1) return;
-    // A large write, and all of its slot behind it, is left to `replayRest`, which executes it in steps.
+    // Leave a large write, and its slot's later entries, to `replayRest`, which executes the write in steps.
     if (readLongEntry(node, entry) !== undefined) return;
     if (!shard.replay(entry, missCount < MAX_MISSES)) {
       missCount++;

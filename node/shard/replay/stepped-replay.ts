@@ -9,9 +9,9 @@ import type { BatchStep } from "../executor.ts";
 import { oneSlot, SteppedCommand, type StepStamp, takeStep } from "../long-runs/stepped-command.ts";
 import type { SlotData } from "../slot-data.ts";
 
-/** It is driven as a DraftedWrite is. */
+/** Has the same interface as DraftedWrite, so that the replay can drive either. */
 export class SteppedReplay {
-  /** It reads on this thread, so it never waits for a load. */
+  /** Always resolved, because a stepped replay reads synchronously. */
   readonly loading: Promise<void> = Promise.resolve();
   readonly #step: BatchStep;
   readonly #clock: Clock;
@@ -27,13 +27,13 @@ export class SteppedReplay {
     this.#steps = this.#prepare(this.#stepped);
   }
 
-  /** `ready`: `execute` may follow. */
+  /** Runs one step. Returns `ready` when `execute` may be called. */
   step(): "more" | "ready" {
     try {
       return takeStep(this.#steps, this.#clock) ? "ready" : "more";
     } catch (thrown) {
       if (thrown !== MISS) throw thrown;
-      // The database is closed. The command then runs in one go, which can wait for it.
+      // The database is closed. Fall back to running the command in one go, because that path can wait for the database.
       this.close();
       return "ready";
     }
@@ -55,7 +55,7 @@ export class SteppedReplay {
   }
 
   *#prepare(stepped: SteppedCommand): Steps {
-    // Nobody reads the reply, which may be as large as the value.
+    // Discard the reply at each step. Nobody reads it, and it may be as large as the value.
     for (const _ of stepped.execute(this.#step, this.#reply)) yield this.#reply.rewind(0);
     yield* stepped.prepareCommit();
   }

@@ -1,6 +1,6 @@
 /**
- * The highest index of a slot that is durable, from where the log was written and up to where it is synced.
- * Bounded: when more turns than MAX_MARKS wait for a sync, the newest are merged.
+ * Tracks a slot's highest durable index. Each written turn adds a mark, which becomes durable when the log is synced up to its
+ * place. If more than MAX_MARKS turns wait for a sync, the newest marks are merged.
  */
 
 import { isBehind, type LogPlace } from "../../binlog/local-record.ts";

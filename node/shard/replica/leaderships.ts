@@ -1,35 +1,38 @@
 /**
- * What the slots and the calls of a node know of elected leaders (docs/decisions/0037-consistent-tables.md). A leader of a
- * consistent table executes first, and holds back all that shows the result until a majority has it.
+ * The interface of elected leaders for a node's slots and calls (docs/decisions/0037-consistent-tables.md). The leader of a
+ * consistent table executes a write first. It holds back everything that reveals the result until a majority has the entry.
  *
- * Invariant: a reply that has found a key expired leaves only after an entry with a later time. Otherwise the next leader,
- * with a slower clock, would revive the key.
+ * Invariant: a reply that has found a key expired is sent only after an entry with a later time.
+ * Otherwise the next leader, with a slower clock, would revive the key.
  */
 
 import type { GroupLink } from "../../binlog/group-link.ts";
 import { lookups } from "../../datatypes/record.ts";
 import type { TableId } from "../../meta/ids.ts";
 
-/** One term of one group, at its leader. Times are those of `Lease.nowMs`. */
+/** This node's leadership of one consensus group in one term. Times are those of `Lease.nowMs`. */
 export interface Leadership {
   readonly table: TableId;
-  /** The entries that open the term are committed. No other entry is made before. */
+  /** Whether the entries that open the term are committed. No other entry is made until then. */
   readonly isOpen: boolean;
   /** Whether commands may be executed. */
   mayServe(nowMs: number): boolean;
-  /** Whether a reply may leave at once: all is committed, nothing is held, and no other leader can have been elected. */
+  /** Whether a reply may be sent at once: all entries are committed, no reply is held, and no other leader can have been elected. */
   isSettled(nowMs: number): boolean;
-  /** Says, in the order of the calls, whether all that was executed so far is committed under this leader. */
+  /**
+   * Calls `settle` once it is known whether everything executed so far was committed under this leader.
+   * Callbacks run in the order of the `hold` calls.
+   */
   hold(settle: (isKept: boolean) => void): void;
   /** An entry was appended in this turn. */
   noteEntry(entry: GroupLink): void;
-  /** The uncommitted entry of another slot that the next entry of this one must not outlive. */
+  /** Returns the uncommitted entry of another slot, if any, without which the next entry of `slot` must not be kept. */
   findDependency(slot: number): GroupLink | undefined;
 }
 
 interface TimedSlot {
   readonly leadership: Leadership | undefined;
-  /** Makes an entry unless the slot's last one is at least so late. False: not now. */
+  /** Appends a no-op, unless the time of the slot's last entry is at least `leastMs`. Returns false if it cannot append now. */
   logTime(leastMs: number): boolean;
 }
 
@@ -52,7 +55,10 @@ export class Leaderships {
     this.#used.add(slot);
   }
 
-  /** To be called before a turn is written, and before a table is held. A lookup does not say in which slot it was, so all that were used count. */
+  /**
+   * Logs the time in the slots where a command may have seen an expired key. A lookup does not record its slot, so all used slots
+   * count. Call this before a turn is written, and before a script holds a table.
+   */
   logExpiries(): void {
     const { expiredMs } = lookups;
     lookups.expiredMs = 0;

@@ -1,15 +1,18 @@
 /**
- * Until when this node may serve the slots that it leads. There is one lease for all of them.
- * Invariant: after a lapse it is renewed only once the replicas that were replaced meanwhile have stopped leading.
+ * The node's lease: the time until which it may serve the slots that it leads. One lease covers all those slots.
+ * Invariant: an expired lease is renewed only after the local leaders that were replaced meanwhile have stepped down.
  */
 
 import type { Clock } from "../../base/clock.ts";
 
-/** The two clocks are not read at the same instant, and the wall clock has whole milliseconds. */
+/**
+ * Smaller jumps of the wall clock against the monotonic clock are noise.
+ * The clocks are not read at the same instant, and the wall clock has whole milliseconds.
+ */
 const LEAST_JUMP_MS = 3;
 
 export class Lease {
-  /** By `nowMs`. Infinity where no grant is needed. */
+  /** When the lease expires, on the scale of `nowMs`. Infinity if the node needs no lease votes. */
   untilMs = Number.POSITIVE_INFINITY;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
@@ -21,14 +24,14 @@ export class Lease {
     this.#clock = clock;
   }
 
-  /** Reads the clocks anew. */
+  /** Whether the lease is valid now. It reads the clocks on each call. */
   get isHeld(): boolean {
     return this.untilMs === Number.POSITIVE_INFINITY || this.nowMs() < this.untilMs;
   }
 
   /**
-   * The time that grants are counted in. The monotonic clock stands still while a machine is suspended, so whatever the
-   * wall clock jumps ahead of it counts as time that has passed.
+   * Returns the time in which leases are measured: the monotonic clock plus all forward jumps of the wall clock.
+   * The jumps count because the monotonic clock stands still while a machine is suspended.
    */
   nowMs(wallMs = this.#clock.wallMs(), monotonicMs = this.#clock.monotonicMs()): number {
     const skewMs = wallMs - monotonicMs;
@@ -50,7 +53,7 @@ export class Lease {
     this.#isSurrendered = true;
   }
 
-  /** Calls `listener` whenever the lease is held again after a lapse. Returns how to stop that. */
+  /** Calls `listener` whenever an expired lease is regained. Returns a function that removes the listener. */
   onRegained(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -1,6 +1,7 @@
 /**
- * How far this node's log has come, and whether it is known to have gone back. A volume that was restored from a snapshot has
- * forgotten promises and entries. The file `restored` in the data directory says so. An administrator makes it, or the node does.
+ * Reports where this node's log ends, and whether it is known to have reverted to an older state. A volume that was restored from
+ * a snapshot has lost votes and entries. The file `restored` in the data directory marks that case.
+ * An administrator or the node creates it.
  */
 
 import { join } from "node:path";
@@ -21,7 +22,7 @@ export class LogHistory {
     this.#files = files;
     this.#directory = directory;
     this.#isMarked = files.list(directory).includes(NAME);
-    // `touch` does not sync, and a node that lost the file to a power cut would vote again.
+    // Sync the marker, which an administrator may have created with `touch`. A node that lost it in a power cut would vote again.
     if (this.#isMarked) files.syncDirectory(directory);
   }
 
@@ -38,7 +39,7 @@ export class LogHistory {
     return this.#isMarked;
   }
 
-  /** Durable when it returns. @throws what the file system does. */
+  /** Durably creates or removes the file `restored`. @throws the file system's errors. */
   setRestored(isRestored: boolean): void {
     if (isRestored === this.#isMarked) return;
     const path = join(this.#directory, NAME);

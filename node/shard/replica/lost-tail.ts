@@ -1,9 +1,10 @@
 /**
- * Saves what one replica has and its slot has lost, before the replica is truncated, replaced by a snapshot or dropped.
+ * Saves a replica's lost writes, which the rest of its slot lacks, before the replica is truncated, replaced by a snapshot or
+ * dropped.
  *
  * Invariants
- * 1. When `save` resolves, each write that may have been acknowledged is in a durable file: as its log entry, or, if the log
- *    no longer has that, as part of a copy of the replica's keys.
+ * 1. When `save` resolves, each write that may have been acknowledged is in a durable file. It is saved as its log entry.
+ *    If the log no longer has that entry, a copy of the replica's keys is saved.
  * 2. A tail is reported once, however often a truncation or a snapshot is tried.
  * Nothing may change the replica while `save` runs.
  */
@@ -16,7 +17,7 @@ import { MIN_TERM_LEAP } from "../../meta/topology/voters.ts";
 import { type LostWrites, writeLostWrites } from "./lost-writes.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 
-/** A file is built in memory, and written and synced in one turn. */
+/** The target size of a lost-writes file. Each file is built in memory, and written and synced in one turn. */
 const FILE_BYTES = 4 * 1024 * 1024;
 
 export interface LostTailDeps {
@@ -68,14 +69,15 @@ export class LostTail {
     return path;
   }
 
-  /** The tail has left the log. */
+  /** Call this once the saved tail has been cut from the log. */
   forget(): void {
     this.#saved = undefined;
   }
 
   /**
-   * An election keeps every acknowledged entry, so what it discards was promised to nobody. That does not hold once a person
-   * has replaced the majority, which shows in the term. The commit index alone cannot tell, because a restart sets it back.
+   * Whether a client may have been told that the entry at `index` succeeded.
+   * In a consistent table, an election discards only unacknowledged entries. That does not hold if an administrator has replaced
+   * the majority, which shows as a leap of the term. The commit index alone is not enough, because a restart lowers it.
    */
   #mayBeAcknowledged(index: number, isUnknown: boolean): boolean {
     const log = this.#log;
@@ -94,7 +96,7 @@ export class LostTail {
     for (let next = from; next < end; ) {
       if (next > from) await pace.nextSlice();
       signal?.throwIfAborted();
-      // Old segments may go at any time.
+      // Check the log's start in each round, because retention may delete old segments meanwhile.
       isWhole &&= next >= log.firstIndex;
       const firstIndex = Math.max(next, log.firstIndex);
       const bodies = log.entriesFrom(firstIndex, FILE_BYTES)?.slice(0, Math.max(0, end - firstIndex)) ?? [];
@@ -104,7 +106,10 @@ export class LostTail {
     return { path, isWhole };
   }
 
-  /** An empty replica gets an empty file, since its keys may be gone by a lost write. */
+  /**
+   * Saves all of the replica's keys, and returns the last file's path.
+   * An empty replica gets an empty file, because a lost write may have deleted its keys.
+   */
   async #saveKeys(signal: AbortSignal | undefined): Promise<string> {
     const log = this.#log;
     await log.applyAll();

@@ -14,8 +14,8 @@ export interface LostWrites {
 }
 
 /**
- * Writes the file durably; answers its path. Nothing is overwritten: another tail gets a new name; the same one, which
- * a process that died before it cut its log comes by again, keeps its file.
+ * Writes a lost-writes file durably, and returns its path. It never overwrites: different contents get a new name.
+ * An identical file is reused, as after a crash between saving a tail and cutting the log.
  */
 export function writeLostWrites(files: FileSystem, directory: string, lost: LostWrites): string {
   files.makeDirectory(directory);
@@ -32,7 +32,7 @@ export function writeLostWrites(files: FileSystem, directory: string, lost: Lost
     if (!isThere) file.write(records, { start: 0, end: records.length }, 0);
     file.syncNow();
   } catch (error) {
-    // Each retry on a full disk would leave another torn file.
+    // Delete the partial file, or each retry on a full disk would leave another.
     if (!isThere) files.remove(path);
     throw error;
   } finally {

@@ -24,16 +24,19 @@ export interface ReplicaHost {
   readonly leaderships: Leaderships;
   readonly history: LogHistory;
   find(table: TableId, slot: number): ReplicaLog | undefined;
-  /** Opens replicas whose table was not known when the node started, and is now: before a role is given to any. */
+  /** Opens the replicas whose table was unknown at startup and is known now. Call it before assigning roles. */
   openKnown(): void;
   /** Gives each replica an ordered index or removes it, as its table says. Replicas that are made later get the same. */
   switchIndexes(tables: IndexedTables): void;
-  /** Drops replicas whose table is still not known and was deleted, as far as is known. @returns how many. */
+  /** Drops the unopened replicas of unknown tables for which `isDeleted` is true. Resolves to their count. */
   dropUnknown(isDeleted: (table: TableId) => boolean): Promise<number>;
   /** Every replica of this node, also those whose role is not known yet. */
   all(): Iterable<ReplicaLog>;
-  /** Makes empty replicas, which start as followers; there is none of these slots. Durable when it resolves. */
+  /**
+   * Creates empty replicas, which start as followers. The node must not hold these slots yet.
+   * Resolves when the replicas are durable.
+   */
   create(placements: readonly ReplicaPlacement[]): Promise<void>;
-  /** Forgets replicas: no client is served from the call on, their data are collected in the background. */
+  /** Drops replicas. They stop serving at once, and their data is deleted in the background. */
   drop(placements: readonly ReplicaPlacement[]): Promise<void>;
 }

@@ -26,23 +26,29 @@ export interface LogPosition {
   readonly crc: number;
 }
 
-/** `recovering`: its role is not known since the start, or its log is not applied yet. */
+/** `recovering`: the replica has not learned its role since startup, or has not applied its log yet. */
 export type ReplicaRole = "recovering" | "leader" | "follower";
 
 export type AppendResult =
-  /** All are in the turn's buffer: in the file after the end of the turn. Entries that were there already are skipped. */
+  /**
+   * All entries are in the turn's buffer, and reach the file at the end of the turn.
+   * Entries that the log already had were skipped.
+   */
   | { readonly kind: "appended"; readonly last: LogPosition }
-  /** Our entry before the first one given, or one of its index, is another: `ours` is that entry. */
+  /** The local log differs from the leader's, at the index of a given entry or just before it. `ours` is the local entry. */
   | { readonly kind: "conflict"; readonly ours: LogPosition }
   /** Entries between `last` and the first one given are missing here. */
   | { readonly kind: "gap"; readonly last: LogPosition }
-  /** Not entries of this slot's log, or without order among themselves: the sender is broken. */
+  /** The bodies are not entries of this slot, or are not consecutive. The sender is faulty. */
   | { readonly kind: "malformed" };
 
 export type CutResult =
-  /** The entries behind the position were set aside; `lostCount` of them. */
+  /**
+   * The entries after the position were removed. `lostCount` of them are lost writes, and `path` is the last file that they were
+   * saved in.
+   */
   | { readonly kind: "cut"; readonly lostCount: number; readonly path: string | undefined }
-  /** The database has passed the position: only a snapshot helps. */
+  /** The database is already past the position, so the replica needs a snapshot. */
   | { readonly kind: "needsSnapshot" };
 
 export interface SnapshotEntry {
@@ -66,16 +72,16 @@ export interface SnapshotRange {
 
 export interface RangeComparison {
   readonly isWanted: readonly boolean[];
-  /** Whether anything was left behind these ranges. */
+  /** Whether the interrupted copy has more entries after these ranges. */
   readonly hasMore: boolean;
-  /** Entries of the ranges that are not wanted. */
+  /** The number of entries in the matching ranges, which need not be sent again. */
   readonly keptCount: number;
   readonly keptBytes: number;
 }
 
-/** Takes a snapshot in, in the order of its keys and one call at a time: nothing of it is seen before `commit`. */
+/** Receives a snapshot, in key order and one call at a time. Nothing of it is visible before `commit`. */
 export interface SnapshotSink {
-  /** Which of the snapshot's next ranges an interrupted copy has not left here as they are now. */
+  /** Compares the snapshot's next ranges with the data of an interrupted copy. Returns which ranges differ, and must be sent. */
   compare(ranges: readonly SnapshotRange[]): Promise<RangeComparison>;
   /** It may resolve before the disk has the entries. A failure is then thrown by a later `write`, or by `commit`. */
   write(entries: Iterable<SnapshotEntry>): Promise<void>;
@@ -83,7 +89,10 @@ export interface SnapshotSink {
   commit(): Promise<void>;
   /** Forgets what was written; it is collected in the background. */
   abort(): Promise<void>;
-  /** Keeps what was written for the next copy; at feature level 1 it is `abort`. Not after a write has failed. */
+  /**
+   * Keeps the written data, so that the next copy can resume. At feature level 1 it acts as `abort`.
+   * Do not call it after a failed write.
+   */
   suspend(): Promise<void>;
 }
 
@@ -94,23 +103,23 @@ export interface SnapshotState {
   readonly keyCount: number;
   /** Keys that have an expiry. */
   readonly expiringCount: number;
-  /** Estimated. */
+  /** The estimated size of the slot's keys and values. */
   readonly sizeBytes: number;
   readonly termEnds?: SlotRecord["termEnds"];
   readonly databases?: SlotRecord["databases"];
 }
 
-/** What a leader's followers need of it. */
+/** The progress of a leader's followers, which limits the leader's log retention and flushes. */
 export interface FollowerProgress {
-  /** The lowest index that a follower has not acknowledged: kept in the log as far as its bound allows; Infinity: none. */
+  /** The lowest index that some follower has not acknowledged, or Infinity. The log is kept from there, up to its size limit. */
   readonly needFrom: number;
-  /** The same for followers that are being copied, or catch up from a copy: kept within a larger bound. */
+  /** Like `needFrom`, for followers that receive a snapshot or catch up after one. Their log has a larger size limit. */
   readonly copiesNeedFrom: number;
-  /** The highest index that a promotable follower has: the database is not let past it, as long as memory allows. */
+  /** The highest index that a promotable follower has. The leader does not flush past it, as long as memory allows. */
   readonly acknowledged: number;
 }
 
-/** To acknowledge nothing of an older term than `term`, and in it only `vote`. */
+/** A replica's promise to acknowledge no entries from leaders of terms below `term`, and in `term` only from the replica `vote`. */
 export interface Promised {
   readonly term: number;
   readonly vote: ReplicaId;
@@ -121,14 +130,17 @@ export interface ConsistentLog {
   readonly isConsistent: boolean;
   /** The highest index that is known here to be committed. Infinity in an asynchronous table. */
   readonly commitIndex: number;
-  /** What is executed by the time that this resolves counts as committed. The replica must not lead. */
+  /**
+   * Switches the replica to consistent mode. All entries executed by the time this resolves count as committed.
+   * The replica must not lead.
+   */
   becomeConsistent(): Promise<void>;
   becomeAsynchronous(): void;
-  /** The log agrees with a leader's up to `index`, which is committed. A follower executes it. */
+  /** Raises the commit index. The log must match the leader's up to `index`. A follower then executes the committed entries. */
   commit(index: number): void;
-  /** Names who decides when it serves, and is notified of its entries. */
+  /** Sets the Leadership that decides when this replica may serve, and that is notified of its new entries. */
   leadUnder(leadership: Leadership | undefined): void;
-  /** Makes the first entry of its term, once `becomeLeader` has resolved. */
+  /** Appends the no-op that opens the leader's term. Call it after `becomeLeader` has resolved. */
   openTerm(link: GroupLink | undefined): void;
   /** Takes the data of a former leader back to the commit index. The entries stay in the log. */
   forgetUncommitted(): Promise<void>;
@@ -152,29 +164,36 @@ export interface ReplicaLog extends ConsistentLog {
   /** Grows by the size of each new entry. */
   readonly appendedBytes: number;
 
-  /** What a replicator calls. Each call fails unless the replica serves a slot of a standby. */
+  /** The interface for a standby's replicator. Each call fails unless this replica serves a slot of a standby. */
   readonly standby: Omit<StandbySlot, "confirm">;
 
   /** Whether it executes clients' commands now. */
   readonly isServing: boolean;
-  /** While it serves: no entry so far has a later time, and no future one gets an earlier time. */
+  /**
+   * The slot's current time. While the replica serves, no existing entry has a later time, and no future entry gets an earlier
+   * time.
+   */
   readonly nowMs: number;
 
   /** The last promise made; a replica may have come to know a higher term since. Undefined: none. */
   readonly promised: Promised | undefined;
 
-  /** Leads in `term`: higher than any seen, or promised to itself since the start. Serves once all of its log is applied: resolves then. */
+  /**
+   * Becomes the leader in `term`. The term must be higher than any seen, or one that the replica has promised to itself since
+   * startup. Resolves when the whole log is applied, from when the replica serves.
+   */
   becomeLeader(term: number): Promise<void>;
   /**
-   * Makes an entry without commands where the log of a leader has none. So each slot that was led has one, and a replica without
-   * any is known to lack something, also once nobody can ask the leader any more.
+   * Appends a no-op if the leader's log is empty. Every slot that has had a leader then has an entry.
+   * So an empty replica is known to be behind, even if the leader can no longer be asked.
    */
   begin(): void;
-  /** Follows in `term`, at least the highest seen: no client is served from now on. */
+  /** Becomes a follower in `term`, and stops serving clients. The term must be at least the highest seen. */
   becomeFollower(term: number): void;
   /**
-   * Promises, durably when it resolves, to acknowledge nothing of an older term than `term`, led by `vote`.
-   * @throws OperatingError PromiseNotKept where the log could not take it.
+   * Promises to follow only the replica `vote` in `term`, and to acknowledge nothing from an older term.
+   * Resolves when the promise is durable.
+   * @throws OperatingError PromiseNotKept if the log could not be written.
    */
   promise(term: number, vote: ReplicaId): Promise<void>;
   /** Refuses clients while ownership moves (`true`), or takes them again. */
@@ -186,8 +205,10 @@ export interface ReplicaLog extends ConsistentLog {
   keepForArchive(fromIndex: number): void;
 
   /**
-   * Bodies of the entries from `index` on, up to about `maxBytes` (at least one); undefined: the log lacks `index`.
-   * With `onLoading` they end before a large entry that must be read first, so there may be none: ask again when `loaded`.
+   * Returns the bodies of the entries from `index` on: about `maxBytes`, and at least one.
+   * Returns undefined if the log lacks `index`.
+   * With `onLoading`, the list ends before a large entry that must be loaded first, so it may be empty.
+   * Call again when `loaded` resolves.
    */
   entriesFrom(
     index: number,
@@ -197,25 +218,28 @@ export interface ReplicaLog extends ConsistentLog {
   /** The position of the entry at `index`; undefined where the log does not hold it. */
   positionAt(index: number): LogPosition | undefined;
   /**
-   * Takes entries of the leader: appended in this turn, executed in the background after it. None at all say that what is
-   * here is the leader's: a follower that came back executes the rest of it.
-   * @param last what `prepareAppend` gave for the last body.
+   * Appends the leader's entries in this turn, and executes them in the background afterwards.
+   * An empty list confirms that the local log matches the leader's, so a returning follower executes its unapplied entries.
+   * @param last the result of `prepareAppend` for the last body.
    */
   appendFromLeader(bodies: readonly Buffer[], last?: PreparedCommands): AppendResult;
-  /** What `append` gives to the logs of this node outlasts a crash as a whole or not at all. It must prepare nothing. */
+  /** Runs `append`, whose entries in any slots then survive a crash together or not at all. `append` must not use prepared bodies. */
   appendAsOne(append: () => void): void;
-  /** The work on a large body that can be done in steps before it is appended. It changes nothing in the log. */
+  /** Begins the stepwise preparation of a large body for `appendFromLeader`. It changes nothing in the log. */
   prepareAppend(body: Buffer): PreparedCommands;
-  /** For background work on this replica, which is charged to its table. */
+  /** Returns a Pace for background work on this replica. The time is charged to its table. */
   createPace(kind: WorkKind): Pace;
-  /** Sets the entries behind `position` aside (a divergent tail) and goes on from there. */
+  /** Truncates a divergent tail: saves the entries after `position` as lost writes, and continues the log from `position`. */
   cutBehind(position: Pick<LogPosition, "index">): Promise<CutResult>;
   readHistory(): TermHistory;
-  /** Saves in `lost-writes/` what a replica with that history lacks. Rejects if that fails: this replica must then be kept. */
+  /**
+   * Saves in `lost-writes/` the local writes that a replica with the history `theirs` lacks.
+   * If this rejects, the local replica must be kept.
+   */
   saveLostWrites(theirs: TermHistory, signal?: AbortSignal): Promise<void>;
   /**
-   * Calls `listener` after each turn that put entries of this slot into the log's file, or failed to and dropped them:
-   * `last` shows. Returns how to forget it.
+   * Calls `listener` after each turn that wrote entries of this slot, or that failed and dropped them.
+   * `last` shows which happened. Returns a function that removes the listener.
    */
   onWritten(listener: () => void): () => void;
   /** Resolves when all entries up to the current `last` are durable. */
@@ -223,13 +247,14 @@ export interface ReplicaLog extends ConsistentLog {
   /** The highest index that is durable. */
   readonly durableIndex: number;
 
-  /** Keys and values of the slot, estimated. */
+  /** The estimated size of the slot's keys and values. */
   readonly sizeBytes: number;
-  /** Why the disk cannot take so much more of a copy without harm to clients; undefined if it can. */
+  /** Returns the reason why the disk cannot take `sizeBytes` more of a copy without harming clients, or undefined if it can. */
   refuseCopy(sizeBytes: number): string | undefined;
   /**
-   * @param receiverIndex the index that the snapshot must pass. If a consistent table's database has more, it is sent as it is.
-   * A flush would wait for a commit, and that may need the receiver.
+   * Opens a snapshot to send to another replica.
+   * @param receiverIndex the snapshot must be past this index. If a consistent table's database already is, it is sent without a
+   * flush. A flush would wait for a commit, which may need the receiver.
    * @param skipsIndex leaves out the ordered index and its state.
    */
   openSnapshot(receiverIndex?: number, skipsIndex?: boolean): Promise<SnapshotSource>;
@@ -237,7 +262,7 @@ export interface ReplicaLog extends ConsistentLog {
   installSnapshot(state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink>;
   /** Whether an interrupted copy has left something that the next one can resume from. */
   readonly hasPartialCopy: boolean;
-  /** The replica needs no snapshot after all. */
+  /** Discards the data of an interrupted copy, when the replica no longer needs a snapshot. */
   dropPartialCopy(): void;
   /** Whether data that an earlier copy has replaced or abandoned still take much disk space. They are being deleted. */
   readonly hasObsoleteCopy: boolean;
@@ -250,6 +275,6 @@ export interface ReplicaLog extends ConsistentLog {
 export interface NodeLogUse {
   /** The bytes that the node has logged since its start. */
   readonly writtenBytes: number;
-  /** The present value of that option. */
+  /** The current value of the option `copyLogBytes`: the most log that is kept for copies. */
   readonly copyLogBytes: number;
 }

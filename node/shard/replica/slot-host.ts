@@ -1,7 +1,9 @@
 /**
- * Makes, opens, finds and drops the replicas of this node (the port ReplicaHost).
- * Invariants: the log names a replica, durably, before the database knows it, and says that it is gone before its
- * data are dropped; so after a crash the log decides which replicas there are.
+ * Creates, opens, finds and drops the replicas of this node (the port ReplicaHost).
+ * Invariants:
+ * - A new replica is durably recorded in the log before the database knows it.
+ * - A replica's removal is recorded in the log before its data is dropped.
+ * So after a crash, the log decides which replicas exist.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -41,7 +43,7 @@ export interface SlotHostDeps extends SlotReplicaDeps {
 export class SlotHost implements ReplicaHost {
   readonly #deps: SlotHostDeps;
   readonly #replicas = new Map<SlotShard, SlotReplica>();
-  /** Recovered logs of slots whose table is not known: kept as they are until it is. */
+  /** The recovered logs of slots whose table is unknown. They stay untouched until the table is known. */
   #closed: readonly SlotLog[] = [];
   #indexedTables: IndexedTables | undefined;
 
@@ -75,7 +77,7 @@ export class SlotHost implements ReplicaHost {
     return this.#closed.length;
   }
 
-  /** Opens what recovery found. Their roles are not known yet. */
+  /** Opens the replicas that recovery found. Their roles are not known yet. */
   openRecovered(): void {
     this.#closed = [...this.#deps.node.log.index.slots()];
     this.openKnown();
@@ -98,7 +100,10 @@ export class SlotHost implements ReplicaHost {
     }
   }
 
-  /** The topology that a node starts with may be old, so it removes no index. */
+  /**
+   * Enables or removes a slot's ordered index. Before `switchIndexes` names the table, it only enables, because the topology at
+   * startup may be outdated.
+   */
   #switchIndex(id: TableId, space: SlotSpace): void {
     const { engine, hasOrderedKeys } = this.#deps;
     const table = this.#indexedTables?.get(id);
@@ -106,7 +111,7 @@ export class SlotHost implements ReplicaHost {
     else if (hasOrderedKeys?.(id)) engine.indexes.set(space, true);
   }
 
-  /** Drops data that the log says have no replica any more: a drop that a crash interrupted. */
+  /** Finishes drops that a crash interrupted: deletes the data of slots that have no replica in the log. */
   async dropLeftovers(): Promise<void> {
     const { engine, node } = this.#deps;
     for (const { table, slot } of [...engine.storedSlots(), ...engine.incoming.owners()]) {
@@ -149,7 +154,7 @@ export class SlotHost implements ReplicaHost {
     for (const { table, slot } of dropped) {
       const shard = shards.find(table, slot);
       if (shard === undefined) continue;
-      // Where that fails the replica is still found here, and dropped again.
+      // If this fails, the replica stays registered, so the drop is retried.
       await engine.dropSlot(table, slot);
       this.#forget(shard);
     }
@@ -161,7 +166,7 @@ export class SlotHost implements ReplicaHost {
     if (gone.length === 0) return 0;
     await this.#logDropped(gone);
     for (const log of gone) {
-      // Where that fails they are dropped again.
+      // If this fails, the log stays in `#closed`, so the drop is retried.
       await engine.dropSlot(log.table, log.slot);
       node.log.index.remove(log);
       this.#closed = this.#closed.filter((other) => other !== log);
@@ -199,7 +204,7 @@ export class SlotHost implements ReplicaHost {
     }
   }
 
-  /** What each slot needs of the log. */
+  /** Yields, for each slot, the indexes from which the log must be retained. */
   *retention(isArchived?: (table: TableId) => boolean): Iterable<RetentionSlot> {
     const { engine, shards } = this.#deps;
     for (const shard of shards.all()) {

@@ -1,7 +1,7 @@
 /**
- * A slot's replica as replication sees it: the protocol of roles, the log's exchange with a leader or followers, and
- * snapshots, around a SlotShard. See replica-log.ts for the port and its invariants.
- * Refuses by assertion what the protocol forbids: a term that was seen before, entries for a leader.
+ * A slot's replica as replication sees it. It wraps a SlotShard, and adds role changes, the exchange of log entries, and
+ * snapshots. See replica-log.ts for the port and its invariants.
+ * Protocol violations fail an assertion, such as leading in a term that was seen before, or sending entries to a leader.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -63,7 +63,7 @@ export interface SlotReplicaDeps extends LostTailDeps {
   readonly copies: SlotCopies;
 }
 
-/** What the form of entries is checked with: one for all, used within a call. */
+/** Scratch objects for validating entries. All replicas share them, so they are valid only within one call. */
 const scratch = { header: new EntryHeader(), argv: new Argv() };
 
 const START: LogPosition = { term: 0, index: 0, crc: 0 };
@@ -73,7 +73,7 @@ export class SlotReplica implements ReplicaLog {
   readonly #deps: SlotReplicaDeps;
   #durable: DurableIndex;
   #term = 0;
-  /** Promised to itself since the start, and not led in yet. */
+  /** The term that this replica has promised to itself since startup, and has not led in yet. 0 if there is none. */
   #ownTerm = 0;
   #isListening = false;
   #isExecuting = false;
@@ -178,7 +178,7 @@ export class SlotReplica implements ReplicaLog {
     if (shard.isConsistent) return;
     this.#deps.node.leaderships.replicaCount++;
     shard.commitIndex = shard.state.index;
-    // A large entry may be half replayed.
+    // A large entry may be half replayed. Wait for it, so that it counts as committed too.
     await shard.idle();
     shard.commitIndex = shard.state.index;
   }
@@ -349,12 +349,13 @@ export class SlotReplica implements ReplicaLog {
     const path = this.#hasOwnWrites ? await this.#lostTail.save(index + 1) : undefined;
     const isCut = await this.shard.rewind(index, async () => {
       await this.shard.data.dropPagesAhead?.();
-      // An entry that the log no longer holds is in the database, so the rewound data stand exactly at it.
+      // If the log no longer holds the entry at `index`, the database has it.
+      // The rewound data is then exactly at that entry, so use `applied`.
       this.#deps.node.log.writer.cutBehind(this.shard.log, this.positionAt(index) ?? this.applied);
       this.#durable.reset(index);
       if (this.isConsistent) this.shard.commitIndex = Math.min(this.commitIndex, index);
       this.#lostTail.forget();
-      // `last` says the cut only from the next turn on, and nobody else may have a reason to end this one.
+      // End the turn, since no other work may do so. `last` reflects the cut only from the next turn on.
       this.#deps.shards.requestEnd();
       await this.#settle();
     });
@@ -412,7 +413,8 @@ export class SlotReplica implements ReplicaLog {
 
   async installSnapshot(state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink> {
     assert(this.role !== "leader", "a leader installs no snapshot");
-    // Feature level 1 keeps no term ends, and neither does an empty slot.
+    // Lost writes are found by comparing term ends. A snapshot at feature level 1 has none, and is skipped.
+    // An empty slot has none either, but can still be compared.
     if (state.termEnds !== undefined || state.position.index === 0) {
       await this.saveLostWrites([...(state.termEnds ?? []), state.position], signal);
     }
@@ -443,12 +445,12 @@ export class SlotReplica implements ReplicaLog {
     return (await hashSlot(await this.openStored(), { pause: () => undefined })).hash;
   }
 
-  /** A standby has only its source's writes, and the archive gives it those again. */
+  /** Whether the replica can have lost writes. A standby has only its source's writes, which it can get again from the archive. */
   get #hasOwnWrites(): boolean {
     return this.shard.standby === undefined;
   }
 
-  /** From the first time that someone replicates this slot on. */
+  /** Subscribes to the slot's log writes, the first time that the slot takes part in replication. */
   #listen(): void {
     if (this.#isListening) return;
     this.#isListening = true;
@@ -462,7 +464,7 @@ export class SlotReplica implements ReplicaLog {
     this.#execute();
   }
 
-  /** A follower executes what it has taken, in the background: all of it, also what comes meanwhile. */
+  /** On a follower, starts executing the appended entries in the background, including those that arrive meanwhile. */
   #execute(): void {
     if (this.shard.role !== "follower" || this.#isExecuting) return;
     this.#isExecuting = true;
@@ -474,7 +476,7 @@ export class SlotReplica implements ReplicaLog {
     this.shard.replayRest().then(end, this.#deps.node.deps.fatal);
   }
 
-  /** Waits until nothing of this slot is in a turn that is being made. */
+  /** Waits until the slot has no unwritten entries in the current turn. */
   async #settle(): Promise<void> {
     const { log } = this.shard;
     while (this.#deps.node.log.writer.writtenIndex(log) !== log.index) await nextTurn();

@@ -1,5 +1,5 @@
 /**
- * Where two replicas of a slot have parted, judged by their histories. Pure.
+ * Finds where two replicas of a slot have diverged, by comparing their histories. Pure.
  * A history lists the last index of each term that a replica remembers, oldest first, and ends with its last entry.
  */
 
@@ -20,7 +20,7 @@ export function readHistory(appliedEnds: TermHistory, log: TermLog): TermEnd[] {
   const { last } = log;
   let { term, index } = log.applied;
   while (index < last.index && term !== last.term) {
-    // Terms never go back within a log.
+    // Find the term's last entry by binary search, since terms never decrease within a log.
     let next = last;
     while (next.index > index + 1) {
       const middle = log.positionAt(Math.floor((index + next.index) / 2)) as TermEnd;
@@ -34,9 +34,9 @@ export function readHistory(appliedEnds: TermHistory, log: TermLog): TermEnd[] {
 }
 
 /**
- * The first index of ours that they lack, which is after our last one if they have everything.
- * One leader made all entries of a term, so two histories that both have a term agree as far as both have it.
- * @returns `unknown` if they may lack any of our entries.
+ * Returns the first index in `ours` that `theirs` lacks. If it lacks nothing, that is our last index plus 1.
+ * One leader made all entries of a term. So if both histories have a term, they agree up to the lower of its two ends.
+ * @returns `unknown` if the point of divergence cannot be found, so any of our entries may be lost.
  */
 export function findFirstLost(ours: TermHistory, theirs: TermHistory): number | "unknown" {
   for (const { term, index } of ours.toReversed()) {
@@ -44,7 +44,7 @@ export function findFirstLost(ours: TermHistory, theirs: TermHistory): number | 
     if (other !== undefined) return Math.min(index, other.index) + 1;
   }
   const last = ours.at(-1) as TermEnd;
-  // Feature level 1 keeps no term ends. A short history that begins after ours says nothing about a loss.
+  // Feature level 1 keeps no term ends. So if their history is short and begins after ours ends, assume that nothing was lost.
   const isFromLevelOne = theirs.length <= MAX_TERM_ENDS && (theirs[0]?.term ?? 0) > last.term;
   return isFromLevelOne ? last.index + 1 : "unknown";
 }

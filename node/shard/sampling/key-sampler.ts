@@ -21,14 +21,17 @@ import type { SlotData } from "../slot-data.ts";
 import { HotKeys } from "./core/hot-keys.ts";
 import { LargeKeys } from "./core/large-keys.ts";
 
-/** A command that carries or returns so much names a large key, whether or not it is sampled. */
+/** If a command's arguments or reply reach this size, its keys are noted as large, even if the command is not sampled. */
 export const LARGE_COMMAND_BYTES = 16 * 1024;
 /** The size that the keys of a command in steps are taken to have until they are measured. */
 const LONG_RUN_BYTES = 1024 * 1024;
-/** Smaller keys are found only by drawing records. */
+/** Commands do not note keys below this size as large. Only a random sample of records finds such keys. */
 const MIN_LARGE_BYTES = 1024;
 
-/** The mean gap is set once a window, to give so many samples. It doubles within a window that has had them. */
+/**
+ * The mean gap between samples is recomputed every WINDOW_MS, to give WINDOW_SAMPLES samples.
+ * Within a window, it doubles each time that count is reached.
+ */
 const WINDOW_MS = 250;
 const WINDOW_SAMPLES = 64;
 const GAP = { min: 4, max: 4096 };
@@ -48,11 +51,11 @@ export interface SampledSlot {
 interface SampledCommand {
   readonly command: DataCommand;
   readonly argv: Argv;
-  /** The table's layout, where the command's keys may lie in other slots than the one that it has run in. */
+  /** The table's layout. Set if the command's keys may be in other slots than the slot that ran it. */
   readonly layout?: SlotLayout | undefined;
 }
 
-/** A key as the hot keys name it. */
+/** A key decoded from its name in HotKeys. */
 export interface NamedKey {
   readonly database: number;
   /** Its first MAX_KEY_BYTES bytes. */
@@ -64,7 +67,7 @@ export class KeySampler {
   /** Commands until the next sample. Whoever runs a command lowers it, and calls `sample` at 0. */
   countdown = 1;
   readonly #findData: (table: TableId, slot: number) => SlotData | undefined;
-  /** Not the node's seeds: sampling must not change what commands draw. */
+  /** A generator separate from the node's seeds, so that sampling does not change the results of random commands. */
   readonly #random = new Prng(1);
   readonly #hot = new Map<TableId, HotKeys>();
   readonly #large = new Map<TableId, LargeKeys>();
@@ -114,12 +117,12 @@ export class KeySampler {
     }
   }
 
-  /** A command runs in steps, so its arguments or its keys are large. */
+  /** Notes the keys of a command that runs in steps as large. */
   noteLong(place: SampledSlot, sampled: SampledCommand): void {
     this.noteLarge(place, sampled, Math.max(LONG_RUN_BYTES, sampled.argv.sizeBytes()));
   }
 
-  /** A command has carried or returned `sizeBytes`. Its keys are taken to share that size. */
+  /** Notes a command's keys as large. `sizeBytes` is the size of its arguments or reply, and is divided equally among the keys. */
   noteLarge(place: SampledSlot, { command, argv, layout }: SampledCommand, sizeBytes: number): void {
     const large = this.largeOf(place.log.table);
     if (!large.admits(sizeBytes)) return;
@@ -148,7 +151,7 @@ export class KeySampler {
     return large;
   }
 
-  /** The table has no replica here any more. */
+  /** Drops a table's samples when its last replica has left this node. */
   forget(table: TableId): void {
     this.#hot.delete(table);
     this.#large.delete(table);
@@ -158,7 +161,10 @@ export class KeySampler {
     return Math.min(HOT_KEYS.max, Math.max(HOT_KEYS.min, Math.floor(HOT_KEYS.ofNode / this.#hot.size)));
   }
 
-  /** Each command is a sample with the same chance, so no rhythm of a client hides a key. */
+  /**
+   * Draws the number of commands until the next sample. Every command has the same chance, so a periodic access pattern cannot
+   * hide a key.
+   */
   #drawGap(): void {
     this.countdown = 1 + Math.floor(Math.log(1 - this.#random.nextFloat()) / Math.log(1 - 1 / this.#gap));
   }

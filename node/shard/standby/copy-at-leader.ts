@@ -1,11 +1,12 @@
 /**
- * A copy of the source's slot that the leader of a standby or of a restored table holds beside its data, and the switch to it
- * (docs/formats/standby.md, "Copies"). It takes one call at a time. The caller checks claims and cuts.
+ * A copy of the source's slot, held beside the live data on the leader of a standby or of a restored table. This class fills the
+ * copy, and switches the slot to it (docs/formats/standby.md, "Copies"). It takes one call at a time.
+ * The caller checks claims and cuts.
  *
  * Invariants
  * 1. The data, the slot's time and the standby's records change in one durable step.
- * 2. The switch takes the next index of the log in the leader's own term, and no entry has that index. So no follower can get
- *    past it without a snapshot.
+ * 2. The switch takes the next index of the log in the leader's own term, and no entry has that index.
+ *    So no follower can get past it without a snapshot.
  * 3. The slot serves reads all the time, except during the two syncs of the switch.
  */
 
@@ -28,7 +29,7 @@ export interface CopyTarget {
   readonly shard: SlotShard;
   readonly term: number;
   readonly isFenced: boolean;
-  /** The log now begins after this index, which is durable. */
+  /** Called after the switch. The log now begins after `index`, which is durable. */
   noteSwitched(index: number): void;
 }
 
@@ -42,7 +43,7 @@ export class CopyAtLeader implements StagedCopy {
   readonly #term: number;
   #stage: "filling" | "finished" | "ended" = "filling";
 
-  /** @param state its position and term ends are the source's, and are not used. */
+  /** @param state describes the copy. Its `position` and `termEnds` are the source's, and are ignored. */
   constructor(target: CopyTarget, state: SnapshotState, deps: SlotCopiesDeps) {
     this.#target = target;
     this.#deps = deps;
@@ -51,7 +52,7 @@ export class CopyAtLeader implements StagedCopy {
   }
 
   /**
-   * It keeps the entries for a while, so their memory must not be reused. After a failure, only `abort` may follow.
+   * Adds entries to the copy. They may be buffered, so their memory must not be reused. After a failure, only `abort` may follow.
    * @throws OperatingError NoRoom, BadEntries or NotLeading.
    */
   async write(entries: readonly SnapshotEntry[]): Promise<void> {
@@ -80,8 +81,8 @@ export class CopyAtLeader implements StagedCopy {
   }
 
   /**
-   * As `apply`, for a restore. Its counts are known only now, and the slot keeps its time.
-   * @param check is called just before the switch, which it prevents by throwing.
+   * Like `apply`, for a restore, whose `counts` are known only at the end. The slot keeps its own time.
+   * @param check is called just before the switch, and may throw to prevent it.
    */
   async applyCounted(counts: CopyCounts, check: () => void): Promise<void> {
     assert(this.#stage === "finished", "only a finished copy is applied");
@@ -93,11 +94,11 @@ export class CopyAtLeader implements StagedCopy {
     );
   }
 
-  /** It does nothing after `apply` has succeeded, and never rejects. */
+  /** Discards the copy, unless `apply` has succeeded. It never rejects. */
   async abort(): Promise<void> {
     if (this.#stage === "ended") return;
     this.#stage = "ended";
-    // What the database refuses now is discarded before the next copy, or at the next start.
+    // If the database refuses this now, the generation is discarded before the next copy, or at the next startup.
     await this.#generation.discard().catch(() => undefined);
   }
 
@@ -117,7 +118,7 @@ export class CopyAtLeader implements StagedCopy {
     const ends = data.termEnds ?? [];
     const termEnds = log.term === term ? ends : [...ends, { term: log.term, index: log.index }].slice(-MAX_TERM_ENDS);
     const index = log.index + 1;
-    // Like the CRC of an entry, this one stands for the whole history.
+    // Derive the CRC from the previous CRC, so that it identifies the whole history, as an entry's CRC does.
     const history = Buffer.from(`${term} ${index} ${log.crc}`);
     const applied = { term, index, crc: crc32(history, 0, history.length) };
     return { replica: log.replica, applied, ...(termEnds.length > 0 && { termEnds }) };
@@ -129,9 +130,9 @@ export class CopyAtLeader implements StagedCopy {
     const { index } = record.applied;
     const pause = (): void => {
       const isAtEnd = shard.log.index === index - 1 && shard.state.index === index - 1;
-      // Behind a fence, the successor would have to fetch the whole slot before it leads.
+      // Do not switch while the slot is fenced. Its successor would have to fetch the whole slot before it could lead.
       if (!this.#isLed || target.isFenced || !isAtEnd) throw this.#notLeading();
-      // This also ends long reads, and invalidates what clients have cached or watch.
+      // Setting the role again stops serving. It also ends long reads, and invalidates clients' cached and watched keys.
       shard.setRole("leader");
     };
     const onLogged = (): void => {
@@ -140,7 +141,7 @@ export class CopyAtLeader implements StagedCopy {
     if (!shard.isServing) throw this.#notLeading();
     pause();
     try {
-      // A fence that has come and gone meanwhile has made the slot serve again, so it is paused once more.
+      // Pause again just before logging. A fence that was set and lifted meanwhile would have made the slot serve again.
       await switchSlot(shard, { record, beforeLogging: pause, onLogged }, this.#deps);
       target.noteSwitched(index);
     } finally {
@@ -148,7 +149,7 @@ export class CopyAtLeader implements StagedCopy {
     }
   }
 
-  /** Gives failures the codes of standby-slot.ts. */
+  /** Runs `work` if the replica still leads in the copy's term. Maps failures to the codes of standby-slot.ts. */
   async #asLeader(work: () => Promise<void>): Promise<void> {
     if (!this.#isLed) throw this.#notLeading();
     try {

@@ -1,6 +1,6 @@
 /**
- * The generation that takes a copy of the source's slot, beside the data of a standby's leader.
- * The next start discards it, unless the slot was switched to it. It takes one call at a time.
+ * The generation that receives a copy of the source's slot, beside the data of a standby's leader.
+ * A restart discards the generation, unless the slot was switched to it. Calls must not overlap.
  */
 
 import { present } from "../../base/assert.ts";
@@ -32,7 +32,7 @@ export class CopyGeneration {
   readonly #deps: SlotCopiesDeps;
   #copy: IncomingCopy | undefined;
   #gathered: SnapshotEntry[] = [];
-  /** Since the disk was last checked for room. */
+  /** The bytes received since the disk was last checked for room. */
   #uncheckedBytes = 0;
 
   constructor(shard: SlotShard, state: SnapshotState, deps: SlotCopiesDeps) {
@@ -42,7 +42,8 @@ export class CopyGeneration {
   }
 
   /**
-   * Keeps the first entries until they show how the copy compresses. It drops those of an ordered index, since the replica builds its own.
+   * Adds entries to the copy. The first entries are buffered, to estimate how well the copy compresses.
+   * Entries of an ordered index are dropped, because the replica builds its own.
    * @throws OperatingError BadEntries, EntryTooNew, NoRoom, and the errors of the database.
    */
   async write(entries: readonly SnapshotEntry[]): Promise<void> {
@@ -69,7 +70,7 @@ export class CopyGeneration {
     await (await this.#writeGathered()).finish();
   }
 
-  /** Of the finished copy. */
+  /** The generation and next tree id of the finished copy. */
   get numbers(): Pick<SlotRecord, "generation" | "nextTreeId"> {
     const { generation, nextTreeId } = present(this.#copy, "the generation of a finished copy");
     return { generation, nextTreeId };
@@ -97,7 +98,7 @@ export class CopyGeneration {
     return { generation, nextTreeId, nowMs, ...counts };
   }
 
-  /** The collector deletes what was written. */
+  /** Abandons the copy. Its data is deleted in the background. */
   async discard(): Promise<void> {
     const copy = this.#copy;
     this.#copy = undefined;
@@ -117,7 +118,10 @@ export class CopyGeneration {
     return this.#copy;
   }
 
-  /** The announced size is uncompressed. The first entries show how much of it the disk needs. */
+  /**
+   * Checks for disk space, and creates the generation. The announced size is uncompressed, so the size on disk is estimated from
+   * the entries `first`.
+   */
   async #create(first: readonly SnapshotEntry[]): Promise<IncomingCopy> {
     const { engine, store, room } = this.#deps;
     const { sizeBytes } = this.#state;
@@ -133,7 +137,10 @@ export class CopyGeneration {
     });
   }
 
-  /** A cluster at a lower level may still have, or go back to, nodes that cannot read the entry. */
+  /**
+   * Throws EntryTooNew if the cluster is below `neededLevel`. Such a cluster may have, or roll back to, nodes that cannot read
+   * the entry.
+   */
   #checkLevel(neededLevel: number): void {
     const level = this.#deps.node.deps.level();
     if (level >= neededLevel) return;

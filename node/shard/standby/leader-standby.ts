@@ -29,7 +29,7 @@ import {
 } from "./standby-slot.ts";
 import { StoredStandby } from "./stored-standby.ts";
 
-/** Calls that may run or wait on one slot: as many as one replicator may have in flight. */
+/** The most calls that may run or wait on one slot. It equals the number that one replicator may have in flight. */
 const MAX_CALLS = 256;
 
 export interface LeaderStandbyDeps extends OwnEntriesDeps {
@@ -134,7 +134,7 @@ export class LeaderStandby implements Omit<StandbySlot, "confirm"> {
     return this.#run(async (stored) => {
       if (stored.record.sealed !== undefined) return;
       this.#checkHolder(stored, claim);
-      // A sealed slot stages nothing more, so its pieces must go first.
+      // Delete the staged pieces before sealing, because a sealed slot accepts no call that would delete them.
       await this.#forgetPart(stored);
       await stored.update({ sealed: cut });
     });
@@ -150,7 +150,10 @@ export class LeaderStandby implements Omit<StandbySlot, "confirm"> {
     });
   }
 
-  /** The replica changes its role or term, or is dropped. A call that is running fails by itself. */
+  /**
+   * Drops the in-memory stream and copy when the replica changes its role or term, or is dropped.
+   * A running call detects that itself, and fails.
+   */
   interrupt(): void {
     const held = this.#held;
     this.#stream = undefined;
@@ -184,7 +187,7 @@ export class LeaderStandby implements Omit<StandbySlot, "confirm"> {
     return { claim, applied, cut, staged: copy ?? entries, sealed };
   }
 
-  /** The stream that the piece begins or continues. */
+  /** Checks that the piece may be staged now. Returns the stream that it begins or continues. */
   #admit(stored: StoredStandby, { claim, after, number, bytes }: StagedPiece): PartCheck {
     const { deps } = this.#deps.node;
     const { slot } = this.#replica.shard;
@@ -202,7 +205,7 @@ export class LeaderStandby implements Omit<StandbySlot, "confirm"> {
     return stream;
   }
 
-  /** `last` may lie in an earlier piece, which is then read again. */
+  /** Throws BadEntries unless the staged entries reach `last`. If `last` is in an earlier piece, the stored pieces are read again. */
   async #checkLast(
     stored: StoredStandby,
     { piece, last, reached }: { piece: StagedPiece; last: SourcePosition; reached: SourcePosition },

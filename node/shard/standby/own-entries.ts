@@ -1,11 +1,11 @@
 /**
- * The log and the internal database of a standby's slot, for one call on its leader. The leader appends an entry first and then
- * replays it, as a follower does, so large entries, cache misses and pacing need no code of their own.
+ * Gives one call on a standby's leader access to the slot's log and internal database. The leader appends an entry first and then
+ * replays it, as a follower does. So large entries, cache misses and pacing need no code of their own.
  *
  * Invariants
- * 1. It works for one uninterrupted leadership. After that, every method fails.
- * 2. The slot's data are at the end of its log between two calls of a method. During one, the slot serves older data.
- * 3. The entries that it makes itself have the slot's present time.
+ * 1. An instance works for one uninterrupted leadership. After that, every method fails.
+ * 2. Between method calls, the slot's whole log is applied. During a call, the slot serves older data.
+ * 3. The entries that `write` creates have the slot's current time.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -109,7 +109,10 @@ export class OwnEntries {
     }
   }
 
-  /** Changes keys of the internal database in one entry, after `commands`, each of which names its database. */
+  /**
+   * Logs and executes one entry. It runs `commands`, each in its own database, and then applies `set` and `remove` to the
+   * internal database.
+   */
   write({ set, remove = [], commands: first = [] }: OwnWrite): Promise<void> {
     const own = set.map(({ key, value }) => Argv.of("SET", key, value));
     if (remove.length > 0) own.push(Argv.of("DEL", ...remove));
@@ -123,14 +126,17 @@ export class OwnEntries {
     return this.append([buf]);
   }
 
-  /** Gives the entries their place in the log, and executes them. The log keeps their memory. */
+  /**
+   * Appends the entries with this slot's term and next indexes, and executes them.
+   * The log keeps the buffers, so they must not be reused.
+   */
   async append(bodies: readonly Buffer[]): Promise<void> {
     const { node, shards } = this.#deps;
     const { log, state, table } = this.#shard;
     const prepared = bodies.map((body) => (body.length > STEP_BYTES ? node.log.writer.prepare(body) : undefined));
     try {
       for (const one of prepared) while (one?.step() === false) await this.#pause();
-      // A long script would have to begin again if its table changed.
+      // Wait while a long script holds the table, because a change would make the script restart.
       while (node.heldTables.has(table)) await this.#pause(true);
       this.check();
       assert(state.index === log.index, "a standby's leader appends when it has executed its whole log");

@@ -1,6 +1,6 @@
 /**
- * Checks a source's entries while they are staged. A replay ends the node at an entry that it cannot execute,
- * so such an entry must never reach the log.
+ * Validates a source's entries while they are staged. A replay stops the node if it cannot execute an entry, so such an entry
+ * must never reach the log.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -28,7 +28,7 @@ const SHOWN_NAME_LENGTH = 64;
 type PartCheckDeps = Pick<ShardNodeDeps, "resolve" | "level">;
 
 export class PartCheck {
-  /** The last entry that has passed. */
+  /** The position of the last entry that has passed the checks. */
   position: SourcePosition;
   /** The number of the next piece. */
   nextNumber = 0;
@@ -71,7 +71,7 @@ export class PartCheck {
     if (header.index !== position.index + 1 || header.previousCrc !== position.crc) {
       throw this.#refuse("BadEntries", `does not follow entry ${position.index} with the CRC ${position.crc}`);
     }
-    // A later level may have forms that look malformed here.
+    // Check the level before the format, because an entry of a later level may look malformed to this release.
     const level = this.#deps.level();
     if (header.level > level) {
       throw this.#refuse("EntryTooNew", `has feature level ${header.level}, and this cluster has ${level}: ${UPGRADE}`);

@@ -29,13 +29,16 @@ const NO_VALUE = Buffer.alloc(0);
 
 export interface CopyRequest extends CopyShape {
   readonly slot: number;
-  /** An estimate, for which the disk must have room. */
+  /** The estimated size of the copy. The disk must have room for it. */
   readonly sizeBytes: number;
 }
 
-/** Calls fail with the codes of standby-slot.ts. Implemented by replication/standby/restored-slots.ts. */
+/**
+ * The slots into which a restore sends copies. Calls fail with the codes of standby-slot.ts.
+ * Implemented by replication/standby/restored-slots.ts.
+ */
 export interface RestoredSlots {
-  /** Begins a copy beside the data of a slot that this node leads, in `term`. */
+  /** Begins a copy beside the data of a slot that this node leads. Returns the copy and the leader's term. */
   open(table: TableId, request: CopyRequest): Promise<{ readonly copy: RestoredCopy; readonly term: number }>;
   /** As `StandbySlot.confirm`. It fails if the slot has left that term, since a later leader may lack the copy. */
   confirm(table: TableId, place: { readonly slot: number; readonly term: number }, timeoutMs: number): Promise<number>;
@@ -62,7 +65,10 @@ export class RestoredCopy {
     this.#layout = hashLayout(place.slots);
   }
 
-  /** It keeps the chunk for a while. @throws OperatingError BadEntries, EntryTooNew, NoRoom or NotLeading. Only `abort` may follow. */
+  /**
+   * Adds a chunk to the copy. The chunk may be buffered, so its memory must not be reused.
+   * @throws OperatingError BadEntries, EntryTooNew, NoRoom or NotLeading. After an error, only `abort` may follow.
+   */
   async write(chunk: Buffer): Promise<void> {
     const input = new ByteReader((problem) => this.#refuse(problem), chunk);
     const entries: SnapshotEntry[] = [];
@@ -76,8 +82,10 @@ export class RestoredCopy {
   }
 
   /**
-   * Replaces the slot's data with the copy, durably. @throws OperatingError as `write`.
-   * @param signal aborts when the restore has given the copy up. A late switch would erase what it has written since.
+   * Durably replaces the slot's data with the copy.
+   * @param signal aborts when the restore abandons the copy. That prevents a late switch, which would erase the restore's later
+   * writes.
+   * @throws OperatingError as `write`.
    */
   async apply(signal: AbortSignal): Promise<void> {
     await this.#copy.finish();
@@ -90,7 +98,7 @@ export class RestoredCopy {
     });
   }
 
-  /** It does nothing after `apply` has succeeded, and never rejects. */
+  /** Discards the copy, unless `apply` has succeeded. It never rejects. */
   abort(): Promise<void> {
     return this.#copy.abort();
   }
@@ -98,7 +106,7 @@ export class RestoredCopy {
   #addPage(page: EntryView, entries: SnapshotEntry[]): void {
     const { buf, keyStart, keyEnd, valueStart, valueEnd } = page;
     if (buf[keyStart] !== KIND_PAGE || !isDataKey(KIND_PAGE, keyEnd - keyStart)) throw this.#refuse("a bad page key");
-    // A slot's size leaves out the kinds of its keys.
+    // Subtract 1, because a slot's size excludes each key's kind byte.
     this.#sizeBytes += keyEnd - keyStart - 1 + valueEnd - valueStart;
     entries.push(page);
   }

@@ -1,5 +1,6 @@
 /**
- * How far a sealed slot has got with its expiries (docs/formats/standby.md, "Expiries at a promotion", has an example).
+ * The record of a sealed slot's progress in counting, shifting or dropping its expiries.
+ * docs/formats/standby.md, "Expiries at a promotion", has an example.
  *
  * Grammar: mode u8 (0 keep, 1 shift, 2 drop) · opensMs u64 · key count u64 · field count u64 · database u8 · hash u32 ·
  * field hash u32 · key, to the end
@@ -12,9 +13,9 @@ import { EXPIRY_MODES, type ExpiredCounts, type ExpiryMode } from "../../meta/ta
 
 const HEAD_BYTES = 34;
 
-/** All that lies before it in this order is done: database, hash of the key, key, hash of the field. */
+/** The position at which the walk over the expiries resumes. The walk is ordered by database, key hash, key, and field hash. */
 export interface WalkPosition {
-  /** DATABASE_COUNT at the end. */
+  /** The database being walked, or DATABASE_COUNT once the walk is complete. */
   readonly database: number;
   readonly hash: number;
   readonly key: Buffer;

@@ -13,13 +13,13 @@ import type { RetimingRecord, WalkPosition } from "./retiming-record.ts";
 
 /** A step visits about so many records, and as many fields. */
 const STEP_COUNT = 512;
-/** It also ends once the names in its commands have so many bytes. */
+/** A step also ends once the keys and fields in its commands total this many bytes. */
 const STEP_BYTES = 128 * 1024;
 const NO_KEY = Buffer.alloc(0);
 
 const openHash = new Hash();
 
-/** A record that has an expiry of any kind, and was alive at the moment. */
+/** A record with a key or field expiry that was still live at `momentMs`, the time of the sealed cut. */
 interface Expiring {
   readonly key: Buffer;
   readonly hash: number;
@@ -48,7 +48,7 @@ export class RetimingStep {
     this.#momentMs = momentMs;
   }
 
-  /** Call it once. @throws MISS */
+  /** Runs the step, fills `commands`, and returns the new progress record. Call it only once. @throws MISS */
   run(): RetimingRecord {
     const position = this.#walk();
     const { keyCount, fieldCount } = this.#before;

@@ -1,6 +1,6 @@
 /**
- * Counts, shifts or drops the expiries of a sealed slot, before its time jumps from the source's moment to the present.
- * The slot stores how far that has got, so any leader goes on with it. The first call's mode holds for good.
+ * Counts, shifts or drops the expiries of a sealed slot, before the slot's time jumps from that of the sealed cut to the present.
+ * The slot stores the progress, so any leader can continue. The mode of the first call applies to all later calls.
  */
 
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
@@ -16,7 +16,7 @@ import type { RetimingStatus } from "./standby-slot.ts";
 const CALL_MS = 1000;
 
 interface Request {
-  /** Of the internal database. */
+  /** The key of the progress record in the internal database. */
   readonly key: Buffer;
   readonly mode: ExpiryMode;
   readonly momentMs: number;
@@ -38,7 +38,7 @@ export async function retime(
     const before = record;
     const { after, commands } = await own.inspect((data) => {
       data.tx.database = before.position.database;
-      // Counting must not prolong the promotion of a table that has no expiries.
+      // Mode `keep` only counts. Skip a database without expiries, so that counting does not prolong the promotion.
       if (before.mode === "keep" && data.tx.expiringCount() === 0 && data.nextExpiryMs > before.opensMs)
         return { after: { ...before, position: startOf(before.position.database + 1) }, commands: [] };
       const step = new RetimingStep(data.tx, before, momentMs);

@@ -32,7 +32,7 @@ export interface SourceEntry extends SourcePosition {
 export class EntryStream {
   readonly #length = Buffer.alloc(LENGTH_BYTES);
   #body: Buffer | undefined;
-  /** The bytes that the length has so far, or the body once there is one. */
+  /** The bytes received so far of the length prefix or, once `#body` is set, of the body. */
   #filledBytes = 0;
   #crc = 0;
 
@@ -41,7 +41,10 @@ export class EntryStream {
     return this.#body === undefined ? 0 : this.#length.readUInt32BE(0);
   }
 
-  /** Yields the entries that end in these bytes. A caller that stops early has ended the stream. @throws BadEntries */
+  /**
+   * Yields the entries that end in `bytes`. If the caller stops iterating early, the stream cannot be used again.
+   * @throws BadEntries
+   */
   *take(bytes: Buffer): Generator<SourceEntry> {
     for (let at = 0; at < bytes.length; ) {
       const buf = this.#body;
@@ -72,8 +75,9 @@ export class EntryStream {
 }
 
 /**
- * Rewrites a well-formed entry in place, and returns its body. It loses its link or trailer, and gets the source's position.
- * An entry without commands becomes a noop. Its place in the log is set when it is appended.
+ * Rewrites a well-formed source entry in place, and returns its body.
+ * A trailer with the source's position replaces any group link or earlier trailer.
+ * An entry without commands becomes a no-op. The local term and index are set later, when the entry is appended.
  */
 export function rewriteEntry(entry: SourceEntry, cluster: Buffer): Buffer {
   const { buf } = entry;

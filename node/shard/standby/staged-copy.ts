@@ -11,6 +11,6 @@ export interface StagedCopy {
    * @throws OperatingError NotLeading or NoRoom, after which it may be called again.
    */
   apply(records: readonly InternalString[]): Promise<void>;
-  /** It may be repeated, and does nothing after `apply` has succeeded. It never rejects. */
+  /** Discards the copy, unless `apply` has succeeded. It may be repeated, and never rejects. */
   abort(): Promise<void>;
 }

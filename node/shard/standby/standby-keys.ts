@@ -1,6 +1,7 @@
 /**
  * The keys that a standby's slot has in its internal database (docs/formats/standby.md). All are strings without an expiry.
- * They name the table that wrote them, because a promoted table passes its own on to the standbys that copy it.
+ * Each key names the table that wrote it. A promoted table still has these keys, and a standby that copies it must not mistake
+ * them for its own.
  *
  * Grammar: "standby:" · cluster id, 16 bytes · table id u32 · ("r" | "s" | "t" | "p" · piece number u32).
  */
@@ -18,7 +19,7 @@ const KIND_PIECE = 0x70;
 const STRING_HEAD = Buffer.from([RECORD_STRING]);
 
 export interface TableIdentity {
-  /** It begins with the cluster id. */
+  /** A buffer whose first 16 bytes are the cluster id. */
   readonly cluster: Buffer;
   readonly table: number;
 }

@@ -24,14 +24,14 @@ const MAX_RECORD_BYTES = 138;
 
 export interface StagedEntries {
   readonly cut: CutMark;
-  /** The source index that the slot was at when they were staged. */
+  /** The source index that the slot had applied when these entries were staged. */
   readonly afterIndex: number;
   readonly last: SourcePosition;
 }
 
 export interface StandbyRecord {
   readonly claim: number;
-  /** The pieces from 0 up to this number exist. Without `staged`, they are incomplete or wait to be deleted. */
+  /** The number of stored pieces, which are numbered from 0. If `staged` is unset, they are incomplete or wait to be deleted. */
   readonly pieceCount: number;
   readonly cut?: CutMark | undefined;
   readonly staged?: StagedEntries | undefined;

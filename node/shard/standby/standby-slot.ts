@@ -24,11 +24,11 @@ export type StandbyRefusal =
   | "NotLeading"
   /** The table is not a standby in the node's topology. */
   | "NotStandby"
-  /** A higher claim holds the slot, or it has lost this claim in a failover. */
+  /** The slot has a higher claim, or a failover has lost the caller's claim. */
   | "Unclaimed"
   /** The call does not fit the slot's status: another position, piece or cut, or the slot is sealed. */
   | "OutOfStep"
-  /** The disk has no room for it. */
+  /** The leader's disk has no room for the call's data. */
   | "NoRoom"
   /** An entry is above the cluster's feature level, or has a command that the node does not know. */
   | "EntryTooNew"
@@ -40,11 +40,14 @@ export interface StagedPiece {
   readonly claim: number;
   /** The stream begins after this position, which must be `applied`. */
   readonly after: SourcePosition;
-  /** From 0, without a gap. Piece 0 discards what was staged. It is refused while a staged part is half applied. */
+  /**
+   * The piece's number, counted from 0 without gaps. Piece 0 discards anything staged earlier, and is refused while a staged part
+   * is half applied.
+   */
   readonly number: number;
-  /** It may be empty. */
+  /** The next bytes of the stream, which may be none. */
   readonly bytes: Buffer;
-  /** Present in the last piece. Entries after `last` are dropped. Only now does the status show the staged part. */
+  /** Set in the last piece. Entries after `last` are dropped. The status shows the staged part only after this piece. */
   readonly end?: { readonly cut: CutMark; readonly last: SourcePosition } | undefined;
 }
 
@@ -59,7 +62,10 @@ export type CopyState = Pick<
 /** Takes a copy of the source's slot beside the slot's data, in the order of its keys and one call at a time. */
 export interface CopyStager {
   write(entries: readonly StoreEntry[]): Promise<void>;
-  /** Only now does the status show the staged part. It then outlives the caller, and ends with `apply`, `discard` or the next part. */
+  /**
+   * Completes the copy, which the status then shows as staged. It stays staged even if the caller goes away, until `apply`,
+   * `discard` or the next part.
+   */
   finish(cut: CutMark): Promise<void>;
   abort(): Promise<void>;
 }
@@ -73,10 +79,13 @@ export interface RetimingStatus extends ExpiredCounts {
 export interface StandbySlot {
   /** The status at the end of the leader's log. */
   status(): Promise<StandbySlotStatus>;
-  /** `claim` must be above the stored one. It ends what an earlier holder has begun to stage. A sealed slot only answers. */
+  /**
+   * Stores `claim`, which must be higher than the slot's current claim. An earlier holder's incomplete part is discarded.
+   * A sealed slot only returns its status.
+   */
   claim(claim: number): Promise<StandbySlotStatus>;
   stage(piece: StagedPiece): Promise<void>;
-  /** `state.position` is the source's. */
+  /** Begins to stage a copy of the source's slot. `state.position` is a position in the source's log. */
   stageCopy(claim: number, state: CopyState): Promise<CopyStager>;
   /** Applies the part that is staged for this cut, or the rest of it. It does nothing if that has been done. */
   apply(claim: number, cutNumber: number): Promise<StandbySlotStatus>;
@@ -87,8 +96,8 @@ export interface StandbySlot {
   /** Counts, shifts or drops some more expiries of a sealed slot. Below feature level 5 it refuses with `EntryTooNew`. */
   retime(mode: ExpiryMode): Promise<RetimingStatus>;
   /**
-   * Waits until the followers have the leader's log as it is now, for at most `timeoutMs`.
-   * Returns how many still lack it, of those that are not learners and whose nodes are linked to the leader's.
+   * Waits for at most `timeoutMs` until the followers have the leader's current log. Returns how many followers are still behind.
+   * Learners, and followers whose node has no link to the leader, are not counted.
    */
   confirm(timeoutMs: number): Promise<{ readonly behindCount: number }>;
 }

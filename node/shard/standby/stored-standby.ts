@@ -1,4 +1,4 @@
-/** The record, the source position and the pieces of a standby's slot, as one call on its leader reads and changes them. */
+/** Reads and changes a standby slot's record, source position and staged pieces, for one call on its leader. */
 
 import type { SourcePosition } from "../../meta/tables/standby.ts";
 import type { NamedQueues, QueuePlace } from "../named-queues.ts";
@@ -15,9 +15,9 @@ import {
   type StandbyRecord,
 } from "./standby-record.ts";
 
-/** Pieces that one entry deletes. Each may have to be looked up on disk. */
+/** The most pieces that one log entry deletes. Each may have to be looked up on disk. */
 const DELETED_PIECES = 32;
-/** A node reads back one entry of this size at a time, whatever the number of its slots. */
+/** Staged entries of at least this size are read back one at a time, across all slots of the node. */
 const QUEUED_ENTRY_BYTES = 4 * 1024 * 1024;
 
 export class StoredStandby {
@@ -39,7 +39,7 @@ export class StoredStandby {
     this.applied = position && decodePosition(position);
   }
 
-  /** Changes the record, and adds a piece in the same entry unless that is empty. */
+  /** Updates the record. A non-empty `piece` is stored in the same log entry. */
   async update(changes: Partial<StandbyRecord>, piece?: Buffer): Promise<void> {
     const { pieceCount } = this.record;
     const pieces = piece?.length ? [{ key: pieceKey(this.#identity, pieceCount), value: piece }] : [];
@@ -48,7 +48,10 @@ export class StoredStandby {
     this.record = record;
   }
 
-  /** Forgets the staged entries and changes the record in one entry. Further entries delete the rest of many pieces. */
+  /**
+   * Clears `staged` and applies `changes` in one log entry. It also deletes the pieces, which takes further entries if there are
+   * many.
+   */
   async clear(changes?: Partial<StandbyRecord>): Promise<void> {
     if (changes === undefined && this.record.staged === undefined && this.record.pieceCount === 0) return;
     do {
@@ -61,12 +64,15 @@ export class StoredStandby {
     } while (this.record.pieceCount > 0);
   }
 
-  /** What a copy must contain, so that the slot has this record and position after the switch. */
+  /** Returns the internal keys to add to a copy, so that the slot has `record` and `applied` after the switch. */
   stringsOf(record: StandbyRecord, applied: SourcePosition): InternalString[] {
     return [this.#encode(record), { key: positionKey(this.#identity), value: encodePosition(applied) }];
   }
 
-  /** The stored entries in batches of a bounded size, up to `lastIndex`. Only an entry that spans batches makes one larger. */
+  /**
+   * Yields the staged entries up to `lastIndex`, in batches of about READ_BYTES.
+   * A batch is larger only if an entry spans several reads.
+   */
   async *readEntries(lastIndex: number, queues: NamedQueues): AsyncGenerator<readonly SourceEntry[]> {
     const { pace } = this.own;
     const stream = new EntryStream();

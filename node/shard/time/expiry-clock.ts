@@ -1,19 +1,24 @@
 /**
- * Moves the time of idle slots on. A slot's expired records are removed up to the time of its last entry (expirer.ts);
- * a slot that nobody writes to would keep them for ever. So the leader logs an entry without commands where something
- * is due, and all replicas remove it by themselves.
+ * Advances the time of idle slots. Expired records are removed only up to the time of a slot's last entry (expirer.ts), so a slot
+ * without writes would keep them forever. The leader therefore logs a no-op when records have expired.
+ * Each replica then removes them itself.
  *
- * Invariants: a slot in which nothing is due gets no entry; one that has something due gets at most one a round, and
- * none while what its last one made due is not removed yet.
+ * Invariants:
+ * - A slot without expired records gets no entry.
+ * - A slot gets at most one entry per round.
+ * - A slot gets no entry until the records that expired by its last entry have been removed.
  */
 
 import { type Clock, every, type Timer } from "../../base/clock.ts";
 import type { Shards } from "../shards.ts";
 import type { SlotShard } from "../slot-shard.ts";
 
-/** Expired records may be counted for so long after their time (beside the flush that puts them into the index). */
+/**
+ * The interval between rounds. An expired record may still be counted for this long, plus the wait for the flush that adds it to
+ * the expiry index.
+ */
 const ROUND_MS = 500;
-/** Entries of one round: some 40 KiB of log a second at most, whatever the number of slots. */
+/** The most no-op entries per round. That is about 40 KiB of log a second, however many slots there are. */
 const ROUND_ENTRIES = 256;
 
 export interface ExpiryClockDeps {
@@ -22,7 +27,7 @@ export interface ExpiryClockDeps {
 }
 
 export class ExpiryClock {
-  /** DEBUG SET-ACTIVE-EXPIRE. */
+  /** Set by DEBUG SET-ACTIVE-EXPIRE. */
   isEnabled = true;
   /** Entries made since the start. */
   entryCount = 0;
@@ -41,7 +46,7 @@ export class ExpiryClock {
     this.#timer?.cancel();
   }
 
-  /** One round: the slots that have waited longest first. */
+  /** Runs one round. If too many slots are due, those with the oldest expiries go first. */
   tick(): void {
     if (!this.isEnabled) return;
     const { shards } = this.#deps;

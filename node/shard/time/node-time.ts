@@ -12,23 +12,25 @@ import { MAX_CLOCK_OFFSET_MS } from "../../meta/reports/clock-report.ts";
 import { SteadyTime } from "./steady-time.ts";
 
 export class NodeTime {
-  /** Makes the slots that this node leads log their present time, so that they keep it. */
+  /** Makes the slots that this node leads log their current time, so that `rewind` does not move them back. */
   logSlotTimes: () => void = () => undefined;
   #steady = new SteadyTime();
-  /** The majority's time minus the monotonic clock. NaN without a majority, so that no comparison holds. */
+  /** The majority's time minus the monotonic clock. Without a majority it is NaN, which makes `correct` return the wall clock. */
   #majoritySkewMs = Number.NaN;
   #toleranceMs = MAX_CLOCK_OFFSET_MS;
 
   /**
-   * @param skewMs the time of most machines minus the monotonic clock; undefined if they do not agree on one.
-   * @param isClockWrong the wall clock is not used however near it is, so that an offset at the limit does not alternate.
+   * Sets the time on which most machines agree.
+   * @param skewMs that time minus the monotonic clock, or undefined if they do not agree.
+   * @param isClockWrong whether to ignore the wall clock even when it is within the tolerance.
+   * That keeps an offset near the limit from flapping between the two times.
    */
   useMajority(skewMs: number | undefined, isClockWrong: boolean): void {
     this.#majoritySkewMs = skewMs ?? Number.NaN;
     this.#toleranceMs = isClockWrong ? 0 : MAX_CLOCK_OFFSET_MS;
   }
 
-  /** The wall clock, or the majority's time in its place. */
+  /** Returns the wall clock, or the majority's time if the wall clock is too far from it. */
   correct(wallMs: number, monotonicMs: number): number {
     const majorityMs = monotonicMs + this.#majoritySkewMs;
     return Math.abs(wallMs - majorityMs) > this.#toleranceMs ? majorityMs : wallMs;
@@ -40,13 +42,15 @@ export class NodeTime {
   }
 
   /**
-   * Drops a large lead over the corrected clock, which other machines have just confirmed. Otherwise a node whose clock
-   * was once ahead would expire keys early for twice as long, in every slot that it is given.
+   * Resets the node's time if it is far ahead of the corrected clock. Call it when other machines have just confirmed that clock.
+   * Otherwise a node whose clock was once ahead would expire keys early, in every slot that it gets, for twice the length of its
+   * lead.
    */
   rewind(wallMs: number, monotonicMs: number): void {
     const correctMs = this.correct(wallMs, monotonicMs);
     if (this.advance(wallMs, monotonicMs) - correctMs <= MAX_CLOCK_OFFSET_MS) return;
-    // A clock that was set back had been trusted until then, and clients have seen keys expire by it.
+    // The wall clock was set back, and clients have already seen keys expire by its old time.
+    // Log that time, so that those keys stay expired.
     if (correctMs === wallMs) this.logSlotTimes();
     this.#steady = new SteadyTime();
   }

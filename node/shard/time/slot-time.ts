@@ -8,7 +8,7 @@ interface TurnClock {
 }
 
 export class SlotTime {
-  /** The slot's time while the clock is behind it: its last leader's clock was ahead. */
+  /** The slot's own time, used while it is ahead of this node's clock. That happens if the previous leader's clock was ahead. */
   #ahead: SteadyTime | undefined;
 
   nowMs(clock: TurnClock, entryMs: number): number {

@@ -1,4 +1,7 @@
-/** Finds the slots that this node leads and whose time is ahead of its clock. A leader whose clock was ahead leaves them so. */
+/**
+ * Finds the slots that this node leads and whose time is ahead of its clock.
+ * The cause is an earlier leader whose clock was ahead.
+ */
 
 import type { Clock } from "../../base/clock.ts";
 import type { TableId } from "../../meta/ids.ts";
@@ -31,7 +34,8 @@ export class SlotsAheadFinder {
     for (const shard of shards) {
       // A standby has the time of its source, which says nothing about the clocks of this cluster.
       if (shard.role !== "leader" || shard.standby !== undefined) continue;
-      // Asking a slot for its time counts as a use of it. Only a slot whose last entry was ahead has a time of its own.
+      // Avoid `shard.nowMs()` where possible, because it marks the slot as used.
+      // Only a slot whose last entry was ahead differs from the node's time.
       const slotMs = shard.state.nowMs > limitMs || this.#known.has(shard) ? shard.nowMs() : nodeMs;
       const { table, slot } = shard;
       if (slotMs > limitMs) found.set(shard, { table, slot, aheadMs: Math.round(slotMs - clockMs) });

@@ -1,19 +1,22 @@
 /**
- * Time that neither goes back nor stands still. Where the clock is behind it (it was set back, or the time comes from
- * a node whose clock is ahead), it goes on at half the speed of the monotonic clock until the clock has caught up: what
- * expires goes on to expire, late by a factor of two at most, and a small step back is made up for soon.
- * Invariant: what `advance` gives never decreases.
+ * A time that neither goes back nor stands still. The clock can be behind this time if it was set back, or if the time came from
+ * a node whose clock is ahead. The time then advances at half speed until the clock catches up.
+ * So TTLs last at most twice as long, and a small step back is soon made up.
+ * Invariant: the results of `advance` never decrease.
  */
 
-/** Slower than the clock, so that the clock catches up; fast enough that nothing waits much longer than it asked for. */
+/**
+ * The speed while the time is ahead of the clock. It is slow enough for the clock to catch up, and fast enough that expiries are
+ * not much delayed.
+ */
 const SPEED = 0.5;
 
 export class SteadyTime {
-  /** With its fraction: callers ask many times a millisecond. */
+  /** The current time. It keeps its fraction, because `advance` is called many times per millisecond. */
   #ms = 0;
   #monotonicMs = 0;
 
-  /** The time now, in whole ms: that of the clock where it is not behind. */
+  /** Returns the current time in whole ms. That is `clockMs`, unless the clock is behind. */
   advance(clockMs: number, monotonicMs: number): number {
     const ownMs = this.#ms + (monotonicMs - this.#monotonicMs) * SPEED;
     this.#monotonicMs = monotonicMs;

@@ -18,9 +18,9 @@ const READ_AHEAD = { leastRecords: 1024, mostRecords: 16_384, slots: 256 };
 
 export interface HashWalkOptions extends ScanOptions {
   readonly database: number;
-  /** No other slot is opened. Undefined for all. */
+  /** The only slots to walk. Undefined means all slots. */
   readonly slots?: ReadonlySet<number> | undefined;
-  /** Takes the keys that are wanted. It may go on in steps. */
+  /** Receives each batch of matching keys. It may return a generator, to process them in steps. */
   readonly keep: (keys: readonly Buffer[]) => TableWalk<void> | undefined;
 }
 
@@ -69,7 +69,7 @@ export class HashWalk {
     return hash;
   }
 
-  /** A table of many small slots would otherwise wait for the disk once for each of them. */
+  /** Prefetches the slots after the slot `missed`. A table of many small slots would otherwise wait for the disk once per slot. */
   #readAhead(missed: number): void {
     const { leastRecords, mostRecords, slots } = READ_AHEAD;
     const end = Math.min(this.#run.reach.slots, missed + slots);
@@ -82,7 +82,7 @@ export class HashWalk {
       try {
         if (count > 0 && slot > missed) tx.scanRecords(0, () => false);
       } catch (thrown) {
-        // The walk may end before it needs a damaged slot.
+        // Ignore damage during the prefetch, because the walk may end before it reaches that slot.
         if (thrown === MISS) this.#run.noteMiss();
         else ignoreDamage(thrown);
       }

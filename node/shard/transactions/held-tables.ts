@@ -29,7 +29,8 @@ export class HeldTables implements ScriptRuns {
 
   hold({ table, slot }: { table: TableId; slot: number }, reach: TableReach): HeldTable {
     const node = this.#node;
-    // Replies of this turn may depend on entries that cannot be made during the hold.
+    // Log pending expiry times now. Replies of this turn may depend on those entries, which cannot be made while the table is
+    // held.
     if (node.leaderships.replicaCount > 0) node.leaderships.logExpiries();
     let nowMs = 0;
     for (const shard of this.#leading(table)) nowMs = Math.max(nowMs, shard.nowMs());

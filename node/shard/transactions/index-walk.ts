@@ -1,7 +1,7 @@
 /**
- * KEYS, SCAN and Pika's range commands on the ordered index, within a transaction or script. They see its own writes, and open
- * only the slots that their search meets. Outside of one, calls/multi-slot/ordered-walk.ts answers them.
- * The log gets the writes of a script and never its reads, so a replica's index and cursors need not be the leader's.
+ * Runs KEYS, SCAN and Pika's range commands on the ordered index, within a transaction or script. They see the transaction's own
+ * writes, and open only the slots that their search covers. Outside a transaction, calls/multi-slot/ordered-walk.ts answers them.
+ * Only a script's writes are logged, so a follower's index and cursors need not match the leader's.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -49,7 +49,10 @@ export class IndexWalk {
     };
   }
 
-  /** Undefined where the walk must go on by hash. A transaction cannot wait for a peer, so it knows only this node's cursors. */
+  /**
+   * Runs one SCAN on the index. Returns undefined if the scan must fall back to hash order.
+   * A transaction cannot wait for a peer, so it knows only this node's cursors.
+   */
   *scan(scan: Extract<OrderedScan, { kind: "scan" }>): TableWalk<Answer | undefined> {
     const { cursors, table, reach } = this.#run;
     const scope = scopeOf(table, this.#argv, scan);
@@ -66,7 +69,7 @@ export class IndexWalk {
     };
   }
 
-  /** Undefined where a slot has no complete index. */
+  /** Merges the slots' keys in index order. Returns undefined if a slot has no complete index. */
   *#merge(request: PieceRequest, slots: readonly number[]): TableWalk<KeyPiece<KeyList> | undefined> {
     const merge = mergeSlots({ ...request, layout: this.#run.reach }, slots);
     let step = merge.next();
@@ -79,7 +82,10 @@ export class IndexWalk {
     return step.value;
   }
 
-  /** The slots that miss are read from disk together. */
+  /**
+   * Reads a piece from each requested slot. The slots with cache misses are loaded in parallel.
+   * Returns undefined if a slot has no complete index.
+   */
   *#readPieces(questions: readonly PieceQuestion[]): TableWalk<KeyPiece[] | undefined> {
     const pieces: KeyPiece[] = [];
     for (let hasMissed = true; hasMissed; ) {
@@ -88,7 +94,7 @@ export class IndexWalk {
         if (pieces[index] !== undefined) continue;
         const tx = enterSlot(this.#run, question.slots[0] as number, this.#argv.database);
         if (!tx.hasKeyIndex()) {
-          // What has missed must be loaded before its slot is read again.
+          // Wait for the pending loads first. They must finish before their slots are read again.
           if (hasMissed) yield* this.#pause();
           return undefined;
         }
@@ -123,7 +129,7 @@ export class IndexWalk {
     return yield* walkSteps(sorter.finish());
   }
 
-  /** The time of a transaction stands still, so each key still holds its string. */
+  /** Reads the string values of `keys`. None can have expired since it was listed, because time stands still in a transaction. */
   *#readValues(keys: KeyList): TableWalk {
     const pieces: Buffer[] = [];
     let sizeBytes = keys.sizeBytes;

@@ -13,7 +13,7 @@ export interface RunSlot {
   readonly keyspace: KeyspaceCounts;
   readonly housekeeping: Housekeeping;
   readonly isServing: boolean;
-  /** It would serve if the node held its lease. */
+  /** Whether the replica is a ready leader. Unlike `isServing`, this ignores the lease. */
   readonly isLeading: boolean;
   /** Grows whenever the data may change other than by a command of this leader. */
   readonly interruptionCount: number;
@@ -23,10 +23,10 @@ export interface RunSlot {
   readonly standby: StandbyState | undefined;
   readonly quota: SlotQuota | undefined;
   nowMs(): number;
-  /** A command is about to look at its records. */
+  /** Call this before a command reads the slot's records. */
   noteUse(): void;
-  /** Its entry is in the turn's buffer: keeps the changes of its open transaction. */
+  /** Commits the slot's open transaction. Its log entry must already be in the turn's buffer. */
   keepChanges(): void;
-  /** Notifies those who wait for the keys that were changed. No transaction is open then. */
+  /** Runs the hooks of the changed keys. No transaction may be open. */
   notifyWatchers(): void;
 }

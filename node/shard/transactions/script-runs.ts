@@ -1,6 +1,6 @@
 /**
- * What a script or an EXEC needs of the slots when it takes longer than one event-loop iteration. It holds its table, whose time
- * stands still, and runs in lasting transactions that nobody else sees until they are committed.
+ * The interface to the slots for a script or EXEC that takes longer than one event-loop iteration. Such a run holds its table,
+ * and the table's time stands still. It uses lasting transactions, which are invisible to others until they are committed.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -25,22 +25,25 @@ export interface LastingRun extends CommandRunner {
   loaded(): Promise<void>;
 }
 
-/** One hold of a table. Whoever has it keeps other calls away. */
+/** A table that a long script or EXEC holds. The holder must keep other calls away from the table. */
 export interface HeldTable {
   readonly run: LastingRun;
   /**
-   * False once the table's data have changed here, or one of its slots has begun or ceased to be led. The run must not go on
-   * then. An expired lease does not matter here: only the commit needs the lease.
+   * False once the table's data has changed here, or this node has gained or lost the leadership of one of its slots.
+   * The run must then stop. An expired lease does not count, because only the commit needs the lease.
    */
   readonly isIntact: boolean;
-  /** The first transaction over slots that begins within `work` commits the run in place of its commands, and answers `replies`. */
+  /**
+   * Commits the run from within `work`. The first multi-slot transaction that `work` begins does not execute its commands.
+   * It commits this run instead, and replies with `replies`.
+   */
   commitIn<Result>(replies: Buffer, work: () => Result): Result;
   /** Rolls the run back unless it is committed, and lets the table's time go on. */
   release(): void;
 }
 
 export interface ScriptRuns {
-  /** The slot must be served. */
+  /** Holds the table, and begins a lasting run. This node must serve the slot `at`. */
   hold(at: { readonly table: TableId; readonly slot: number }, reach: TableReach): HeldTable;
   useHost(host: ScriptHost): void;
   /** Scripts and transactions share the cursors of the node's clients. */

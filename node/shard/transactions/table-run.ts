@@ -1,12 +1,12 @@
 /**
- * Commands that run as one: an EXEC, a script, or one command over keys of several slots. It opens a transaction on each
- * slot that it meets, and makes one entry for each slot that it has changed.
+ * A run of commands that are atomic together: an EXEC, a script, or one command over keys of several slots.
+ * The run opens a transaction on each slot that it accesses, and makes one entry for each slot that it changes.
  *
  * Invariants
  * 1. An entry names only keys of its slot, and holds exactly the writes that were executed there, in their order.
- * 2. All slots see one time, which is not before that of any of them.
- * 3. It ends by `commit` or by `rollback` before anything else runs. After a throw only `rollback` is left. A lasting run
- *    (script-runs.ts) lets other work run between its commands instead.
+ * 2. All slots see the same time, which is not earlier than any slot's own time.
+ * 3. The run ends with `commit` or `rollback` before anything else runs. After a throw, only `rollback` is allowed.
+ *    A lasting run (script-runs.ts) lets other work run between its commands instead.
  * 4. Entries of several slots are a group, which the log and the followers keep whole (binlog/group-link.ts).
  */
 
@@ -59,18 +59,18 @@ import { walkTable } from "./whole-table.ts";
 
 /** Thrown where a slot that the run needs is not served here now. */
 export const NOT_SERVED: unique symbol = Symbol("not served");
-/** Thrown where a slot's time is ahead of the run's. It must begin again, at `laterMs`. */
+/** Thrown if a slot's time is ahead of the run's time. The run must restart with the time `laterMs`. */
 export const TOO_EARLY: unique symbol = Symbol("too early");
-/** What `execute` answers for keys of slots that the table does not let one transaction have. */
+/** Returned by `execute` if the command needs slots that this table does not allow in the same transaction. */
 const OUT_OF_REACH: unique symbol = Symbol("out of reach");
 
-/** An EXEC that takes longer begins again as a lasting run. */
+/** An EXEC that takes longer than this restarts as a lasting run. */
 const SHORT_BATCH_MS = 30;
-/** Reading the clock costs a tenth of a fast command, so it is read only after this many of those. */
+/** The clock is read only once per this many fast commands, because reading it costs a tenth of such a command. */
 const UNTIMED_COMMANDS = 32;
 /** A transaction that moves a larger value to another slot begins again as a lasting run. */
 const SHORT_PAGED_BYTES = 8 * 1024 * 1024;
-/** Keyspace events that a run keeps until its commit. Later ones are dropped, as they would be while they wait to be sent. */
+/** The most keyspace events that a run buffers until its commit. Further events are dropped, as they would be in the send queue. */
 const MAX_EVENTS = 262_144;
 
 export interface RunRequest {
@@ -85,7 +85,7 @@ interface RunShape {
   readonly lastingStamp?: MutableStamp;
 }
 
-/** What a run has in one slot. */
+/** A run's state in one slot: its transaction, and the writes to log. */
 interface Share {
   readonly slot: RunSlot;
   readonly log: RunSlot["log"];
@@ -101,13 +101,13 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   /** See TOO_EARLY. */
   laterMs = 0;
   readonly #node: ShardNode;
-  /** The stamp of a lasting run. Others use the node's stamp between its commands. */
+  /** Set in a lasting run. It needs its own stamp, because other commands overwrite the node's stamp between its commands. */
   readonly #lastingStamp: MutableStamp | undefined;
-  /** The command over the whole table that has thrown UNFINISHED. */
+  /** The suspended walk of a whole-table command that has thrown UNFINISHED. */
   #walk: TableWalk | undefined;
   #stepIndex = 0;
   #missed: Share[] = [];
-  /** The share of the slot that the call was routed by. It is the first of all. */
+  /** The state of the slot to which the call was routed. It is the first element of `#shares`. */
   readonly #home: Share;
   readonly #shares: Share[];
   #others: Map<number, Share> | undefined;
@@ -115,17 +115,23 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   #current: Share;
   #readCount = 0;
   #executedCount = 0;
-  /** The effects of a trial are being executed. Its events are those of the command that was tried. */
+  /**
+   * Set while the effects of a multi-slot command are executed. They emit no keyspace events, because the command's trial has
+   * collected those.
+   */
   #isInEffects = false;
-  /** What the commit copies of the values that it logs as pages. */
+  /** The bytes that the commit will copy for the values that are logged as pages. */
   #commitBytes = 0;
   #eventCount = 0;
   #afterCommit: (() => void)[] | undefined;
-  /** The running script is refused a command that grows a full table. */
+  /** Whether the running script's commands are refused if they would grow a full table. */
   #isScriptLimited = false;
   #scriptCallCount = 0;
 
-  /** Without a stamp of its own, the transaction of `home` has begun with the node's. With one, it is a lasting run. */
+  /**
+   * With `lastingStamp`, this is a lasting run. Without it, the caller must have begun the transaction of `home` with the node's
+   * stamp.
+   */
   constructor(node: ShardNode, home: RunSlot, { reach, lastingStamp }: RunShape) {
     this.reach = reach;
     this.#node = node;
@@ -164,8 +170,9 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   }
 
   /**
-   * Writes the replies one after the other.
-   * @throws `CommandRefused` with a CROSSSLOT where a command is out of reach, and LONG where the commands need a lasting run.
+   * Executes the batch, and writes the replies in order.
+   * @throws `CommandRefused` with CROSSSLOT if a command's slots may not join this transaction, or LONG if the batch needs a
+   * lasting run.
    */
   executeAll({ batch, mayBlock }: RunRequest, reply: ReplyWriter): "done" | "block" {
     const { deps } = this.#node;
@@ -184,7 +191,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   }
 
   executeStep(batch: readonly BatchStep[], index: number, reply: ReplyWriter): void {
-    // A script may have been killed in the middle of a walk.
+    // Drop an unfinished walk of the previous step. A script may have been killed in the middle of it.
     if (index !== this.#stepIndex) this.#walk = undefined;
     this.#stepIndex = index;
     if (this.#executeAt(batch, index, reply) === BLOCK) this.#timeOut((batch[index] as BatchStep).command, reply);
@@ -197,7 +204,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     return result;
   }
 
-  /** Runs a command, which may be a program. BLOCK: it has found nothing, and has written no reply. */
+  /** Runs a command, which may be a script. Returns BLOCK if a blocking command found nothing, and wrote no reply. */
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | typeof OUT_OF_REACH | void {
     const { activity } = this.#node;
     const outerCode = activity.swapInner(command.activityCode);
@@ -215,9 +222,10 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     const reached = slot === ALL_SLOTS ? slotInTransaction(command, argv, this.reach) : slot;
     if (!mayRunTogether(this.reach, this.#home.log.slot, reached)) return OUT_OF_REACH;
     if (slot === LONG_KEY) return reply.error(ERRORS.keyTooLong);
-    // It ends the whole run, so that a script which pops before it pushes loses nothing. FUNCTION DELETE writes an internal key.
+    // Exceeding the hard ceiling aborts the whole run, so that a script that pops before it pushes loses nothing.
+    // The internal database is exempt, because FUNCTION DELETE writes there.
     if (command.canGrow && argv.database !== INTERNAL_DATABASE) this.#node.checkCeiling(this.#home.log.table);
-    // As in Redis, trackers hear of a flush also where it finds nothing to remove.
+    // As in Redis, tracking clients are notified of a flush even if it removes nothing.
     const { listener } = this.#node.changes;
     if (listener && command.traits.includes("flush")) this.afterCommit(() => listener.onFlushed(this.#home.log.table));
     if (command.program !== undefined) return command.program(this, argv, reply);
@@ -255,7 +263,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   }
 
   call(command: DataCommand, argv: Argv, reply: ReplyWriter): boolean {
-    // A follower of an older release could not replay it.
+    // Refuse a command above the cluster's feature level, because a follower of an older release could not replay it.
     if (command.level > (this.#lastingStamp ?? this.#node.stamp).level) {
       reply.error(levelTooLowText(command.name, command.level));
       return true;
@@ -274,7 +282,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
       if (command.isWrite) this.#isScriptLimited = false;
       this.#scriptCallCount++;
     }
-    // As in Redis, a script that has begun to write may end its work.
+    // As in Redis, a script that has already written is allowed to finish, even without room.
     const refusal = command.isLimited ? this.#node.deps.refuseForRoom() : undefined;
     const result = refusal === undefined || this.hasWrites ? this.execute(command, argv, reply) : reply.error(refusal);
     if (result === BLOCK) this.#timeOut(command, reply);
@@ -313,18 +321,19 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     context.tx = share.slot.data.tx;
     context.tx.database = step.argv.database;
     const { isWrite } = step.command;
-    // A write draws by its place in the entry, as its replay will. Two reads in a row must not draw the same.
+    // Seed a write by its position in the entry, as its replay will. Seed reads by their count, so that two reads get different
+    // random numbers.
     context.tx.random.reseed(seedInBatch(stamp.seed, isWrite ? share.commands.length : -1 - this.#readCount));
     share.slot.commandCount++;
     const unloggedCount = unlogged.count;
     const result = this.#isInEffects ? step.command.execute(context) : this.#executeWithEvents(step.command);
-    // Only now, since a read that has missed must draw the same again.
+    // Count a read only after it has succeeded, so that a retry after a cache miss gets the same seed.
     if (!isWrite) this.#readCount++;
     else if (result !== BLOCK && unlogged.count === unloggedCount) share.commands.push(step);
     return result;
   }
 
-  /** Ranges differ in size, so one is drawn in proportion to its keys. */
+  /** Returns a random slot. In a Range table, slots differ in size, so the choice is weighted by key count. */
   drawSlot(database: number): number {
     const random = new Prng(seedInBatch(this.seed, -++this.#readCount));
     const { slots, ranges } = this.reach;
@@ -346,11 +355,11 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     const missed = this.#missed;
     this.#missed = [];
     for (const share of missed) share.hasMissed = false;
-    // A read that failed is made again with the command. If the database is damaged, that has ended the node.
+    // Ignore a failed read, which the retried command repeats. If the database is damaged, the node has already stopped.
     await Promise.all(missed.map(({ lasting }) => lasting?.loadMissed().catch(nextTurn)));
   }
 
-  /** Makes the entries and keeps the changes. Answers the slots that were changed. @throws `CommandRefused` before it does. */
+  /** Appends the log entries, and commits the transactions. Returns the changed slots. @throws `CommandRefused` before any change. */
   commit(): readonly number[] {
     const { log, stamp } = this.#node;
     const shares = this.#shares;
@@ -361,7 +370,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
       throw new OperatingError("CommandRefused", readOnlyText(this.#home.slot));
     if (sizeOf(changed) > MAX_ENTRY_BYTES) throw new OperatingError("CommandRefused", TOO_LARGE);
     appendGroup(log.writer, stamp, changed);
-    // The first transaction ends last, because its end may evict what the others point to.
+    // End the first transaction last, because ending it may evict cached data that the other transactions point to.
     for (let i = shares.length - 1; i >= 0; i--) {
       const share = shares[i] as Share;
       if (dataOf(share).hasChanges()) share.slot.keepChanges();
@@ -375,13 +384,16 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     return changed.map((share) => share.log.slot);
   }
 
-  /** Counts the calls of its scripts against the table's quota, once. A run that fails pays too, unless it begins again. */
+  /**
+   * Charges the commands that the run's scripts have called to the table's quota, once.
+   * A failed run is charged too, unless it restarts.
+   */
   chargeCalls(): void {
     if (this.#scriptCallCount > 0) this.#home.slot.quota?.noteScriptCalls(this.#scriptCallCount);
     this.#scriptCallCount = 0;
   }
 
-  /** Leaves no trace. Resolves when all that was noted as missed has been read. */
+  /** Rolls back the transactions of all slots. Resolves when the data for all noted cache misses is loaded. */
   rollback(): Promise<void> {
     if (this.#lastingStamp !== undefined) this.chargeCalls();
     const loads: Promise<void>[] = [];
@@ -402,14 +414,17 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     return this.#current;
   }
 
-  /** Other commands have run since this run's last one. */
+  /**
+   * Restores the node's stamp and resets the lookup counters, which other commands may have changed since this run's last
+   * command.
+   */
   #resume(stamp: MutableStamp): void {
     Object.assign(this.#node.stamp, stamp);
     lookups.found = 0;
     lookups.absent = 0;
   }
 
-  /** Goes on with the walk that the same command began before, if there is one. */
+  /** Runs one step of a whole-table command. It resumes the command's suspended walk, if there is one. */
   #walkOn(step: BatchStep, reply: ReplyWriter): void {
     this.#walk ??= walkTable(this, step, reply.protocol);
     const { done, value: answer } = this.#walk.next();
@@ -461,7 +476,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   #runAcross(command: DataCommand, argv: Argv, reply: ReplyWriter): typeof BLOCK | void {
     const { context, events } = this.#node;
     const { fanOut } = command;
-    // Events must come in the order of the keys, and the parts have that of the slots.
+    // Split the command by slot only while keyspace events are off. Events must be in key order, but the parts run in slot order.
     if (fanOut?.over === "keys" && fanOut.neverFails && !events.isOn) {
       return this.#runParts({ command, argv }, fanOut.join, reply);
     }
@@ -483,7 +498,10 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     lookups.absent = absent;
   }
 
-  /** All pieces become commands of one entry. Only a lasting run can let go of the pages that it has read. */
+  /**
+   * Writes a paged value as pieces, which all go into one log entry.
+   * A large value throws LONG, because only a lasting run can release the pages that it has read.
+   */
   #runPaged(value: PagedValue, { name }: DataCommand, reply: ReplyWriter): void {
     const isLarge = value.sizeBytes > SHORT_PAGED_BYTES;
     if (isLarge && this.#lastingStamp === undefined) throw LONG;
@@ -491,7 +509,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     const slot = this.slotOf(key, 0, key.length);
     const share = this.#enter(slot);
     share.isLent ||= isLarge;
-    // The pieces are held until the commit, which copies them to the cache, and to the log's buffer unless they are lent.
+    // The pieces stay in memory until the commit, which copies them to the cache.
+    // Unless `isLent` is set, it also copies them to the log's buffer.
     this.#commitBytes += (share.isLent ? 1 : 2) * value.sizeBytes;
     requireMemory(reply, name, value.sizeBytes + this.#commitBytes);
     const put = (piece: Argv) => {
@@ -501,7 +520,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     this.#runEffect(finishUnlessLong(value.cut({ stage: ENTRY_STAGE, put })), slot);
   }
 
-  /** @param slot by default that of its keys. */
+  /** Executes one effect of a multi-slot command in `slot`, which defaults to the slot of the effect's keys. */
   #runEffect(argv: Argv, slot?: number): void {
     const { replayReply, deps } = this.#node;
     const command = deps.resolve(argv);
@@ -518,7 +537,7 @@ function shareOf(slot: RunSlot, lasting: LastingTransaction | undefined): Share 
   return { slot, log: slot.log, commands: [], lasting, hasMissed: false, isLent: false };
 }
 
-/** The slot's data, with the run's transaction as its open one. */
+/** Returns the slot's data, after making the run's transaction the slot's open transaction. */
 function dataOf({ slot, lasting }: Share): SlotData {
   lasting?.resume();
   return slot.data;

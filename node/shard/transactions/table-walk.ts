@@ -1,4 +1,4 @@
-/** What a command over many slots works with inside a transaction, and how it waits for the disk there. */
+/** Helpers with which a command reads many slots inside a transaction, and waits there for the disk. */
 
 import type { Steps } from "../../base/steps.ts";
 import type { ScanCursors } from "../../commands/keys/scan-cursors.ts";
@@ -7,10 +7,10 @@ import { MISS, type Transaction } from "../../engine/transaction.ts";
 import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { BatchStep } from "../executor.ts";
 
-/** Pauses of a generator that one step passes: one or two milliseconds. */
+/** `walkSteps` yields once for this many yields of the inner generator, which is after one or two milliseconds. */
 const STEP_PAUSES = 16;
 
-/** The open run (table-run.ts). */
+/** The methods of the open TableRun (table-run.ts) that a walk uses. */
 export interface TableSlots {
   readonly table: number;
   readonly reach: TableReach;
@@ -18,14 +18,17 @@ export interface TableSlots {
   readonly cursors: ScanCursors | undefined;
   transactionOf(slot: number): Transaction;
   runIn(slot: number, step: BatchStep, reply: ReplyWriter): unknown;
-  /** A random slot, another one at each call. */
+  /** Returns a random slot, drawn afresh at each call. */
   drawSlot(database: number): number;
-  /** The slot that was read last has thrown MISS. */
+  /** Records that the most recently accessed slot has thrown MISS. */
   noteMiss(): void;
 }
 
 export type Answer = (reply: ReplyWriter) => void;
-/** After each yield it goes on once all that was noted as missed has been read. It returns what writes the reply. */
+/**
+ * A command that reads a table in steps. After each yield, it is resumed once the data for its cache misses is loaded.
+ * By default, it returns a function that writes the reply.
+ */
 export type TableWalk<Result = Answer> = Generator<undefined, Result>;
 
 const slotReply = new ReplyWriter();
@@ -59,7 +62,7 @@ export function askSlot(
   return untilRead(run, () => render(protocol, (reply) => run.runIn(slot, step, reply)));
 }
 
-/** Does work that pauses often, and yields only when it has done a step's worth. */
+/** Runs `steps`, and yields only once per STEP_PAUSES of its yields. */
 export function* walkSteps<Result>(steps: Steps<Result>): TableWalk<Result> {
   for (let count = 1; ; count++) {
     const next = steps.next();

@@ -1,14 +1,14 @@
 /**
- * How many records a node draws from which of its slots, and in which order. Pure.
- * Each slot gets records by its share of the table's keys and bytes. The reads are ordered so that a draw that ends early
- * is still spread in that way.
+ * Plans a random sample of keys: how many records a node reads from each of its slots, and in which order. Pure.
+ * Each slot contributes in proportion to its share of the table's keys and bytes.
+ * The order of the reads keeps those proportions even if the sampling ends early.
  */
 
 import { MAX_SAMPLE_SLOTS } from "../../../meta/api/insight-relay.ts";
 
-/** Records that all nodes together aim for. Rounding up in each slot adds some. */
+/** The target sample size for a table, across all nodes. Rounding up in each slot adds some records. */
 export const TABLE_RECORDS = 16_384;
-/** The limits for one read. With large records it takes fewer, or the store would cut it short. */
+/** The limits for one read. A read asks for fewer records if they are large, because the store would otherwise cut it short. */
 const READ = { mostRecords: 512, leastRecords: 64, bytes: 512 * 1024 };
 
 export interface SlotSize {
@@ -17,16 +17,19 @@ export interface SlotSize {
   readonly bytes: number;
 }
 
-/** Slots of about the same size, with their sums. Records are drawn from `slot` for all of them. */
+/** A group of slots of about the same size, with their total keys and bytes. Only `slot` is sampled, and represents the group. */
 export interface Stratum extends SlotSize {
   readonly slots: readonly number[];
 }
 
 export interface PlannedRead {
   readonly slot: number;
-  /** It need not be whole. */
+  /** The number of records to read. It may be fractional. */
   readonly count: number;
-  /** From 0 to 1. The reads of a slot have offsets at even distances, so they meet different unflushed records. */
+  /**
+   * The read's sampling offset, from 0 to 1. A slot's reads have evenly spaced offsets, so that they pick different unflushed
+   * records.
+   */
   readonly offset: number;
 }
 
@@ -71,7 +74,10 @@ export function planDraw(
   };
 }
 
-/** At most MAX_SAMPLE_SLOTS groups. So each range is a group of its own, and so is a slot that a hash tag has made large. */
+/**
+ * Divides the slots into at most MAX_SAMPLE_SLOTS groups of similar slots.
+ * Each slot of a Range table gets its own group, and so does a slot that a hash tag has made large.
+ */
 function groupSlots(sizes: readonly SlotSize[], shareOf: (size: SlotSize) => number): SlotSize[][] {
   if (sizes.length <= MAX_SAMPLE_SLOTS) return sizes.map((size) => [size]);
   const leastShare = sizes.reduce((total, size) => total + shareOf(size), 0) / (MAX_SAMPLE_SLOTS - 1);

@@ -1,15 +1,15 @@
 /**
- * The most used keys of one table, from weighted samples, in bounded memory. Pure.
- * When it is full it keeps the heavier half. A key that enters later may have been dropped before, so it carries the weight of
- * the heaviest dropped key as its possible error (as in the Space-Saving algorithm).
- * Weights fade exponentially. Instead of lowering old ones, it raises new ones, so a sample touches one entry.
+ * Tracks the most used keys of one table, from weighted samples, in bounded memory. Pure.
+ * When the summary is full, it keeps the heavier half. A key that enters later may have been dropped before, so it carries the
+ * weight of the heaviest dropped key as its possible error (as in the Space-Saving algorithm).
+ * Weights decay exponentially. New samples are scaled up instead of old weights down, so a sample touches only one entry.
  */
 
-/** A use counts 1/e after so long. */
+/** The weight of a use decays to 1/e in this time. */
 export const DECAY_MS = 20_000;
 /** Weights are scaled back before they have grown by e to this power. */
 const MAX_EXPONENT = 30;
-/** One or two samples of a key are what any traffic gives by chance. */
+/** A key needs this many effective samples to count as hot. Any traffic gives a key one or two by chance. */
 const MIN_SAMPLES = 2.5;
 const MIN_AGE_MS = 1000;
 
@@ -18,7 +18,7 @@ interface Entry {
   weight: number;
   /** The sum of the samples' squared weights, which estimates the variance of `weight`. */
   squares: number;
-  /** What it may have had before it entered. */
+  /** The most weight that the key may have had before it entered the summary. */
   missed: number;
 }
 
@@ -26,7 +26,7 @@ export interface HotEntry {
   readonly name: string;
   readonly slot: number;
   readonly perSecond: number;
-  /** Two standard deviations of the sampling, and what the summary may have dropped. */
+  /** The error bound of `perSecond`: two standard deviations of the sampling, plus the weight that the summary may have dropped. */
   readonly errorPerSecond: number;
 }
 
@@ -97,7 +97,7 @@ export class HotKeys {
     return this.totalUses(nowMs) / this.#spanSeconds(nowMs);
   }
 
-  /** The hottest first. */
+  /** Returns the hot keys with their rates, hottest first. */
   list(nowMs: number): HotEntry[] {
     const scale = this.#fadeAt(nowMs) / this.#spanSeconds(nowMs);
     return [...this.#entries]
@@ -111,7 +111,7 @@ export class HotKeys {
       .sort((a, b) => b.perSecond - a.perSecond);
   }
 
-  /** What a steady use of one a second has added up to. */
+  /** Returns the decayed count that one use per second would have reached by now. Dividing a count by it gives a rate. */
   #spanSeconds(nowMs: number): number {
     return (DECAY_MS / 1000) * -Math.expm1(-Math.max(MIN_AGE_MS, nowMs - this.#startMs) / DECAY_MS);
   }

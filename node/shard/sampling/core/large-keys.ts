@@ -10,7 +10,7 @@ const MAX_NAME_BYTES = 8 * 1024;
 export interface Candidate {
   readonly slot: number;
   readonly database: number;
-  /** One character a byte. */
+  /** The key as a latin1 string, with one character per byte. */
   readonly key: string;
   readonly sizeBytes: number;
 }
@@ -23,12 +23,15 @@ export class LargeKeys {
     return this.#candidates;
   }
 
-  /** Whether a key of that size would get a place. It spares the caller a copy of the key. */
+  /** Whether a key of this size would enter the list. Checking first spares the caller a copy of the key. */
   admits(sizeBytes: number): boolean {
     return sizeBytes > (this.#candidates[MAX_CANDIDATES - 1]?.sizeBytes ?? 0);
   }
 
-  /** A known key keeps its higher size: a command may have read only a part of it. */
+  /**
+   * Adds a key if it is large enough. A known key keeps the higher of its two sizes, because a command may have read only part of
+   * it.
+   */
   offer(candidate: Candidate): void {
     if (candidate.key.length > MAX_NAME_BYTES || !this.admits(candidate.sizeBytes)) return;
     const known = this.#candidates.find((one) => isSameKey(one, candidate));
@@ -43,7 +46,7 @@ export class LargeKeys {
     });
   }
 
-  /** @param sizeBytes as it was measured; 0 for a key that is gone. */
+  /** Replaces a candidate's size with its measured `sizeBytes`. Pass 0 if the key is gone. */
   correct(candidate: Candidate, sizeBytes: number): void {
     this.#candidates = this.#candidates.filter((one) => !isSameKey(one, candidate));
     this.offer({ ...candidate, sizeBytes });
