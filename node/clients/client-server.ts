@@ -1,6 +1,4 @@
-/**
- * All that a node is to its clients, put together: listener, dispatcher, configuration and INFO.
- */
+/** Assembles the client-facing side of a node: listener, dispatcher, configuration and INFO. */
 
 import type { Clock } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
@@ -65,11 +63,11 @@ export interface ClientServerOptions {
   /** 0: any free port. */
   readonly port: number;
   readonly maxClients: number;
-  /** What clients may take of the open files; default: no limit. */
+  /** How many open files client sockets may use. Default: no limit. */
   readonly openFiles?: OpenFileRoom;
   /** Idle connections are closed after so many seconds; 0: never. */
   readonly idleSeconds: number;
-  /** Commands of at least so many microseconds are noted; negative: none. */
+  /** The threshold of the slow log. A negative value disables the log. */
   readonly slowLogMicros: number;
   readonly cacheBytes: number;
   readonly scripts?: ScriptOptions;
@@ -84,30 +82,33 @@ export interface ClientServerOptions {
   readonly ioThreads?: number;
   /** Default: none. */
   readonly tls?: ClientTlsOptions;
-  /** What all clients together may hold before they are slowed, and all that this node may take; default: no limit. */
+  /**
+   * `clientBytes` is the memory that all clients together may hold before they are throttled.
+   * `limitBytes` is the node's total memory limit. Default: no limits.
+   */
   readonly memory?: { readonly clientBytes: number; readonly limitBytes: number };
 }
 
-/** What the server reports to or asks of the rest of the node, beside its calls. */
+/** The client server's interface to the rest of the node, apart from `Calls`. */
 export interface NodeServices {
   /** Lines for INFO by section. */
   readonly infoLines: (section: string) => InfoLines;
   /** The node's availability zone, or "" if it has none. Absent: none. */
   readonly zone?: () => string;
   readonly setActiveExpiry: (isOn: boolean) => void;
-  /** Absent: TIME shows the wall clock. */
+  /** Corrects the time that TIME reports. If absent, TIME reports the plain wall clock. */
   readonly time?: Pick<NodeTime, "correct">;
-  /** CONFIG RESETSTAT: what others than the server count begins anew, too. */
+  /** Resets the counters outside the client server, for CONFIG RESETSTAT. */
   readonly resetStatistics: () => void;
   /** For SAVE and LASTSAVE. */
   readonly saveTarget: SaveTarget;
-  /** COMPACT: undefined if it will run, or the error. Absent: the node has no files to compact. */
+  /** Starts a compaction for COMPACT. Returns an error text if it will not run. Absent if the node has no files to compact. */
   readonly compact?: () => string | undefined;
-  /** SHUTDOWN was asked for. */
+  /** Called when a client sends SHUTDOWN. */
   readonly onShutdown: () => void;
-  /** The node cannot go on. */
+  /** Reports an error after which the node must stop. */
   readonly fatal: (error: unknown) => void;
-  /** Parameters of CONFIG that others own. */
+  /** The CONFIG parameters of the node's other components. */
   readonly parameters: readonly Parameter[];
 }
 
@@ -177,7 +178,7 @@ export class ClientServer implements Service {
       isContended: () => this.tableConnections.tableCount > 1,
     });
     this.memory = memory;
-    // The replies of a turn lie in memory twice for a moment.
+    // Limit a turn's replies to a fraction of the client memory, because they are briefly held in memory twice.
     turn.limitTo(memory.limitBytes / 8);
     const facts = { ...options, portOf: () => this.port, memory, limitBytes, log };
     this.config = new Config([
@@ -233,7 +234,7 @@ export class ClientServer implements Service {
     return sockets;
   }
 
-  /** What the commands of connections may see and do. */
+  /** Creates the services through which session commands access the node. */
   #createServices(what: {
     options: ClientServerOptions;
     deps: ClientServerDeps;
@@ -351,7 +352,8 @@ const NO_MEMORY_LIMIT = { clientBytes: Number.POSITIVE_INFINITY, limitBytes: Num
 function outputLimitsOf(session: ClientSession, settings: ServerSettings, memory: ClientMemory): OutputLimits {
   const { isSubscribed, isMonitor, lane, access } = session;
   const limits = settings.outputLimits[isSubscribed ? "pubsub" : "normal"];
-  // Monitors and trackers are like subscribers: nothing slows down the clients that cause their output.
+  // MONITOR and tracking clients are limited like subscribers, because no backpressure reaches the clients that cause their
+  // output.
   if (!memory.isFull || !(isSubscribed || isMonitor || lane.origin !== undefined)) return limits;
   return limitSubscribers(limits, memory.isThrottled(memory.shareOf(memoryOwnerOf(access))));
 }

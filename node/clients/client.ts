@@ -7,10 +7,12 @@ import type { ReplyQueue } from "./state/reply-queue.ts";
 import type { ClientSession, PushReceiver } from "./state/session.ts";
 
 /**
- * What became of a dispatched command. `done`: its reply is in the turn's buffer. `later`: its reply has a place in
- * the client's queue; the next command may run. `stall`: the same, and nothing runs before the queue is empty.
- * `whenEmpty`: nothing happened, to be dispatched again when the queue is empty. `retry`: nothing happened,
- * to be dispatched again when `wake` is called.
+ * The result of dispatching a command.
+ * - `done`: the reply is in the turn's buffer.
+ * - `later`: the reply has a reserved place in the client's reply queue. The next command may run.
+ * - `stall`: like `later`, but no further command runs until the queue is empty.
+ * - `whenEmpty`: the command did not run. Dispatch it again when the queue is empty.
+ * - `retry`: the command did not run. Dispatch it again when `wake` is called.
  */
 export type Verdict = "done" | "later" | "stall" | "whenEmpty" | "retry";
 
@@ -24,9 +26,9 @@ export interface BufferUse {
 export interface Client extends PushReceiver {
   readonly session: ClientSession;
   readonly queue: ReplyQueue;
-  /** The call of its last blocking command; see `isBlocked` there. */
+  /** The call of the client's last blocking command. Its `isBlocked` says whether it is still waiting. */
   blocking: Pick<OpenCall, "isBlocked" | "blockedCommand" | "unblock"> | undefined;
-  /** `host:port` of the other end, and of this one. */
+  /** The remote and the local `host:port` of the connection. */
   readonly address: string;
   readonly localAddress: string;
   readonly bufferUse: BufferUse;
@@ -37,7 +39,7 @@ export interface Client extends PushReceiver {
   lastCommand: string;
   /** Set by each read from its socket, and cleared by departure-gate.ts. */
   hasNewInput: boolean;
-  /** Goes on after `retry`. */
+  /** Resumes dispatching after the verdict `retry`. */
   wake(): void;
   /** Answers every further command with this error, and closes after `delayMs`. */
   refuseAll(error: string, delayMs: number): void;

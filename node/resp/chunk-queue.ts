@@ -1,4 +1,4 @@
-/** Bytes that wait in their order. They are packed into blocks, so that neither tiny chunks nor a long queue cost extra memory. */
+/** A FIFO queue of bytes. They are packed into fixed-size blocks, so that neither tiny chunks nor a long queue cost extra memory. */
 
 const BLOCK_BYTES = 64 * 1024;
 
@@ -22,7 +22,7 @@ export class ChunkQueue {
     }
   }
 
-  /** Takes the oldest bytes. They are never written to again. */
+  /** Removes and returns the oldest block. The queue never writes to it again. */
   shift(): Buffer | undefined {
     let block = this.#blocks.shift();
     if (block === undefined) return undefined;

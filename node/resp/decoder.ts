@@ -10,12 +10,12 @@
  *
  * Invariants
  * 1. However the bytes are cut into chunks, the commands are the same.
- * 2. A command that lies in one chunk is given in place; only what spans chunks is copied, in linear time altogether.
- * 3. Only bytes that arrived are written to, so claimed sizes cost no resident memory. The bytes of a command that was
- *    given out are never overwritten.
+ * 2. A command within one chunk is decoded in place. Only commands that span chunks are copied, in linear total time.
+ * 3. Buffer space is touched only when input arrives for it, so a size claimed in a header costs no resident memory.
+ *    The bytes of a decoded command are never overwritten.
  * 4. After an error nothing more is decoded: the connection must be closed.
- * 5. Nothing of an HTTP request is run behind its `POST` or `Host:`: a web page that a developer opens, or a server that
- *    fetches what strangers name, could else send commands.
+ * 5. A line that begins with `POST` or `Host:` is a protocol error. Otherwise a web page, or a server that fetches
+ *    untrusted URLs, could send commands inside an HTTP request.
  * 6. A command that is too large is read to its end and dropped, so that its sender gets to read the error.
  */
 
@@ -25,8 +25,11 @@ import { splitInline } from "./inline.ts";
 import { commandLimit, type DecoderLimits, FULL_LIMITS } from "./limits.ts";
 
 /**
- * `command`: `argv` holds the next one. `more`: feed another chunk. `refused`: a command was dropped, and `refusal` holds its
- * reply's text. `error`: `error` holds the reply's text.
+ * The result of `Decoder.next`.
+ * - `command`: `argv` holds the next command.
+ * - `more`: another chunk must be fed.
+ * - `refused`: a command was dropped. The field `refusal` holds the error text.
+ * - `error`: a protocol error. The field `error` holds the error text.
  */
 export type Decoded = "command" | "more" | "refused" | "error";
 
@@ -39,30 +42,30 @@ const ZERO = 48;
 const EMPTY = Buffer.alloc(0);
 /** A header's number has fewer bytes than this; a longer line is no number. */
 const NUMBER_BYTES = 20;
-/** Room for arguments that is kept between commands; what one huge command needed beyond is given back. */
+/** How many argument offsets `argv` keeps allocated between commands. A larger Argv is replaced. */
 const KEPT_ARGUMENTS = 1024;
 
-/** A command that is expected to be this large gets all its room early, so that no long copy is needed later. */
+/** A command that is expected to reach this size gets its whole buffer early, which avoids a long copy later. */
 const LARGE_COMMAND_BYTES = 256 * 1024;
 /** Room is reserved for at most this many times the bytes that have arrived. */
 const MAX_RESERVE_FACTOR = 64;
-/** Room behind a large command for the rest of the chunk that it ends in. */
+/** Extra buffer space after a large command, for the rest of the chunk in which the command ends. */
 const SPARE_BYTES = 128 * 1024;
 
-/** So many arguments fit every node. Beyond them, each counts as ARGUMENT_BYTES against the limit of a command. */
+/** Every node accepts this many arguments. More are accepted if they fit in `commandLimit`, at ARGUMENT_BYTES each. */
 export const LEAST_ARGUMENT_LIMIT = 1024 * 1024;
 const ARGUMENT_BYTES = 16;
 
 /** A command that is being dropped. */
 interface Dropped {
-  /** Its size, as far as it was announced. */
+  /** The command's size according to the headers read so far. */
   sizeBytes: number;
-  /** What is still to come of the current argument, with its CRLF. */
+  /** The bytes of the current argument that are still to be skipped, including its CRLF. */
   leftBytes: number;
   readonly describe: (sizeBytes: number) => string;
 }
 
-/** What #number answers beside numbers. */
+/** The special return values of `#number`. */
 const INCOMPLETE = -2;
 const INVALID = -3;
 const TOO_LONG = -4;
@@ -89,11 +92,11 @@ export class Decoder {
   #argumentsLeft = 0;
   /** Size of the bulk string whose header was read, or -1. */
   #bulkBytes = -1;
-  /** Bytes behind #pos that are known to hold no end of line. */
+  /** How many bytes after #pos were already searched for a line end without success. */
   #scannedBytes = 0;
   /** Whether #buf was made for the whole of the command that is being decoded. */
   #isReserved = false;
-  /** Input behind #buf. */
+  /** Input that follows #buf and has not been appended to it yet. */
   #queue: ChunkQueue | undefined;
   #dropped: Dropped | undefined;
 
@@ -106,12 +109,12 @@ export class Decoder {
     return this.#end - this.#start + (this.#queue?.sizeBytes ?? 0);
   }
 
-  /** Bytes of the buffer that the commands lie in, those of the last one included. */
+  /** The filled size of the current buffer, including commands that were already decoded. */
   get heldBytes(): number {
     return this.#end;
   }
 
-  /** The same with the room that is kept for the rest of a command. */
+  /** The allocated size of the current buffer, including space reserved for the rest of a command, plus any queued input. */
   get reservedBytes(): number {
     return this.#buf.length + (this.#queue?.sizeBytes ?? 0);
   }
@@ -128,7 +131,8 @@ export class Decoder {
     if (expected < LARGE_COMMAND_BYTES || expected > MAX_RESERVE_FACTOR * this.bufferedBytes) return 0;
     const known = this.#knownBytes();
     const roomBytes = this.#buf.length - this.#start;
-    // A guess is not revised while it has room, and then at least doubled: the copies would be quadratic.
+    // Keep the reserved buffer while the known size fits, and otherwise at least double the estimate.
+    // Smaller steps would make copying quadratic.
     if (this.#isReserved && known <= roomBytes) return 0;
     if (Math.max(known, Math.min(expected, commandLimit.bytes)) <= roomBytes) return 0;
     const guess = this.#isEndKnown ? known : Math.max(expected, 2 * this.bufferedBytes);
@@ -139,7 +143,7 @@ export class Decoder {
     return this.#argumentsLeft === 1 && this.#bulkBytes >= 0;
   }
 
-  /** Gives a large command all its room, so that no long copy is needed later. */
+  /** Allocates the whole buffer for a large command now, which avoids a long copy later. */
   reserve(): void {
     const { wantedBytes } = this;
     if (wantedBytes === 0) return;
@@ -157,13 +161,16 @@ export class Decoder {
     return this.#buf.subarray(this.#pos, Math.min(this.#end, this.#pos + maxBytes));
   }
 
-  /** Gives the next bytes. The chunk must not change while commands of it are in use. */
+  /** Adds input. The chunk must not change while commands decoded from it are in use. */
   feed(chunk: Buffer): void {
     if (this.#queue === undefined) this.#append(chunk);
     else this.#queue.push(chunk);
   }
 
-  /** As `feed`, behind much input that is not decoded for now. That is not moved to make room. */
+  /**
+   * Like `feed`, for when much undecoded input is already buffered. The chunk goes into a queue, so the buffered input need not
+   * be copied to a larger buffer.
+   */
   enqueue(chunk: Buffer): void {
     this.#queue ??= new ChunkQueue();
     this.#queue.push(chunk);
@@ -181,7 +188,10 @@ export class Decoder {
     this.#end += chunk.length;
   }
 
-  /** What it holds may stay for long. A chunk that was cut from a pool is copied, so that it does not keep the whole pool. */
+  /**
+   * Copies the current buffer if it is a slice of a pool, so that it does not keep the whole pool alive.
+   * Call it when input may stay buffered for long.
+   */
   detach(): void {
     const shared = this.#buf;
     if (shared.length === shared.buffer.byteLength) return;
@@ -245,7 +255,7 @@ export class Decoder {
     return "command";
   }
 
-  /** Reads the header of a bulk string, and returns its size, INCOMPLETE, or less after an error. */
+  /** Reads the header of a bulk string. Returns its size, or INCOMPLETE. After a protocol error, returns INVALID or TOO_LONG. */
   #bulkHeader(): number {
     if (this.#pos === this.#end) return INCOMPLETE;
     const type = this.#buf[this.#pos] as number;
@@ -305,7 +315,7 @@ export class Decoder {
     return false;
   }
 
-  /** Reads the number of the header line at #pos and goes behind the line; -1 stands for all negative ones. */
+  /** Returns the number in the header line at #pos, and advances past the line. Any negative number is returned as -1. */
   #number(what: "mbulk" | "bulk"): number {
     const buf = this.#buf;
     const limit = Math.min(this.#end - 1, this.#pos + NUMBER_BYTES);
@@ -325,7 +335,7 @@ export class Decoder {
     return limit === this.#end - 1 ? INCOMPLETE : this.#unusual(what);
   }
 
-  /** A header line that is negative, no number, or very long. */
+  /** The slow path of `#number`, for a header that is negative, not numeric, or very long. */
   #unusual(what: "mbulk" | "bulk"): number {
     const at = this.#buf.subarray(0, this.#end).indexOf(CR, this.#pos + this.#scannedBytes);
     const sizeBytes = (at < 0 ? this.#end : at) - this.#pos;
@@ -349,7 +359,7 @@ export class Decoder {
     return INVALID;
   }
 
-  /** Undefined when the line held no command. */
+  /** Decodes an inline command. Returns undefined if the line is empty. */
   #inline(): Decoded | undefined {
     const from = this.#pos + this.#scannedBytes;
     const lineEnd = this.#buf.subarray(0, this.#end).indexOf(LF, from);
@@ -370,7 +380,7 @@ export class Decoder {
     return isHttp(this.argv) ? this.#fail("got an HTTP request on the Redis port") : "command";
   }
 
-  /** All is consumed: lets go of the buffers, so that an idle connection holds none. */
+  /** Releases the buffers once all input is consumed, so that an idle connection holds none. */
   #idle(): Decoded {
     this.#take(EMPTY, 0, false);
     this.argv.reset(EMPTY);
@@ -386,19 +396,19 @@ export class Decoder {
     this.#isReserved = false;
   }
 
-  /** The size of the current command, as far as it was announced. */
+  /** Returns the size of the current command according to the headers read so far. */
   #knownBytes(): number {
     return this.#pos - this.#start + (this.#bulkBytes >= 0 ? this.#bulkBytes + 2 : 0);
   }
 
-  /** Arguments that are not announced yet are taken to be a quarter longer than those so far. */
+  /** Estimates the current command's total size. Unread arguments are assumed to be 25 % longer than the average so far. */
   #expectedBytes(): number {
     const unknownCount = this.#argumentsLeft - (this.#bulkBytes >= 0 ? 1 : 0);
     const readBytes = this.#pos - this.#start;
     return this.#knownBytes() + Math.ceil((1.25 * unknownCount * readBytes) / Math.max(1, this.argv.count));
   }
 
-  /** The size of a buffer for `needed` bytes: twice as much, unless the command is known to end before that. */
+  /** Returns the buffer size to allocate for `needed` bytes. That is twice `needed`, unless the command is known to end sooner. */
   #capacityFor(needed: number): number {
     const known = this.#knownBytes();
     if (this.#expectedBytes() < LARGE_COMMAND_BYTES) return known >= needed && known < 2 * needed ? known : 2 * needed;

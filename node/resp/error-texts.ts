@@ -97,7 +97,7 @@ export function outsideRangeText(min: number | bigint, max: number | bigint): st
   return `ERR value is out of range, value must between ${min} and ${max}`;
 }
 
-/** For an option that a command does not know, where Redis names it. */
+/** Returns the error for an unknown option, for the commands whose error in Redis names the option. */
 export function unsupportedOptionText(option: string): string {
   return `ERR Unsupported option ${option}`;
 }
@@ -107,12 +107,15 @@ export function unknownSubcommandText(subcommand: string, container: string): st
   return `ERR unknown subcommand '${subcommand.slice(0, 128)}'. Try ${container} HELP.`;
 }
 
-/** For a subcommand with too many arguments, where Redis looks at them itself; `container` in upper case. */
+/**
+ * Returns the error for a subcommand with too many arguments, in cases where Redis's arity check does not catch them.
+ * `container` must be in upper case.
+ */
 export function wrongSubcommandText(subcommand: string, container: string): string {
   return `ERR unknown subcommand or wrong number of arguments for '${subcommand.slice(0, 128)}'. Try ${container} HELP.`;
 }
 
-/** For ZUNIONSTORE and its kin without keys. */
+/** Returns the error for ZUNIONSTORE and similar commands when they get no input key. */
 export function noInputKeyText(name: string): string {
   return `ERR at least 1 input key is needed for '${name}' command`;
 }

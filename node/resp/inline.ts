@@ -19,7 +19,7 @@ const ESCAPES = new Map([
   [97, 7], // a
 ]);
 
-/** Fills `into` with the arguments of `line`, in memory of its own. False where quotes are not balanced. */
+/** Fills `into` with a copy of the arguments in `line`. Returns false if the quotes are unbalanced. */
 export function splitInline(line: Buffer, into: Argv): boolean {
   const nul = line.indexOf(0);
   const end = nul < 0 ? line.length : nul;
@@ -55,7 +55,10 @@ interface Cursor {
   readonly end: number;
 }
 
-/** Reads behind an opening quote up to behind the closing one; undefined where there is none. */
+/**
+ * Unescapes a double-quoted string into `out`, starting after the opening quote.
+ * Returns the new positions in `line` and `out`, or undefined if the closing quote is missing.
+ */
 function readDouble(from: Cursor, out: Buffer, start: number): { at: number; written: number } | undefined {
   const { line, end } = from;
   let written = start;

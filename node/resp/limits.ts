@@ -1,23 +1,23 @@
 /**
- * How much a client may send before it is refused: Redis's own limits, so that what Redis takes is taken here.
- * Before authentication they are small, so that strangers cannot make a node hold memory.
+ * The size limits for commands and replies. The protocol limits equal Redis's, for compatibility.
+ * They are much lower before authentication, so that anonymous clients cannot make a node hold much memory.
  */
 
 export interface ReplyLimit {
-  /** The most bytes of one command's reply. */
+  /** The maximum size of one command's reply. */
   bytes: number;
-  /** A larger request can never fit. Each call of `hasRoom` updates it. */
+  /** The largest size for which `hasRoom` could ever return true. Each call of `hasRoom` updates it. */
   workBytes: number;
   /**
-   * Whether so many more bytes may be allocated now. The cache gives way first (limits/memory-account.ts), also during a command.
-   * A call measures the process, which takes some tens of microseconds.
+   * Returns whether `sizeBytes` more may be allocated now. It shrinks the cache if needed, even during a command
+   * (limits/memory-account.ts). Each call measures the process's memory, which takes some tens of microseconds.
    */
   hasRoom: (sizeBytes: number) => boolean;
   /** For an allocation that cannot be refused. Unlike `hasRoom`, it shrinks the cache even if that does not suffice. */
   makeRoom: (sizeBytes: number) => void;
 }
 
-/** One for the process, as its memory is; the node sets it by its limit of memory before it serves. */
+/** The process-wide reply limit. The node sets it from its memory limit before it serves clients. */
 export const replyLimit: ReplyLimit = {
   bytes: 1024 * 1024 * 1024,
   workBytes: Number.POSITIVE_INFINITY,
@@ -26,8 +26,8 @@ export const replyLimit: ReplyLimit = {
 };
 
 /**
- * The most bytes of one command where memory is short: Redis's limits hold beside it. One for the process, too.
- * A transaction may queue less (transaction-limit.ts).
+ * The process-wide limit that the node's memory puts on the size of one command. Redis's protocol limits apply in addition.
+ * The limit for a transaction is lower (transaction-limit.ts).
  */
 export const commandLimit = { bytes: 1024 * 1024 * 1024 };
 
@@ -39,9 +39,9 @@ export interface DecoderLimits {
   readonly bulkBytes: number;
   /** Highest number of arguments of a command. */
   readonly argumentCount: number;
-  /** Most bytes of a command altogether: all of it is held until it is complete. */
+  /** The maximum total size of a command. A command is buffered until it is complete. */
   readonly commandBytes: number;
-  /** Whether these are the limits of a connection that has not proved itself: the error texts differ. */
+  /** Whether these are the limits for an unauthenticated connection, which gets different error texts. */
   readonly isUnauthenticated: boolean;
 }
 
@@ -59,7 +59,7 @@ export const FULL_LIMITS: DecoderLimits = {
   isUnauthenticated: false,
 };
 
-/** What Redis takes from a connection that still has to authenticate. */
+/** Redis's limits for a connection that has not authenticated yet. */
 export const UNAUTHENTICATED_LIMITS: DecoderLimits = {
   inlineBytes: INLINE_BYTES,
   bulkBytes: 16 * 1024,

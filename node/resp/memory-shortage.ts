@@ -1,6 +1,6 @@
 /**
- * Refusals for lack of memory. A *shortage* is one that may pass, because other clients or unflushed writes hold the memory.
- * It ends the command's transaction like any refusal, but the call then waits and is executed again (calls/scheduling/memory-wait.ts).
+ * Refusals for lack of memory. A MemoryShortage may be temporary, because other clients or unflushed writes hold the memory. Like
+ * any refusal, it aborts the command's transaction. But the call then waits and is retried (calls/scheduling/memory-wait.ts).
  */
 
 import { OperatingError } from "../base/errors.ts";
@@ -13,7 +13,7 @@ export class MemoryShortage extends OperatingError {
   }
 }
 
-/** A refusal as a value. */
+/** A refusal that is returned instead of thrown. */
 export interface RefusalReply {
   /** The text of the error reply. */
   readonly error: string;

@@ -1,6 +1,6 @@
 /**
- * Finds where replies begin and end in RESP bytes that our own nodes wrote, for joining and taking them apart.
- * It trusts them: bytes that are no whole reply are a broken invariant.
+ * Finds the boundaries of replies in RESP bytes, for joining and splitting them.
+ * The bytes come from our own nodes and are trusted, so an incomplete reply is a bug.
  */
 
 import { assert } from "../base/assert.ts";
@@ -25,7 +25,7 @@ export function headerNumber(buf: Buffer, at: number): number {
   return isNegative ? -value : value;
 }
 
-/** Where the line that begins at `at` ends, behind its CR LF. */
+/** Returns the offset just after the CRLF of the line that begins at `at`. */
 export function lineEnd(buf: Buffer, at: number): number {
   const cr = buf.indexOf(CR, at);
   assert(cr >= 0, "a line ends");
@@ -59,7 +59,10 @@ export function isErrorReply(buf: Buffer): boolean {
 
 const OUTCOME_UNKNOWN = "-ERR outcome unknown";
 
-/** The error to report for the parts of one command. `outcome unknown` comes first, because that part may still be executed. */
+/**
+ * Returns the error to report for a command that was split into parts, if any part failed.
+ * `outcome unknown` takes priority, because that part may still be executed.
+ */
 export function chooseError(replies: readonly Buffer[]): Buffer | undefined {
   const errors = replies.filter(isErrorReply);
   return errors.find((error) => error.toString("latin1", 0, OUTCOME_UNKNOWN.length) === OUTCOME_UNKNOWN) ?? errors[0];

@@ -1,11 +1,11 @@
 /**
  * Writes replies as RESP bytes into a buffer that grows and is reused.
- * One writer serves many sessions: a session takes what was written since its `mark`.
- * RESP3 types fall back to their RESP2 form when `protocol` is 2 (maps and sets to arrays, doubles to bulk strings, …).
+ * One writer serves many sessions: each takes the bytes written since its `mark`.
+ * With `protocol` 2, RESP3 types fall back to their RESP2 form (maps and sets to arrays, doubles to bulk strings, …).
  * Source: the RESP specification, redis.io/docs/latest/develop/reference/protocol-spec.
  *
- * A reply that grows beyond `replyLimit` ends its command there and then, whatever command it is: a few bytes can ask for more
- * than any memory holds (SRANDMEMBER, MGET of one key again and again, EXEC). The same holds for the output limit of its client.
+ * Any command is aborted as soon as its reply exceeds `replyLimit` or its client's output limit.
+ * This is needed because a short command can request more than fits in memory (SRANDMEMBER, MGET with a repeated key, EXEC).
  */
 
 import { OperatingError } from "../base/errors.ts";
@@ -14,9 +14,9 @@ import { lackOfMemory } from "./memory-shortage.ts";
 import { formatShortestDouble } from "./shortest-double.ts";
 
 const INITIAL_BYTES = 64 * 1024;
-/** A writer that is cleared keeps no more room than this: enough for a turn of a thousand connections. */
+/** The largest buffer that `clear` keeps for reuse. It is enough for one turn of a thousand connections. */
 const KEPT_BYTES = 4 * 1024 * 1024;
-/** It never reaches a client: the connection is closed instead, as in Redis. */
+/** This error is never sent. The connection is closed instead, as in Redis. */
 export const OUTPUT_LIMIT_TEXT = "ERR the reply exceeds the hard limit of client-output-buffer-limit";
 const CR = 13;
 const LF = 10;
@@ -30,35 +30,38 @@ export type Protocol = 2 | 3;
 export class ReplyWriter {
   protocol: Protocol = 2;
   /**
-   * The reply is for a table with `redisVersion: "7.4"`. Whoever runs a command sets it from the table, on the node that
-   * executes it. Only replies may depend on it, because a replay does not know it.
+   * Whether the reply is for a table with `redisVersion: "7.4"`. The node that executes a command sets this from the table.
+   * It may affect only replies and never data, because a log replay does not know its value.
    */
   isRedis74 = false;
   /** What was written lies in `buf[0, length)`. */
   buf: Buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   length = 0;
-  /** The hard output limit of the client whose reply is being written. Whoever sets it sets it back. */
+  /** The hard output limit of the client whose reply is being written. A caller that sets it must reset it afterwards. */
   outputLimitBytes = Number.POSITIVE_INFINITY;
-  /** Where the reply began whose size is limited; Infinity while none is. */
+  /** The offset at which the current size-limited reply began. Infinity between replies. */
   #start = 0;
   /** False in a replay, where nothing may be refused for want of memory. */
   readonly isLimited: boolean;
-  /** `checkReplyRoom`, for a command that writes here. It does nothing where replies are not limited. */
+  /** Commands call this to check for memory. It is `checkReplyRoom` if `isLimited`, and otherwise does nothing. */
   readonly checkRoom: (sizeBytes: number) => void;
 
-  /** @param options.isLimited false for replies that nobody reads: what is replayed must end as it did at first. */
+  /**
+   * @param options.isLimited Pass false for a log replay. Its replies are discarded, and a limit must not change a command's
+   * original outcome.
+   */
   constructor(options: { readonly isLimited: boolean } = { isLimited: true }) {
     this.isLimited = options.isLimited;
     this.checkRoom = options.isLimited ? checkReplyRoom : () => {};
   }
 
-  /** A command's reply begins: its size is limited from here to `end`. Gives the position to `rewind` to. */
+  /** Starts a command's reply. The size limits apply until `end` is called. Returns the position for `rewind`. */
   begin(): number {
     this.#start = this.length;
     return this.length;
   }
 
-  /** The reply is whole. What is written now (replies that are there already, of peers) is not refused. */
+  /** Ends a command's reply. Until the next `begin`, no size limit applies, so finished replies from peers can be copied in. */
   end(): void {
     this.#start = Number.POSITIVE_INFINITY;
   }
@@ -68,7 +71,7 @@ export class ReplyWriter {
     return this.length;
   }
 
-  /** Forgets all, and gives back the room that an unusually long reply took. */
+  /** Empties the writer, and drops a buffer that has grown beyond KEPT_BYTES. */
   clear(): void {
     this.length = 0;
     this.isRedis74 = false;
@@ -82,8 +85,8 @@ export class ReplyWriter {
   }
 
   /**
-   * Moves what was written since `from` in front of what was written since `mark` (`mark` ≤ `from`): for the header
-   * of an array whose count is known only when its elements are written.
+   * Moves the bytes from `from` onwards to position `mark` (`mark` ≤ `from`), shifting the bytes in between.
+   * This inserts the header of an array whose count is known only after its elements are written.
    */
   putBefore(mark: number, from: number): void {
     const size = this.length - from;
@@ -110,8 +113,8 @@ export class ReplyWriter {
   }
 
   /**
-   * An error; `text` starts with its code word (`ERR`, `WRONGTYPE`). CR and LF become spaces. One character is one
-   * byte, so that what a client sent is shown as it is; a text that does not fit that is UTF-8.
+   * Writes an error. `text` starts with its code word (`ERR`, `WRONGTYPE`). CR and LF become spaces. The text is encoded as
+   * latin1, so that a client's bytes are echoed unchanged. If it has characters above 255, UTF-8 is used instead.
    */
   error(text: string): void {
     this.#line(45, /[\r\n]/.test(text) ? text.replaceAll(/[\r\n]/g, " ") : text, isByteText(text) ? "latin1" : "utf8");
@@ -130,8 +133,8 @@ export class ReplyWriter {
   }
 
   /**
-   * Opens a bulk string of `sizeBytes` that are then given piece by piece with `raw`, and ended with `bulkEnd`.
-   * Makes room for the `followingBytes` of them that are written before this writer is emptied.
+   * Opens a bulk string of `sizeBytes`. Write its content with `raw`, and then call `bulkEnd`.
+   * It reserves `followingBytes`: the part of the content that will be written before this writer is next cleared.
    */
   bulkBegin(sizeBytes: number, followingBytes = sizeBytes): void {
     this.#header(36, sizeBytes);
@@ -143,8 +146,8 @@ export class ReplyWriter {
   }
 
   /**
-   * Whether what was written lies in memory that `clear` gives away: then it may be kept without a copy.
-   * Asked when all is written.
+   * Whether `clear` will replace the buffer instead of reusing it. If so, callers may keep slices of it without copying.
+   * Check this only after the last write.
    */
   get isGivenAway(): boolean {
     return this.buf.length > KEPT_BYTES;
@@ -160,7 +163,7 @@ export class ReplyWriter {
     this.#crlf();
   }
 
-  /** False, with nothing written, if the text is not ASCII. */
+  /** Writes an ASCII bulk string. For any other text, writes nothing and returns false. */
   #bulkAscii(text: string): boolean {
     let bits = 0;
     for (let i = 0; i < text.length; i++) bits |= text.charCodeAt(i);
@@ -311,7 +314,7 @@ export class ReplyWriter {
     const doubled = Math.min(2 * old.length, this.#start + this.outputLimitBytes);
     this.buf = Buffer.allocUnsafeSlow(isTooLong ? this.length + INITIAL_BYTES : Math.max(needed, doubled));
     old.copy(this.buf, 0, 0, this.length);
-    // At once, and not when garbage is collected: else a large reply takes its room twice.
+    // Free a large old buffer immediately. Until the next garbage collection, the reply would otherwise take twice its memory.
     if (old.length > KEPT_BYTES && old.buffer instanceof ArrayBuffer) old.buffer.transfer(0);
     if (isTooLong) throw refusal;
   }
@@ -327,7 +330,10 @@ function findLackOfRoom(sizeBytes: number): OperatingError | undefined {
   return sizeBytes <= KEPT_BYTES || replyLimit.hasRoom(sizeBytes) ? undefined : lackOfMemory("the reply", sizeBytes);
 }
 
-/** Holds the memory in which a command prepares its result to the limit of a reply. @throws OperatingError `CommandRefused` */
+/**
+ * Checks that a command may use `sizeBytes` to prepare its result. The limits for replies apply.
+ * @throws OperatingError `CommandRefused`
+ */
 export function checkReplyRoom(sizeBytes: number): void {
   const refusal = findLackOfRoom(sizeBytes);
   if (refusal !== undefined) throw refusal;
@@ -342,14 +348,14 @@ export function replyTooLong(): OperatingError {
   return new OperatingError("CommandRefused", text);
 }
 
-/** Whole numbers below this have an exact text of at most 16 digits by JavaScript's rules too. */
+/** JavaScript prints integers below this exactly, in at most 16 digits, just as `%.17g` does. */
 const EXACT_INTEGERS = 2 ** 53;
 /** Multiples of 2^-10 below 2^16 have at most 15 digits, so that the shortest text is the exact one. */
 const EXACT_SCALE = 2 ** 10;
 const EXACT_FRACTIONS = 2 ** 16;
 /** Significant digits that Redis 7.0 prints: C's `%.17g`. */
 const DIGITS = 17;
-/** Digits behind the first one that distinguish a tie from what is only close to one. */
+/** How many decimals are printed to distinguish an exact rounding tie from a near tie. */
 const MANY_DIGITS = 60;
 
 /** A double as Redis 7.0 prints it: C's `%.17g`, or `inf`, `-inf`, `nan`. 0.1 is 0.10000000000000001. */
@@ -372,8 +378,8 @@ export function formatDouble(value: number): string {
 }
 
 /**
- * JavaScript rounds a tie up, C to the even digit. A tie has 18 digits, the last behind as many decimals at most as
- * the number has binary ones, so few numbers can be one.
+ * Corrects `rounded` for an exact tie, which JavaScript rounds up and C rounds to even. A tie has exactly 18 significant digits.
+ * A number has as many decimal places as binary places, so a cheap test of the binary places rules out most values.
  */
 function roundTieToEven(value: number, exponent: number, rounded: string): string {
   const isEven = (rounded.charCodeAt(DIGITS) & 1) === 0;
@@ -383,7 +389,7 @@ function roundTieToEven(value: number, exponent: number, rounded: string): strin
   return isTie ? exact.slice(0, DIGITS + 1) + exact.slice(exact.indexOf("e")) : rounded;
 }
 
-/** Digits with a point behind `wholeDigits` of them, without the zeros at the end. */
+/** Inserts a decimal point after `wholeDigits` digits, and strips the fraction's trailing zeros. */
 function withPoint(digits: string, wholeDigits: number): string {
   let end = digits.length;
   while (end > wholeDigits && digits.charCodeAt(end - 1) === 48) end--;

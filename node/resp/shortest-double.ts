@@ -1,23 +1,23 @@
 /**
- * A double as Redis 7.2 and later print it. Its digits are those of Grisu2 (Loitsch, "Printing Floating-Point Numbers
- * Quickly and Accurately with Integers", 2010) with 64-bit significands. They always read back as the same double, but for
- * about one double in a thousand they are not the shortest or the closest, which JavaScript prints. 1e23 is such a case.
+ * Formats a double as Redis 7.2 and later do. Redis uses Grisu2 with 64-bit significands (Loitsch, "Printing Floating-Point
+ * Numbers Quickly and Accurately with Integers", 2010). The result always parses back to the same double. JavaScript prints the
+ * shortest and closest digits, and Grisu2 differs from that for about one double in a thousand, such as 1e23.
  */
 
 /** Whole numbers up to this size are printed with all their digits. */
 const MAX_PLAIN_INTEGER = 2 ** 62;
 /**
- * With at most three decimals and 15 digits, a number lies further from the ends of its rounding interval than Grisu2 errs,
- * and no other number of that length lies within it. So both agree.
+ * The bounds of a fast path: JavaScript and Grisu2 agree on numbers with at most three decimals and 15 digits. Such a number is
+ * further from the ends of its rounding interval than Grisu2's error. No other number of that length lies in the interval.
  */
 const SAFE_SCALE = 1000;
 const MAX_SAFE_FRACTION = 1e12;
 
-/** The scales are every eighth power of ten from this one on. */
+/** Grisu2 scales by every eighth power of ten, starting at 10^FIRST_POWER. */
 const FIRST_POWER = -348;
 const POWER_STEP = 8;
 const POWER_COUNT = 87;
-/** A scaled significand has between so many bits behind its point. */
+/** The allowed range for the number of fractional bits in a scaled significand. */
 const MIN_POINT_BITS = 32;
 const MAX_POINT_BITS = 60;
 const HIDDEN_BIT = 1n << 52n;
@@ -33,7 +33,7 @@ const bits = new DataView(new ArrayBuffer(8));
 const scales = new Map<number, Binary>();
 const TENS = Array.from({ length: 24 }, (_, power) => 10n ** BigInt(power));
 
-/** 9.9 is `9.9`, 1e-7 is `1e-7`, and 1e30 is `1e+30`. The others are `inf`, `-inf`, `nan` and `-0`. */
+/** Returns texts such as `9.9`, `1e-7` and `1e+30`. The special values are `inf`, `-inf`, `nan` and `-0`. */
 export function formatShortestDouble(value: number): string {
   if (Number.isNaN(value)) return "nan";
   if (value < 0 || Object.is(value, -0)) return `-${formatShortestDouble(-value)}`;
@@ -62,10 +62,13 @@ function layOut({ digits, power }: Decimal): string {
   return `${digits[0]}${fraction}e${exponent < 0 ? "-" : "+"}${Math.abs(exponent)}`;
 }
 
-/** Cuts the upper end of the value's interval to as few digits as stay within it, and then moves towards the value. */
+/**
+ * Returns Grisu2's digits. It truncates the upper end of the value's rounding interval to the fewest digits that stay in the
+ * interval. It then lowers the last digit towards the value.
+ */
 function findDigits(value: number): Decimal {
   const { upper, middle, lower, pointBits, scalePower } = scaleInterval(value);
-  // No result is shorter than JavaScript's, so the search begins at the last of its digits.
+  // JavaScript prints the shortest possible digits, so start the search at that length.
   const [shortest = "", exponent] = value.toExponential().split("e");
   for (let power = Number(exponent) - Math.max(0, shortest.length - 2); ; power--) {
     const place = power + scalePower;
@@ -103,7 +106,10 @@ function scaleInterval(value: number) {
   };
 }
 
-/** Two scales can fit, and they may give other digits. Redis takes the one nearer to this estimate. */
+/**
+ * Returns the power of ten to scale by. Two powers can fit and give different digits, so start from the same estimate as Redis
+ * and take the nearer one.
+ */
 function chooseScale(exponent: number): number {
   const estimate = Math.trunc(-(exponent + POWER_COUNT) * Math.log10(2));
   let power = FIRST_POWER + POWER_STEP * Math.max(0, Math.trunc((estimate - FIRST_POWER) / POWER_STEP));

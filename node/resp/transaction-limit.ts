@@ -1,8 +1,11 @@
-/** How large a transaction may be. It follows from the largest command, and so from the memory limit. */
+/** The size limit of a transaction. It is derived from `commandLimit`, and thus from the node's memory limit. */
 
 import { commandLimit } from "./limits.ts";
 
-/** The most bytes of a transaction, or of a script's writes. Until its commit ends, it takes five times as much memory. */
+/**
+ * Returns the maximum size of a transaction, or of a script's writes.
+ * Until its commit ends, a transaction takes five times its size in memory.
+ */
 export function transactionLimitBytes(commandBytes = commandLimit.bytes): number {
   return Math.floor((4 * commandBytes) / 5);
 }

@@ -1,6 +1,7 @@
 /**
- * How a script makes its call wait. It notes what it needs and throws LONG, which takes its transaction back. The call is
- * then attended (node/calls/scripts): the need is met, and the call is tried again with what has been learnt.
+ * How a script makes its call wait. The script records a ScriptNeed and throws LONG, which rolls back its transaction.
+ * node/calls/scripts then meets the need and retries the call. Such a call is "attended": an Attendance carries results from one
+ * attempt to the next.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -16,24 +17,24 @@ export interface PreparedScript {
   readonly argv: Argv;
   readonly keyCount: number;
   readonly isReadOnly: boolean;
-  /** Compiles or loads it where that is still to be done. Gives its reference, or the error. */
+  /** Compiles or loads the script in the sandbox, if needed. Returns its reference in the sandbox, or an error text. */
   readonly enter: (place: Workplace) => number | string;
 }
 
 export type ScriptNeed =
-  /** Something from other nodes, or a library's functions. It resolves with an error text where that cannot be had. */
+  /** The call waits for other nodes, or for a library to load. The promise resolves to an error text on failure. */
   | { readonly ready: Promise<string | undefined | void> }
-  /** To run in slices. It names the script where one has asked for that, and not an EXEC or a scan. */
+  /** The call must run in time slices. `long` is the script that requested this, or undefined if an EXEC or a scan did. */
   | { readonly long: PreparedScript | undefined };
 
-/** What lasts from one try of an attended call to the next. */
+/** The state that is kept between the attempts of a call that a script has interrupted. */
 export class Attendance {
-  /** Scripts that the other nodes were asked for. */
+  /** The SHA-1s of the scripts that were already requested from the other nodes. */
   readonly searched = new Set<string>();
-  /** What the code of each library has registered, or its error, by its SHA-1 (sliced-loads.ts). */
+  /** The result of each library load, by the library's SHA-1: the registered functions, or an error text (sliced-loads.ts). */
   readonly loads = new Map<string, RegisteredFunctions | string>();
-  /** The call runs in slices, so each of its scripts is handed over to be run that way. */
+  /** Whether the call runs in time slices. If so, every script in it runs in slices too. */
   isSliced = false;
-  /** The reply waits for these. */
+  /** Pending notifications to other nodes about changed functions. The call's reply waits for them. */
   readonly announcements: Promise<unknown>[] = [];
 }

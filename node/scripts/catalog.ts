@@ -1,6 +1,6 @@
 /**
- * The libraries of a table and their functions, as an immutable value, and a library as it is stored
- * (docs/formats/functions.md). What a library registers is stored with its code, so listing needs no interpreter.
+ * A Catalog is an immutable set of a table's libraries and their functions. This file also encodes a library for storage
+ * (docs/formats/functions.md). The list of functions is stored with the code, so FUNCTION LIST needs no interpreter.
  *
  *   u8 1 · bytes code · varint count × (bytes name · u8 flags · bytes description)
  *
@@ -16,10 +16,10 @@ import { refusal } from "./limits.ts";
 const FORMAT = 1;
 const HAS_DESCRIPTION = 0x80;
 
-/** All texts have one character for each byte. */
+/** A function library. All strings are latin1: one character per byte. */
 export interface Library {
   readonly name: string;
-  /** With its first line. */
+  /** The source code, including the `#!lua` line. */
   readonly code: string;
   /** The SHA-1 of the code. */
   readonly sha: string;
@@ -38,7 +38,7 @@ export function createLibrary(name: string, code: string, functions: Iterable<Fu
 export class Catalog {
   /** In the order of their names. */
   readonly libraries: ReadonlyMap<string, Library>;
-  /** Follows from the code of all libraries, so equal versions mean equal catalogs on any node. Empty without libraries. */
+  /** A hash of the code of all libraries, so equal versions mean equal catalogs on any node. It is "" if there are no libraries. */
   readonly version: string;
   readonly #functions = new Map<string, CatalogFunction>();
 
@@ -55,7 +55,7 @@ export class Catalog {
     return this.#functions.size;
   }
 
-  /** Names of functions are found in any case. */
+  /** Looks up a function by name, ignoring case. */
   find(name: string): CatalogFunction | undefined {
     return this.#functions.get(name) ?? this.#functions.get(name.toLowerCase());
   }
@@ -64,7 +64,10 @@ export class Catalog {
     return new Catalog(this.libraries.values().filter(({ name }) => !names.has(name)));
   }
 
-  /** With more libraries, which replace those of the same names. The error where two have a function of one name. */
+  /**
+   * Returns a catalog with these libraries added, replacing any of the same name.
+   * Returns an error text if another library already has one of their function names.
+   */
   with(added: readonly Library[]): Catalog | string {
     const others = this.without(new Set(added.map(({ name }) => name)));
     const taken = added.flatMap(({ functions }) => functions).find(({ name }) => others.find(name) !== undefined);

@@ -1,6 +1,6 @@
 /**
- * EVAL and EVALSHA. A script that is new to this node is sent to all living nodes before it runs, and one that this node
- * lacks is asked of them. So EVALSHA finds a script wherever it runs, as long as one node that had it lives.
+ * EVAL and EVALSHA. A script that is new to this node is sent to all live nodes before it runs. If EVALSHA misses the local
+ * cache, the node asks the others for the script. EVALSHA therefore works on any node, as long as one live node has the script.
  */
 
 import { ERRORS } from "../resp/error-texts.ts";
@@ -13,10 +13,10 @@ const SHA_LENGTH = 40;
 const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 const COMPILE_TIMEOUT = "ERR Error compiling script (new function): it takes too long";
 
-/** The other nodes. No promise rejects. */
+/** Exchanges scripts with the other nodes. The promises never reject. */
 export interface ScriptSharing {
   readonly hasPeers: boolean;
-  /** Resolves when all living nodes have the script, or have had a moment to take it. */
+  /** Sends a script to all live nodes. Resolves once they have it, or after a short timeout. */
   share(table: number, script: Script): Promise<unknown>;
   /** Resolves when the script is in this node's cache, if any living node has it. */
   search(table: number, sha: string): Promise<void>;
@@ -32,7 +32,7 @@ export class EvalCommands {
     this.#peers = peers;
   }
 
-  /** Makes the program of one of the four commands. */
+  /** Returns the implementation of EVAL, EVALSHA, EVAL_RO or EVALSHA_RO. */
   program({ isBySha, isReadOnly }: { isBySha: boolean; isReadOnly: boolean }) {
     return asProgram((run, argv, reply) => {
       const keyCount = isBySha && argv.lengthOf(1) !== SHA_LENGTH ? NO_SCRIPT : readKeyCount(argv, ERRORS.notInteger);
@@ -52,7 +52,7 @@ export class EvalCommands {
     });
   }
 
-  /** Compiles a script, keeps it, and begins to share it. Gives the error where it is none. */
+  /** Compiles and caches a script, and starts sending it to the other nodes. Returns an error text if the script is invalid. */
   add(table: number, body: string, isLoaded: boolean): Script | string {
     const created = createScript(body, isLoaded);
     if (typeof created === "string") return created;
@@ -69,7 +69,7 @@ export class EvalCommands {
     return script;
   }
 
-  /** Forgets this node's scripts of a table, and what they have changed in their sandbox. */
+  /** Drops this node's cached scripts of a table, and their sandbox with any state that they left in it. */
   flush(table: number): void {
     this.cache.flush(table);
     this.#runner.sandboxes.drop(table, "eval");
@@ -80,7 +80,7 @@ export class EvalCommands {
     if (script !== undefined) return script;
     const searched = this.#runner.attendance?.searched;
     if (!this.#peers.hasPeers || searched?.has(sha)) return NO_SCRIPT;
-    // A call that is not attended yet comes back here once it is.
+    // The first attempt has no Attendance to record the search in. It only interrupts the call, and the retry does the search.
     searched?.add(sha);
     return this.#runner.interrupt({ ready: searched ? this.#peers.search(table, sha) : Promise.resolve() });
   }

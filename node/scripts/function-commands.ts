@@ -23,19 +23,22 @@ import type { ScriptRunner } from "./script-runner.ts";
 import { readLibraryName } from "./shebang.ts";
 import { LOAD_TIMEOUT, type SlicedLoads } from "./sliced-loads.ts";
 
-/** A library that was accepted once must load on a slower or busier node, too. */
+/**
+ * The time limit for loading a stored library. It exceeds LOAD_MS, because an accepted library must also load on a slower or
+ * busier node.
+ */
 const RELOAD_MS = 2 * LOAD_MS;
 /** FUNCTION runs in slot 0, which a transaction of another slot cannot reach. */
 const NOT_IN_REACH = ERRORS.crossSlot;
 
-/** The other nodes. */
+/** Notifies the other nodes of changes to a table's functions. */
 export interface FunctionSharing {
   readonly hasPeers: boolean;
-  /** Resolves when no living node has a copy of the table's catalog any more. It never rejects. */
+  /** Makes all live nodes drop their cached copy of the table's catalog, and resolves once they have. It never rejects. */
   announceFunctions(table: number): Promise<unknown>;
 }
 
-/** What a subcommand makes of the catalog, or its error. */
+/** A FUNCTION subcommand that changes libraries. Returns the old and the new catalog, or an error text. */
 type Change = (
   run: CommandRunner,
   argv: Argv,
@@ -152,7 +155,7 @@ export class FunctionCommands {
   #changing(change: Change) {
     return asProgram((run, argv, reply) => {
       const { attendance, sandboxes } = this.#runner;
-      // Only the reply of an attended call can wait for the other nodes.
+      // Restart the call with an Attendance, which its reply needs in order to wait for the other nodes.
       if (this.#peers.hasPeers && attendance === undefined) this.#runner.interrupt({ ready: Promise.resolve() });
       const changed = change(run, argv);
       if (typeof changed === "string") return changed;
@@ -179,7 +182,10 @@ export class FunctionCommands {
     );
   }
 
-  /** @param loading.taken has the names that the library must not have. */
+  /**
+   * Runs a library's code to find its functions. Returns an error text if that fails, or if `taken` has a library of the same
+   * name.
+   */
   #loadLibrary(
     code: string,
     { table, taken, world }: { table: number; taken: Catalog; world: ScriptWorld },
@@ -212,7 +218,8 @@ export class FunctionCommands {
 
   #readAnywhere(run: CommandRunner): Catalog {
     const catalog = this.store.read(run) ?? this.#copies.find(run.table, this.#runner.attendance !== undefined);
-    // The leader of slot 0 may be this node, which must not be asked while a transaction is open.
+    // Defer the fetch until this transaction has ended. The leader of slot 0 may be this node, which must not be asked during a
+    // transaction.
     return (
       catalog ??
       this.#runner.interrupt({ ready: Promise.resolve(run.table).then((table) => this.#copies.refresh(table)) })
@@ -220,7 +227,7 @@ export class FunctionCommands {
   }
 }
 
-/** The library without its functions, or the error. */
+/** Validates a library's size and name without running it. Returns a Library with no functions yet, or an error text. */
 function readLibrary(code: string, taken: Catalog): Library | string {
   if (code.length > MAX_SOURCE_BYTES) return `ERR Library is longer than ${MAX_SOURCE_BYTES} bytes`;
   const header = readLibraryName(code);

@@ -1,6 +1,7 @@
 /**
- * The catalogs of tables as a node knows them that cannot read slot 0 itself. A change of functions is answered only after all
- * living nodes have dropped their copies. A node that was not reached has an old one for at most MAX_AGE_MS.
+ * Caches the function catalogs of tables, for calls that cannot read slot 0, where the catalog is stored. A change of functions
+ * is acknowledged only after all live nodes have dropped their copies.
+ * An unreachable node uses its stale copy for at most MAX_AGE_MS.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -11,7 +12,7 @@ const MAX_AGE_MS = 5_000;
 interface Copy {
   catalog: Catalog | undefined;
   readonly askedMs: number;
-  /** Resolves with the error, if there is one. */
+  /** Resolves when the fetch ends: to undefined on success, or to an error text. */
   readonly fetched: Promise<string | undefined>;
 }
 
@@ -25,13 +26,16 @@ export class FunctionCopies {
     this.#fetch = fetch;
   }
 
-  /** @param takesOld for a call that has already waited for this copy. */
+  /** @param takesOld Whether to accept a copy older than MAX_AGE_MS. Set for a call that has already waited for this copy. */
   find(table: number, takesOld = false): Catalog | undefined {
     const copy = this.#copies.get(table);
     return copy && (takesOld || this.#clock.monotonicMs() - copy.askedMs < MAX_AGE_MS) ? copy.catalog : undefined;
   }
 
-  /** Asks the leader of slot 0, unless that is under way. `find` may still give nothing afterwards. */
+  /**
+   * Fetches the catalog from the leader of slot 0, unless a fetch is in flight.
+   * `find` can still return undefined afterwards, if the copy was dropped meanwhile.
+   */
   refresh(table: number): Promise<string | undefined> {
     const asked = this.#copies.get(table);
     if (asked !== undefined && asked.catalog === undefined) return asked.fetched;
@@ -45,7 +49,10 @@ export class FunctionCopies {
     return fetched;
   }
 
-  /** Also what is being fetched is not kept, since it may have been read before the change. */
+  /**
+   * Drops the copies of tables that fail `isKept`. Their fetches in flight are discarded too, because they may return an outdated
+   * catalog.
+   */
   keepTables(isKept: (table: number) => boolean): void {
     for (const table of this.#copies.keys()) if (!isKept(table)) this.#copies.delete(table);
   }

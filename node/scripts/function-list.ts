@@ -1,4 +1,4 @@
-/** FUNCTION LIST and FUNCTION DUMP: a catalog as replies, and back from them. */
+/** Writes and parses the replies of FUNCTION LIST and FUNCTION DUMP. */
 
 import type { Argv } from "../base/argv.ts";
 import { RDB_FOOTER_BYTES, RdbWriter, readRdbVersion } from "../base/bytes/rdb-payload.ts";
@@ -57,7 +57,7 @@ function writeLibrary({ name, functions, code }: Library, hasCode: boolean, repl
 type ListedFunction = [string, name: string, string, description: string | undefined, string, flags: ScriptFlag[]];
 type ListedLibrary = [string, name: string, string, string, string, functions: ListedFunction[], string, code: string];
 
-/** The catalog in a reply of RESP2 to FUNCTION LIST WITHCODE. */
+/** Parses a RESP2 reply of FUNCTION LIST WITHCODE into a catalog. */
 export function readFunctionList(reply: Buffer): Catalog {
   const libraries = (readReplyValue(reply) as ListedLibrary[]).map(([, library, , , , functions, , code]) => {
     const infos = functions.map(([, name, , description, , flags]) => ({ name, description, flags }));
@@ -77,7 +77,7 @@ export function dumpFunctions({ libraries }: Catalog): Buffer {
   return writer.finish(RDB_VERSION);
 }
 
-/** The code of the libraries in a payload, or the error. */
+/** Returns the code of each library in a FUNCTION DUMP payload, or an error text. */
 export function readFunctionDump(payload: Buffer): string[] | string {
   const version = readRdbVersion(payload, 0, payload.length);
   if (version === undefined || !isKnownRdbVersion(version)) return ERRORS.badDump;

@@ -1,6 +1,7 @@
 /**
- * A table's libraries as its data: two keys of slot 0 in the internal database, read and written by ordinary commands, so they
- * are logged, replicated and moved like all data. One key has the catalog's version, and only that is read for each FCALL.
+ * Stores a table's libraries in two keys of its internal database, in slot 0. Ordinary commands read and write these keys, so
+ * they are logged, replicated and moved like all data. One key holds the libraries.
+ * The other holds the catalog's version, and is the only key that every FCALL reads.
  */
 
 import { Argv } from "../base/argv.ts";
@@ -14,7 +15,10 @@ import { Catalog, decodeLibrary, EMPTY_CATALOG, encodeLibrary } from "./catalog.
 import { refusal } from "./limits.ts";
 import { type ReplyValue, readReplyValue } from "./reply-values.ts";
 
-/** This tag is of Redis's slot 0, and so of slot 0 in every table that hashes. A Range table has the whole internal database there. */
+/**
+ * The hash tag `{06S}` maps to Redis slot 0, and thus to slot 0 of any hashed table.
+ * A Range table keeps its whole internal database in slot 0.
+ */
 export const LIBRARIES = "{06S}libraries";
 const VERSION = "{06S}libraries:version";
 const OUT_OF_REACH: unique symbol = Symbol("out of reach");
@@ -22,7 +26,7 @@ const READ_VERSION = internal("get", VERSION);
 
 export class FunctionStore {
   readonly #registry = new CommandRegistry<never>(dataCommands);
-  /** What was read or written last, by table. It counts only while the stored version is its own. */
+  /** The catalog last read or written, by table. An entry is valid only while its version equals the stored version. */
   readonly #known = new Map<number, Catalog>();
   #reply: ReplyWriter | undefined;
 
@@ -35,7 +39,7 @@ export class FunctionStore {
     return this.#known.get(table);
   }
 
-  /** Undefined where the transaction cannot have slot 0. */
+  /** Returns the table's catalog, or undefined if the transaction cannot access slot 0. */
   read(run: CommandRunner): Catalog | undefined {
     const version = this.#call(run, READ_VERSION);
     if (version === OUT_OF_REACH) return undefined;
@@ -50,7 +54,10 @@ export class FunctionStore {
     return catalog;
   }
 
-  /** Stores what differs. From the empty catalog it stores all, whatever was there. False: it cannot have slot 0. */
+  /**
+   * Stores the differences between `before` and `after`. If `before` is EMPTY_CATALOG, it replaces all stored libraries.
+   * Returns false if the transaction cannot access slot 0.
+   */
   write(run: CommandRunner, before: Catalog, after: Catalog): boolean {
     const version = after.version === "" ? internal("del", VERSION) : internal("set", VERSION, after.version);
     if (this.#call(run, version) === OUT_OF_REACH) return false;

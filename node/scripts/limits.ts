@@ -1,4 +1,4 @@
-/** What scripts may take of a node. All of it is in docs/reference/limits.md. */
+/** The time and memory limits of scripts. docs/reference/limits.md documents them. */
 
 import { getHeapStatistics } from "node:v8";
 import { OperatingError } from "../base/errors.ts";
@@ -8,24 +8,27 @@ import { transactionLimitBytes } from "../resp/transaction-limit.ts";
 
 const MIB = 1024 * 1024;
 
-/** A script that takes longer is begun again, in slices between the turns of others. */
+/** A script that runs longer than this is restarted in time slices, so that other commands can run in between. */
 export const SHORT_RUN_MS = 30;
 /** Redis's limit for the code that registers a library's functions. It holds for compiling, too. */
 export const LOAD_MS = 500;
-/** The limit for one script or library. It is sent to every node. */
+/** The size limit for the source of one script or library, which is sent to every node. */
 export const MAX_SOURCE_BYTES = 4 * MIB;
 /** The limit for all libraries of a table, as they are stored. */
 export const MAX_LIBRARY_BYTES = 8 * MIB;
 export const MAX_SANDBOXES = 64;
-/** Every node has room for so much, and measuring memory costs more than a small script. */
+/** Scripts below this size skip the check for free memory. Every node has that much, and the check costs more than a small script. */
 const UNMEASURED_BYTES = 4 * MIB;
 const UNMEASURED_STEP_BYTES = MIB / 4;
-/** What a write takes of V8's heap until the commit, and of the log or the cache beside its arguments afterwards. */
+/**
+ * The overheads of one write. WRITE_OBJECT_BYTES is its use of V8's heap until the commit.
+ * COMMITTED_OVERHEAD_BYTES is its size in the log or the cache, excluding its arguments.
+ */
 const WRITE_OBJECT_BYTES = 768;
 const COMMITTED_OVERHEAD_BYTES = 48;
 const HEAP_LIMIT_BYTES = getHeapStatistics().heap_size_limit;
 
-/** The texts of all tables' scripts. */
+/** Returns the size limit of the script cache, for all tables together. */
 export function cacheLimitBytes(): number {
   return Math.min(64 * MIB, commandLimit.bytes);
 }
@@ -35,7 +38,7 @@ function scriptLimitBytes(): number {
   return Math.min(512 * MIB, 2 * replyLimit.bytes);
 }
 
-/** What all sandboxes together keep between scripts. */
+/** Returns the limit on the memory that all sandboxes together retain between script runs. */
 export function keptLimitBytes(): number {
   return Math.min(512 * MIB, replyLimit.bytes) / 4;
 }
@@ -46,7 +49,7 @@ export class KeptWrites {
   #argumentBytes = 0;
   #measuredAtBytes = UNMEASURED_BYTES;
 
-  /** @throws a refusal where the node has no memory for one more. */
+  /** Counts one write or message. @throws OperatingError `CommandRefused` if the node has no memory for it. */
   add(argumentBytes: number): void {
     this.#argumentBytes += argumentBytes;
     const objectBytes = ++this.#count * WRITE_OBJECT_BYTES;
@@ -66,7 +69,7 @@ export class KeptWrites {
   }
 }
 
-/** Ends the whole transaction with an error reply, as a reply that is too long does. Nothing of it is kept. */
+/** Returns an error that, when thrown, rolls back the whole transaction and replies with `text`. */
 export function refusal(text: string): OperatingError {
   return new OperatingError("CommandRefused", text);
 }

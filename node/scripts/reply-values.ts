@@ -1,4 +1,4 @@
-/** Replies of RESP2 that this cluster's own nodes wrote, as values. */
+/** Parses RESP2 replies from this cluster's own nodes into JavaScript values. */
 
 import { headerNumber, lineEnd } from "../resp/reply-scan.ts";
 

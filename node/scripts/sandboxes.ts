@@ -1,6 +1,6 @@
 /**
- * The sandboxes of a node: for each table one for scripts and one for functions, made when they are first needed. What is
- * compiled in them can always be made again, so any of them may be dropped between two scripts.
+ * A node's Lua sandboxes. Each table gets one for scripts and one for functions, created on first use.
+ * Their contents can always be recompiled, so any sandbox may be dropped between two script runs.
  */
 
 import { type Clock, cpuMsOf } from "../base/clock.ts";
@@ -20,11 +20,11 @@ const IDLE_MS = 60_000;
 export class Workplace {
   readonly sandbox: Sandbox;
   readonly scripts = new WeakMap<Script, number>();
-  /** By the SHA-1 of their code. */
+  /** The functions of each loaded library, by the SHA-1 of the library's code. */
   readonly libraries = new Map<string, RegisteredFunctions>();
-  /** Whose libraries it keeps. */
+  /** The catalog last passed to `keepOnly`. Undefined if a library was loaded since. */
   catalog: Catalog | undefined;
-  /** Monotonic. */
+  /** The time of the last use, on the monotonic clock. */
   lastUsedMs = 0;
   countedBytes = 0;
 
@@ -32,7 +32,7 @@ export class Workplace {
     this.sandbox = new Sandbox(kind);
   }
 
-  /** The script's reference, or the error. */
+  /** Compiles a script unless it is already compiled. Returns its reference in the sandbox, or an error text. */
   compile(script: Script, world: () => ScriptWorld): number | string {
     const known = this.scripts.get(script);
     if (known !== undefined) return known;
@@ -47,7 +47,7 @@ export class Workplace {
     return this.#keep(sha, this.sandbox.load(withoutShebang(code), world));
   }
 
-  /** As `load`, for a world that may pause the code. */
+  /** Like `load`, but `world` may pause the library's code. */
   async loadPausable({ code, sha }: Library, world: ScriptWorld): Promise<RegisteredFunctions | string> {
     return this.#keep(sha, await this.sandbox.loadPausable(withoutShebang(code), world));
   }
@@ -76,7 +76,7 @@ export class Workplace {
 }
 
 export class Sandboxes {
-  /** Whether a table's scripts see Redis 7.4. Set by who knows the tables. */
+  /** Whether a table's scripts see Redis 7.4. The component that knows the tables replaces this default. */
   isRedis74: (table: number) => boolean = () => false;
   readonly #places = { eval: new Map<number, Workplace>(), function: new Map<number, Workplace>() };
   readonly #clock: Clock;
@@ -89,7 +89,7 @@ export class Sandboxes {
     return this.#places[kind].values().reduce((sum, { sandbox }) => sum + sandbox.usedBytes, 0);
   }
 
-  /** Works in the table's sandbox. @throws what `work` throws, and a refusal where the interpreter has failed. */
+  /** Runs `work` in the table's sandbox. @throws any error of `work`, or a refusal if the interpreter has failed. */
   use<Result>(table: number, kind: ScriptKind, work: (place: Workplace) => Result): Result {
     const place = this.#places[kind].get(table) ?? this.#add(table, kind, new Workplace(kind));
     place.lastUsedMs = this.#clock.monotonicMs();
@@ -104,7 +104,7 @@ export class Sandboxes {
     }
   }
 
-  /** As `use`, for work that takes many turns. Whoever needs the table's sandbox meanwhile gets another. */
+  /** Like `use`, for work that spans many turns. Other callers get a new sandbox for the table in the meantime. */
   async borrow(table: number, kind: ScriptKind, work: (place: Workplace) => Promise<void>): Promise<void> {
     const place = this.#places[kind].get(table) ?? new Workplace(kind);
     this.drop(table, kind);
@@ -134,7 +134,10 @@ export class Sandboxes {
     return place;
   }
 
-  /** Keeps the smallest of the sandboxes in use, so that one table's large script does not push out those of the others. */
+  /**
+   * Drops sandboxes to meet the limits on count and memory. For memory, idle sandboxes go first and then the largest, so that one
+   * table's large script does not evict other tables' sandboxes.
+   */
   #trim(grown: Workplace): void {
     grown.countedBytes = grown.sandbox.grownBytes;
     const all = Object.values(this.#places).flatMap((places) =>
@@ -152,9 +155,9 @@ export class Sandboxes {
   }
 }
 
-/** The world of code that is compiled or loaded: it calls nothing, and is not paused. */
+/** Returns the environment for compiling a script or loading a library. The code cannot call commands, and is never paused. */
 export function loadingWorld(clock: Clock, log: ScriptWorld["log"], limit: { ms: number; text: string }): ScriptWorld {
-  // The CPU time runs from the first question on, so that making the sandbox does not count.
+  // The CPU time limit starts at the first call of `wantsPause`, so that creating the sandbox does not count.
   let deadlineMs: number | undefined;
   return {
     wantsPause: () => {
@@ -171,7 +174,10 @@ export function loadingWorld(clock: Clock, log: ScriptWorld["log"], limit: { ms:
   };
 }
 
-/** A trap of WebAssembly, or a stack that has overflowed, is the script's fault and not the node's. */
+/**
+ * Converts a WebAssembly trap or a stack overflow into an error reply, because these are faults of the script and not of the
+ * node.
+ */
 function explainTrap(thrown: unknown): unknown {
   const isTrap = thrown instanceof RangeError || thrown instanceof webAssembly.RuntimeError;
   return isTrap ? refusal(`ERR Script has failed in the interpreter (${thrown.message}), and was rolled back`) : thrown;

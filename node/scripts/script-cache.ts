@@ -1,6 +1,6 @@
 /**
- * The texts of the scripts that this node knows, by table. Where they take too much memory, the table that has most gives some
- * up: those that only EVAL has sent before those of SCRIPT LOAD, and among them the one that has gone unused longest.
+ * This node's cache of script sources, by table. When it is full, the table that uses the most memory evicts scripts.
+ * Scripts that came only through EVAL go before those from SCRIPT LOAD. Within each group, eviction approximates LRU.
  */
 
 import { hash } from "node:crypto";
@@ -8,24 +8,24 @@ import type { ScriptFlag } from "../lua/script-flags.ts";
 import { cacheLimitBytes, MAX_SOURCE_BYTES } from "./limits.ts";
 import { readScriptFlags } from "./shebang.ts";
 
-/** Counted for each script beside its text. */
+/** The overhead counted for each script, in addition to its source. */
 const SCRIPT_BYTES = 512;
 
 export interface Script {
   readonly sha: string;
-  /** One character for each byte. */
+  /** The source, as a latin1 string. */
   readonly body: string;
   /** Undefined without a shebang. */
   readonly flags: readonly ScriptFlag[] | undefined;
-  /** It came by SCRIPT LOAD. */
+  /** Whether the script was added by SCRIPT LOAD. */
   isLoaded: boolean;
-  /** Since eviction has last passed it. */
+  /** Whether the script has run since eviction last considered it. If so, eviction skips it once. */
   isUsed: boolean;
-  /** Resolves when the other nodes have it; undefined once they do. */
+  /** Pending while the script is being sent to the other nodes. Undefined afterwards. */
   sharing: Promise<void> | undefined;
 }
 
-/** A script that is in no cache yet, or the error of its first line. */
+/** Creates a Script without caching it. Returns an error text if the source is too long or its shebang is invalid. */
 export function createScript(body: string, isLoaded: boolean): Script | string {
   if (body.length > MAX_SOURCE_BYTES) return `ERR Script is longer than ${MAX_SOURCE_BYTES} bytes`;
   const flags = readScriptFlags(body);
@@ -36,7 +36,7 @@ export function createScript(body: string, isLoaded: boolean): Script | string {
 class TableScripts {
   readonly bySha = new Map<string, Script>();
   readonly byBody = new Map<string, Script>();
-  /** In the order of eviction. */
+  /** The scripts from EVAL (`sent`) and from SCRIPT LOAD (`loaded`), each in eviction order. */
   readonly sent = new Set<Script>();
   readonly loaded = new Set<Script>();
   sizeBytes = 0;
@@ -60,7 +60,7 @@ export class ScriptCache {
     return this.#tables.get(table)?.byBody.get(body);
   }
 
-  /** Gives the script that is kept, which is an earlier one if that has the same text. */
+  /** Caches a script and returns the cached entry. If the same source is already cached, that entry is returned. */
   add(table: number, script: Script): Script {
     const scripts = this.#obtain(table);
     const known = scripts.bySha.get(script.sha);

@@ -1,4 +1,4 @@
-/** What is checked before a script or a function runs. Errors are given as the texts of replies. */
+/** The checks before a script or function runs. Errors are returned as reply texts. */
 
 import type { Argv } from "../base/argv.ts";
 import { readClampedInteger } from "../commands/argument-reader.ts";
@@ -7,7 +7,7 @@ import type { ScriptFlag } from "../lua/script-flags.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 
-/** The program of a command, from what writes its reply or gives its error. */
+/** Wraps `attempt` as a command's program. `attempt` either writes the reply, or returns an error text that the wrapper writes. */
 export function asProgram(attempt: (run: CommandRunner, argv: Argv, reply: ReplyWriter) => string | undefined) {
   return (run: CommandRunner, argv: Argv, reply: ReplyWriter): void => {
     const error = attempt(run, argv, reply);
@@ -22,7 +22,10 @@ export function readKeyCount(argv: Argv, notNumber: string): number | string {
   return count < 0 ? "ERR Number of keys can't be negative" : count;
 }
 
-/** Whether the script runs read-only, or why it cannot run. @param isAskedReadOnly it was called by a command with `_RO`. */
+/**
+ * Returns whether the script runs read-only, or an error text if it cannot run.
+ * @param isAskedReadOnly Whether the command is an `_RO` variant.
+ */
 export function checkFlags(
   run: CommandRunner,
   flags: readonly ScriptFlag[] | undefined,

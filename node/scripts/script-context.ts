@@ -1,4 +1,4 @@
-/** One run of a script, as its sandbox sees the node: which commands it may call, in which database, and what it has done. */
+/** The context of one script run. It checks and executes the script's commands, and tracks its selected database and its writes. */
 
 import type { Argv, ScriptCaller } from "../base/argv.ts";
 import { readClampedInteger } from "../commands/argument-reader.ts";
@@ -20,25 +20,25 @@ import { KeptWrites, requireScriptMemory } from "./limits.ts";
 
 export const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
-/** Denials of one run that reach ACL LOG. A script may catch any number of them. */
+/** How many denials of one script run are added to ACL LOG. A script can catch them, and so cause any number. */
 const MAX_LOGGED_DENIALS = 16;
 
-/** What a command of the connection or the node sees of the script that calls it. */
+/** The calling script, as a session command sees it. */
 export interface CallingScript {
   readonly table: number;
-  /** Undefined unless a user of the table runs it. */
+  /** The ACL user that runs the script. Undefined for a table's own login and for the administrator. */
   readonly caller: ScriptCaller | undefined;
-  /** Calls `effect` if the script's transaction is kept. It keeps `sizeBytes` until then. */
+  /** Calls `effect` if the script's transaction commits. `sizeBytes` is the memory that the effect holds until then. */
   afterCommit(effect: () => void, sizeBytes: number): void;
-  /** Runs a data command in the script's transaction. Whatever it throws must be thrown on. */
+  /** Runs a data command in the script's transaction. Callers must rethrow anything that it throws. */
   callData(argv: Argv, reply: ReplyWriter): void;
 }
 
-/** A command that is not about data, as scripts call it. */
+/** A session command that scripts may call. */
 export interface NodeCommand {
-  /** Others see what it does, so a read-only script may not call it. */
+  /** Whether the command has side effects, as PUBLISH does. A read-only script may not call it. */
   readonly hasEffect?: boolean;
-  /** As that of a SessionCommand. The script pauses for a reply that comes later. */
+  /** Like `SessionCommand.execute`. If it returns a promise, the script pauses until the reply is ready. */
   readonly execute: (script: CallingScript, argv: Argv, reply: ReplyWriter) => void | Promise<LaterReply>;
 }
 
@@ -53,23 +53,23 @@ export interface ScriptDenial {
 export interface CommandDirectory {
   /** The command, or the error that a client would get. */
   resolve(argv: Argv): Command<never> | string;
-  /** By name. Scripts may call no other command of the connection or the node, but for SELECT. */
+  /** The session commands that scripts may call, by name. The only other one allowed is SELECT. */
   readonly nodeCommands: ReadonlyMap<string, NodeCommand>;
-  /** Is notified once the transaction of the script has ended, because a script may begin several times. */
+  /** Reports an ACL denial. It is called only after the script's transaction, because a script may be restarted several times. */
   readonly onDenial?: (table: number, denial: ScriptDenial) => void;
 }
 
-/** Says when a script has run long enough. */
+/** Decides when a running script must pause. */
 export interface Pacer extends Pick<ScriptWorld, "wantsPause" | "notePauseIsLate" | "pause"> {
-  /** The script must pause now. Where this run cannot, it throws, and the script begins again in slices. */
+  /** Called when the script must pause now. If this run cannot pause, it throws, and the script is restarted in time slices. */
   requirePause?(): void;
 }
 
-/** Follows one run of a script. */
+/** Observes one script run, for tracking and MONITOR. */
 export interface ScriptWatch {
-  /** The command was executed. Its arguments are valid during this call only. */
+  /** Called after each executed command. `argv` is valid only during the call. */
   onCommand(command: Command<never>, argv: Argv): void;
-  /** The transaction of a run that has executed commands was kept. */
+  /** Called when the script's transaction commits, if the script executed any command. */
   onCommit(): void;
 }
 
@@ -146,7 +146,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     if (error !== undefined) reply.error(error);
   }
 
-  /** The script was killed: what it has published is not sent when the EXEC around it commits. */
+  /** Discards the messages that a killed script has published, even if the surrounding EXEC commits. */
   dropEffects(): void {
     this.#hasEffects = false;
   }
@@ -173,7 +173,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     return permit(this.#user, command, argv) === undefined;
   }
 
-  /** Writes the error where the rules of the script's user deny the command. */
+  /** Returns whether the user's ACL rules deny the command. If so, it also writes the error reply. */
   #denies(command: Command<never>, argv: Argv, reply: ReplyWriter): boolean {
     const caller = this.caller as ScriptCaller;
     const denial = permit(this.#user as Caller, command, argv);
@@ -224,7 +224,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     throw UNFINISHED;
   }
 
-  /** Only numbers: a script stays in its table. */
+  /** SELECT in a script. It accepts only database numbers, because a script cannot leave its table. */
   #select(argv: Argv, reply: ReplyWriter): string | undefined {
     const database = readClampedInteger(argv, 1);
     if (database === undefined) return ERRORS.notInteger;

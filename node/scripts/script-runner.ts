@@ -1,4 +1,4 @@
-/** Runs scripts and functions that are ready to run: within one transaction, or over many turns where that is not enough. */
+/** Runs prepared scripts and functions, either in one uninterrupted transaction or in time slices over many turns. */
 
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
@@ -16,25 +16,31 @@ import { loadingWorld, Sandboxes } from "./sandboxes.ts";
 import { type CommandDirectory, type Pacer, ScriptContext, type ScriptWatch } from "./script-context.ts";
 
 const LOG_METHODS = { debug: "debug", verbose: "debug", notice: "info", warning: "warn" } as const;
-/** Lines of `redis.log` beyond a table's share of these are dropped. */
+/** The rate limit of `redis.log` for all tables together. Lines beyond a table's share are dropped. */
 const MAX_LOG_LINES_A_SECOND = 100;
 /** Makes the seeds of the scripts of one transaction differ. */
 const SEED_STEP = 0x9e3779b9;
-/** While tables compete, a script that pauses no more often than this would also have ended in one piece. */
+/**
+ * A sliced run with at most this many pauses counts as quick. It could have finished without slicing, even while tables compete
+ * for the thread.
+ */
 const QUICK_PAUSES = 3;
 const MAX_SLOW_SCRIPTS = 1024;
 
 export class ScriptRunner {
   readonly sandboxes: Sandboxes;
-  /** Present while an attended call is being tried again. */
+  /** The state of the interrupted call that is being retried. Undefined during a first attempt. */
   attendance: Attendance | undefined;
-  /** The client server adds its commands. */
+  /** The commands that scripts may call. ClientServer replaces it with a directory that includes session commands. */
   directory: CommandDirectory;
-  /** Says whether tracking or MONITOR follow a script. `origin` is whose call it is, where that is not the running one. */
+  /**
+   * Returns an observer if tracking or MONITOR needs a script's commands. `origin` identifies the script's client.
+   * If undefined, the origin of the currently running call is used.
+   */
   watch: ((table: number, script: PreparedScript, origin: object | undefined) => ScriptWatch | undefined) | undefined;
-  /** Shortens a script's time in one piece while other tables want the thread. */
+  /** Returns how long a script may run without a pause while other tables compete for the thread. */
   stepLimitMs = (): number => Number.POSITIVE_INFINITY;
-  /** Scripts that were begun again to run in slices. */
+  /** The number of scripts that were restarted to run in time slices. */
   longCount = 0;
   /** Scripts whose last run in slices needed more than QUICK_PAUSES. */
   readonly #slowScripts = new Set<string>();
@@ -55,20 +61,20 @@ export class ScriptRunner {
     this.directory = { resolve: (argv) => registry.resolve(argv), nodeCommands: new Map() };
   }
 
-  /** Ends the transaction for now. */
+  /** Rolls back the transaction by throwing LONG. The call is retried once `need` is met. */
   interrupt(need: ScriptNeed): never {
     this.#need = need;
     throw LONG;
   }
 
-  /** Why the last transaction was interrupted. */
+  /** Returns and clears the need that interrupted the last transaction. */
   takeNeed(): ScriptNeed {
     const need = this.#need ?? { long: undefined };
     this.#need = undefined;
     return need;
   }
 
-  /** For code that is compiled or loaded. */
+  /** Returns the environment for compiling a script or loading a library. */
   loadingWorld(table: number, timeoutText: string, limitMs = LOAD_MS): ScriptWorld {
     return loadingWorld(this.#clock, (level, text) => this.#writeLog(table, level, text), {
       ms: limitMs,
@@ -78,7 +84,8 @@ export class ScriptRunner {
 
   run(run: CommandRunner, script: PreparedScript, reply: ReplyWriter): void {
     if (this.attendance?.isSliced) this.interrupt({ long: script });
-    // Interrupting a script costs its sandbox, so one that was slow last time is not tried in one piece.
+    // Interrupting a script destroys its sandbox. So while tables compete, a script that was slow last time runs in slices from
+    // the start.
     const isSlow = this.#slowScripts.size > 0 && this.#slowScripts.has(keyOf(run.table, script));
     if (isSlow && this.stepLimitMs() < SHORT_RUN_MS) this.interrupt({ long: script });
     const seed = this.#nextSeed(run);

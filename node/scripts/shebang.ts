@@ -5,7 +5,10 @@ import { untilZero } from "../lua/arguments.ts";
 import { BAD_NAME, isGoodName, isScriptFlag, type ScriptFlag } from "../lua/script-flags.ts";
 import { splitInline } from "../resp/inline.ts";
 
-/** Undefined for a script without that line, which is not held to any of the flags. */
+/**
+ * Returns the flags in a script's shebang, or an error text. Returns undefined for a script without a shebang, to which no flag
+ * checks apply.
+ */
 export function readScriptFlags(body: string): readonly ScriptFlag[] | undefined | string {
   if (!body.startsWith("#!")) return undefined;
   if (!untilZero(body).includes("\n")) return "ERR Invalid script shebang";
@@ -38,7 +41,7 @@ export function readLibraryName(code: string): { readonly name: string } | strin
   return engine.toLowerCase() === "#!lua" ? { name } : `ERR Engine '${engine.slice(2)}' not found`;
 }
 
-/** What Lua gets. The end of the first line stays, so the numbers of lines do. */
+/** Removes the shebang before the source goes to Lua. Its newline stays, so that line numbers do not change. */
 export function withoutShebang(body: string): string {
   return body.startsWith("#!") ? body.slice(body.indexOf("\n")) : body;
 }

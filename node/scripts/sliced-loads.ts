@@ -1,6 +1,7 @@
 /**
- * Runs the code of new libraries in slices while tables compete for the thread. In one piece it could block them for 500 ms.
- * The command interrupts itself for that, and finds the results when it is tried again. A table has one such load at a time.
+ * Loads new libraries in time slices while tables compete for the thread. An uninterrupted load could block other tables for 500
+ * ms. The FUNCTION command interrupts itself to start the load, and finds the results when it is retried.
+ * Each table runs one such load at a time.
  */
 
 import { type Clock, cpuMsOf } from "../base/clock.ts";
@@ -16,20 +17,23 @@ export interface SlicedLoadsDeps {
   readonly clock: Clock;
   readonly runner: ScriptRunner;
   readonly isContended: () => boolean;
-  /** Resolves at the start of a slice for the table, with its end, monotonic ms. */
+  /** Waits for the table's next time slice. Resolves to the slice's end time, in monotonic ms. */
   readonly nextSlice: (table: number) => Promise<number>;
 }
 
 export class SlicedLoads {
   readonly #deps: SlicedLoadsDeps;
-  /** By table. These never reject. */
+  /** The running load of each table. The promises never reject. */
   readonly #running = new Map<number, Promise<void>>();
 
   constructor(deps: SlicedLoadsDeps) {
     this.#deps = deps;
   }
 
-  /** Returns if the command may go on: the attendance has the results, or the libraries may be loaded in one piece. */
+  /**
+   * Interrupts the call if its libraries must first be loaded in slices.
+   * Returns normally if they are already loaded, or if no tables compete.
+   */
   prepare(table: number, libraries: () => readonly Library[]): void {
     const { runner, isContended } = this.#deps;
     if (!isContended()) return;
@@ -46,7 +50,7 @@ export class SlicedLoads {
     }
   }
 
-  /** Only the CPU time in slices counts against the limit. */
+  /** Loads the libraries in slices, and stores the results in `loads`. Only CPU time within the slices counts towards LOAD_MS. */
   async #load(table: number, libraries: readonly Library[], { loads }: Attendance): Promise<void> {
     const { clock, runner, nextSlice } = this.#deps;
     let endMs = await nextSlice(table);
@@ -68,7 +72,7 @@ export class SlicedLoads {
     await runner.sandboxes.borrow(table, "function", async (place) => {
       let error: string | undefined;
       for (const library of libraries) {
-        // The command ends at the first error.
+        // Skip the remaining libraries after an error, because the command fails at the first one.
         const functions = error ?? (await place.loadPausable(library, world));
         if (typeof functions === "string") error = functions;
         loads.set(library.sha, functions);

@@ -10,18 +10,18 @@ export interface ZoneSource {
   readonly zone?: () => string;
 }
 
-/** A line break would end the line of INFO. */
+/** Returns the node's zone, or "". Line breaks become spaces, because they would split the line in INFO. */
 export function zoneOf({ zone }: ZoneSource): string {
   return zone?.().replaceAll(/[\r\n]/g, " ") ?? "";
 }
 
-/** For the section `server` of INFO. */
+/** Returns the `availability_zone` field of INFO server, if the node has a zone. */
 export function zoneLines(source: ZoneSource): Readonly<Record<string, string>> {
   const zone = zoneOf(source);
   return zone === "" ? {} : { availability_zone: zone };
 }
 
-/** It cannot be set, because placement relies on the same zone. */
+/** Returns the CONFIG parameter `availability-zone`. It is read-only, because replica placement relies on the same zone. */
 export function zoneParameter(source: ZoneSource): Parameter {
   return { name: "availability-zone", value: "", read: () => zoneOf(source), kind: "text", isFixed: true };
 }

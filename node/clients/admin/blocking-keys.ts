@@ -1,9 +1,9 @@
-/** INFO's counts of the keys that this node's clients wait for, wherever those are led. */
+/** Counts the keys on which this node's clients are blocked, for INFO. Keys that other nodes lead are included. */
 
 import { awaitedKeys } from "../../calls/blocking/blocked.ts";
 import type { Client } from "../client.ts";
 
-/** The second count is of the keys whose deletion ends a wait, because a consumer group reads them. */
+/** `total_blocking_keys_on_nokey` counts the keys that a consumer group is blocked on. Deleting such a key unblocks the client. */
 export function countBlockingKeys(clients: Iterable<Pick<Client, "blocking">>) {
   const all = new Set<string>();
   const ofGroups = new Set<string>();

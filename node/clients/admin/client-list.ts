@@ -1,8 +1,8 @@
 /**
- * All connected clients of this node: CLIENT LIST, KILL, UNBLOCK, PAUSE, and the log of what they were refused.
- * A connection sees the clients of the tables that it could enter, and closes and pauses those of its own table. The
- * administrator does so with all. Where no administrator's password
- * is set, users of `default` also govern the clients of the tables without a password.
+ * The list of this node's clients. It implements CLIENT LIST, KILL, UNBLOCK and PAUSE, and owns the ACL log.
+ * - A connection sees the clients of every table that it could enter. It can close and pause only the clients of its own table.
+ * - The administrator can see, close and pause all clients.
+ * - If no administrator password is set, users of `default` can also close and pause the clients of tables without a password.
  */
 
 import { randomInt } from "node:crypto";
@@ -17,8 +17,9 @@ import type { ClientSession } from "../state/session.ts";
 import { countWatchedKeys } from "./info-watches.ts";
 
 /**
- * Where the ids of a cluster's node begin. CLIENT TRACKING names another connection by its id, at whichever node, so the
- * ids of no two processes may meet. With a million connections each, two do so once in a hundred million.
+ * Returns a random start for this node's client ids. The ids of different nodes must not overlap, because CLIENT TRACKING can
+ * name a connection on any node by its id. For two nodes with a million connections each, the chance of an overlap is one in a
+ * hundred million.
  */
 export function drawFirstClientId(): number {
   return randomInt(2 ** 32, 2 ** 48);
@@ -31,7 +32,7 @@ export class ClientList {
   readonly #clients = new Map<number, Client>();
   #lastId: number;
 
-  /** @param deps `idsFrom` is where the ids of its clients begin. */
+  /** @param deps Client ids count up from `idsFrom`. */
   constructor(clock: Clock, pause: ClientPause, { log, idsFrom }: { readonly log: Logger; readonly idsFrom: number }) {
     this.#lastId = idsFrom;
     this.#clock = clock;
@@ -47,7 +48,7 @@ export class ClientList {
     return this.aclLog.counts.auth;
   }
 
-  /** A connection beyond `maxclients` gave a wrong password before it became a client. */
+  /** Records a failed login of a connection that exceeded `maxclients` and so has not been admitted as a client. */
   noteRefusedAtDoor(attempt: RefusedLogin, address: string): void {
     this.aclLog.noteLogin({ ...attempt, client: `addr=${address}`, address });
   }
@@ -57,19 +58,19 @@ export class ClientList {
     this.aclLog.noteLogin({ ...attempt, client: this.describe(client), address: client?.address ?? "" });
   }
 
-  /** The client's line of CLIENT LIST, without its end. */
+  /** Returns the client's line of CLIENT LIST, without the newline. */
   describe(client: Client | undefined): string {
     return this.#line(client).trimEnd();
   }
 
-  /** Clients that wait: for data, or for the end of a pause. */
+  /** The number of clients that wait in a blocking command or for the end of CLIENT PAUSE. */
   get blockedCount(): number {
     let count = this.#pause.waitingCount;
     for (const client of this.#clients.values()) if (client.blocking?.isBlocked) count++;
     return count;
   }
 
-  /** By the table that CLIENT LIST shows. Tables without clients are left out. */
+  /** Counts clients by their current table, as CLIENT LIST shows it. Tables without clients are left out. */
   countByTable(): ReadonlyMap<TableId, number> {
     const counts = new Map<TableId, number>();
     for (const { session } of this.#clients.values()) {
@@ -101,7 +102,7 @@ export class ClientList {
     return this.#clients.values();
   }
 
-  /** What one connection may see and do. */
+  /** Returns the operations of the CLIENT command, restricted to the clients that `session` may see or manage. */
   viewOf(session: ClientSession): ClientDirectory {
     return {
       list: (filter) =>
@@ -136,7 +137,7 @@ export class ClientList {
     return [...this.#clients.values()].filter((client) => matches(client, filter, { session, nowMs }));
   }
 
-  /** @param asker the version of its table decides which fields there are. Default: the client itself. */
+  /** @param asker The session that requests the line, by default the client's own. Its table's Redis version selects the fields. */
   #line(client: Client | undefined, asker = client?.session): string {
     if (client === undefined) return "";
     const { session } = client;
@@ -203,7 +204,7 @@ function maySee(session: ClientSession, client: Client): boolean {
   return mayGovern(session, client) || session.access.couldEnter(client.session.access.owner);
 }
 
-/** Administrators are seen by each other alone. */
+/** Whether the session may close or unblock `client`. Only an administrator may do so to another administrator. */
 function mayGovern({ access }: ClientSession, client: Client): boolean {
   const other = client.session.access;
   return access.isAdmin || (!other.isAdmin && access.governs(other.owner));

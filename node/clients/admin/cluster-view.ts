@@ -1,6 +1,4 @@
-/**
- * What CLUSTER sees: the topology, and the records of slots that this node leads.
- */
+/** The data source of the CLUSTER commands: the topology, and the keys of the slots that this node leads. */
 
 import { Argv } from "../../base/argv.ts";
 import type { Calls } from "../../calls/calls.ts";
@@ -18,8 +16,9 @@ const SCAN = commandNamed("scan");
 const PAGE_KEYS = "1000";
 
 /**
- * The view of a connection that sees `tableOf()`.
- * @param listKeys gives the reply of `KEYS *` for the whole table. A script lists them in its own transaction.
+ * Creates the cluster view for one connection. `tableOf` returns the connection's current table.
+ * @param listKeys Returns the reply of `KEYS *` for the whole table.
+ * A script passes it to list the keys inside its own transaction.
  */
 export function createClusterView(
   calls: Calls,

@@ -1,9 +1,12 @@
 /**
- * CONFIG GET and SET. Three kinds of parameters, all in one table:
- * live ones that change this node (`apply`), fixed ones that say what is, and those that tune Redis's own encodings
- * and memory policies: they are taken and given back, as clients and test suites set them, and change nothing here.
- * What is set lasts until the process ends, or until the cluster declares another value (node/member/live-options.ts); its
- * manifest is where settings are kept.
+ * CONFIG GET and SET. There are three kinds of parameters:
+ * - Live parameters change this node, through `apply`.
+ * - Fixed parameters are read-only.
+ * - Redis's tuning parameters for encodings and memory are stored and returned, but have no effect.
+ *   Clients and test suites set them.
+ *
+ * A new value lasts until the process ends, or until the cluster declares another value (node/member/live-options.ts).
+ * Permanent settings belong in the cluster's manifest.
  */
 
 import { matchesPattern } from "../commands/argument-texts.ts";
@@ -12,16 +15,16 @@ import type { ConfigParameters } from "../commands/session.ts";
 export interface Parameter {
   readonly name: string;
   readonly value: string;
-  /** Where the value is known only later. */
+  /** Returns the current value, in place of `value`. For parameters whose value is not known in advance. */
   readonly read?: () => string;
   readonly kind: "number" | "memory" | "memoryOrPercent" | "yesno" | "text";
-  /** Checks a new value: an error's explanation, or undefined. */
+  /** Validates a new value. Returns the reason why it is invalid, or undefined. */
   readonly check?: (value: string) => string | undefined;
-  /** Makes it so. */
+  /** Puts a validated value into effect. */
   readonly apply?: (value: string) => void;
   /** Cannot be set. */
   readonly isFixed?: boolean;
-  /** Reported only to who asks for its full name. */
+  /** If true, CONFIG GET returns the parameter only for its exact name, and never for a pattern. */
   readonly isHidden?: boolean;
   /** Another name of the same parameter. */
   readonly alias?: string;
@@ -98,13 +101,13 @@ const UNITS: Readonly<Record<string, number>> = {
   gb: 1024 ** 3,
 };
 
-/** Bytes of `100`, `1kb`, `64mb`, as in redis.conf; undefined where it is none. */
+/** Parses a size as redis.conf writes it (`100`, `1kb`, `64mb`). Returns bytes, or undefined if the text is not a size. */
 export function parseMemory(text: string): number | undefined {
   const match = MEMORY.exec(text);
   return match ? Number(match[1]) * (UNITS[(match[2] ?? "").toLowerCase()] ?? 1) : undefined;
 }
 
-/** The check of a number or an amount of memory. */
+/** Returns a `check` that accepts numbers or sizes from `min` to `max`, inclusive. */
 export function between(min: number, max: number): (value: string) => string | undefined {
   return (value) =>
     Number(value) >= min && Number(value) <= max ? undefined : `argument must be between ${min} and ${max} inclusive`;
@@ -114,7 +117,7 @@ export class Config implements ConfigParameters {
   readonly #parameters = new Map<string, Parameter>();
   readonly #values = new Map<string, string>();
 
-  /** @param own the parameters of this node, live and fixed; one named as a tuning parameter replaces it. */
+  /** @param own This node's live and fixed parameters. They override entries of REDIS_TUNING with the same name. */
   constructor(own: readonly Parameter[]) {
     for (const parameter of [...REDIS_TUNING, ...own]) {
       this.#parameters.set(parameter.name, parameter);
@@ -161,7 +164,7 @@ export class Config implements ConfigParameters {
   }
 }
 
-/** The value as it is given back, or what is wrong with it. */
+/** Returns the value in the form that CONFIG GET shows, or an error if it is malformed. */
 function normalize(parameter: Parameter, given: string): string | { readonly error: string } {
   switch (parameter.kind) {
     case "text":

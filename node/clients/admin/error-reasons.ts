@@ -1,4 +1,4 @@
-/** Sorts error replies by who has to act on them, for the metrics. */
+/** Classifies error replies for the metrics. Errors share a class if the same party has to act on them. */
 
 import type { ErrorReason } from "../../calls/command-counts.ts";
 
@@ -16,7 +16,7 @@ const BY_NAME: ReadonlyMap<string, ErrorReason> = new Map([
   ["LOADING", "unavailable"],
   ["BUSY", "unavailable"],
 ]);
-/** Failures of the cluster that have no name of their own. */
+/** Matches the cluster failures that have only the generic prefix ERR. */
 const UNNAMED_FAILURE = /^ERR (outcome unknown|internal error|the (disk of the )?database )/;
 
 /** @param name the error's first word. @param text its first 32 characters or more. */

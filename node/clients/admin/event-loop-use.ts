@@ -10,7 +10,7 @@ interface Use {
   readonly busyMs: number;
 }
 
-/** For how long this thread has not been waiting for work, since its start. */
+/** Returns the total time for which this thread's event loop has been busy. */
 export function measureBusyMs(): number {
   return performance.eventLoopUtilization().active;
 }

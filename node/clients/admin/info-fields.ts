@@ -1,11 +1,15 @@
 /**
- * The fields of INFO in Redis 7.4, by section and in its order, with what Redis itself says where the thing is off or has not
- * happened: dashboards and exporters read them. What a node knows better replaces them (info.ts, node-info.ts).
+ * The fields of INFO in Redis 7.4, by section and in Redis's order. Dashboards and exporters expect them. Each default is the
+ * value that Redis reports for a disabled or unused feature. info.ts and node-info.ts override the fields for which the node has
+ * real values.
  */
 
 type Fields = Readonly<Record<string, string | number>>;
 
-/** Reads `name=value` and `name`, which is 0. A value reaches to the next comma, and is a number if it prints as one. */
+/**
+ * Parses a comma-separated list of `name=value`. A bare `name` has the value 0.
+ * A value becomes a number if that number prints as the same text.
+ */
 function fields(text: string): Fields {
   const pairs = text.split(",").map((field) => field.trim().split("="));
   return Object.fromEntries(
@@ -15,7 +19,7 @@ function fields(text: string): Fields {
 
 const NO_ID = "0".repeat(40);
 
-/** By section; sections without an entry have no lines of their own. */
+/** The default fields of each INFO section. Sections that are missing here have no defaults. */
 export const INFO_FIELDS: Readonly<Record<string, Fields>> = {
   server: fields(`
     redis_version=, redis_git_sha1=00000000, redis_git_dirty, redis_build_id=0000000000000000, redis_mode=, os=,

@@ -1,6 +1,6 @@
 /**
- * INFO replication of a Standalone table. A node's own lines count the followers of all its tables. But a client of one Redis
- * takes `connected_slaves` for what WAIT can reach, and Redisson waits for so many replicas with each lock.
+ * INFO replication for a Standalone table. The node's usual lines count the followers of all its tables, so they are filtered
+ * here. Clients assume that WAIT can reach `connected_slaves` replicas: Redisson waits for that many with each lock.
  */
 
 import type { Routes } from "../../calls/routes.ts";

@@ -1,6 +1,7 @@
 /**
- * The text of INFO: Redis's sections and fields (info-fields.ts), from what the parts of the node report. The data plane adds
- * lines of its own. The figures are the node's. The asker's table decides about the version, the mode, the modules and the quota.
+ * Builds the text of INFO. It fills Redis's fields (info-fields.ts) with figures from the node's components, and the data plane
+ * adds its own lines. The figures describe the node. The version, mode, modules and quota are those of the requesting
+ * connection's table.
  */
 
 import { arch, machine, release, type as systemName, totalmem } from "node:os";
@@ -20,7 +21,7 @@ import { connectionLines, quotaLines } from "./quota-info.ts";
 import type { Saves } from "./saves.ts";
 import type { Statistics } from "./statistics.ts";
 
-/** Lines (`name` → value) that others add to a section. */
+/** The fields of an INFO section, by name. */
 export type InfoLines = Readonly<Record<string, string | number>>;
 
 export interface InfoSources {
@@ -65,7 +66,7 @@ function wantedSections(asked: readonly string[]): readonly string[] {
   return ALL_SECTIONS.filter((section) => wanted.has(section));
 }
 
-/** Records of one database of a table, expired ones that are not collected yet included. */
+/** The key counts of one database of a table. They include expired keys that have not been deleted yet. */
 export interface KeyCounts {
   readonly all: number;
   /** The keys that have an expiry. */
@@ -84,7 +85,7 @@ interface InfoAsker {
   readonly table: TableView;
   /** Counts the table's records by database. Called only if the keyspace is wanted. */
   readonly countKeys: () => Promise<readonly KeyCounts[]>;
-  /** Makes the section `replication` that of this connection. */
+  /** Adapts the lines of the section `replication` to this connection. */
   readonly replication: (lines: InfoLines) => InfoLines;
   /** Whether the connection's user has `readFrom: Local`. */
   readonly readsLocally?: boolean | undefined;
@@ -109,7 +110,7 @@ export class InfoText {
     return parts.join("\r\n");
   }
 
-  /** For a script, which cannot wait for the count of keys: the keyspace is empty. */
+  /** Returns INFO synchronously, for scripts. The keyspace section is empty, because a script cannot wait for the key counts. */
   writeAtOnce(asked: readonly string[], table: TableView): string {
     const parts = wantedSections(asked).map((section) => sectionText(section, this.lines(section, table), table));
     return parts.join("\r\n");
@@ -134,7 +135,10 @@ export class InfoText {
     return table.isStandalone ? this.#asStandalone(section, lines, table) : lines;
   }
 
-  /** The same for every node and user of a table. A table that is created again has another id. */
+  /**
+   * Returns the field `table_id`, which is the same on every node and for every user of the table.
+   * A recreated table gets a new id.
+   */
   #identify({ id }: TableView): InfoLines {
     const { routes } = this.#sources.calls;
     return routes.table === undefined ? {} : { table_id: `${routes.topology.clusterId}/${id}` };
@@ -318,7 +322,10 @@ function bufferBytes(clients: ClientList): number {
   return total;
 }
 
-/** What V8 has taken and not given back stands for Redis's allocator. */
+/**
+ * Returns the process's fields of INFO memory. Redis's `allocator_` fields show the memory that V8 has allocated and not
+ * released.
+ */
 function describeMemory(statistics: Statistics, dataBytes: number): InfoLines {
   const { used, startBytes, peakBytes } = statistics.memory.measure();
   const { rss, heapTotal, heapUsed, external, arrayBuffers } = used;
@@ -357,7 +364,7 @@ function describeMemory(statistics: Statistics, dataBytes: number): InfoLines {
 
 const UNITS = ["B", "K", "M", "G", "T", "P"];
 
-/** As Redis writes sizes: 200B, 1015.67K. */
+/** Formats a size as Redis does: 200B, 1015.67K. */
 function human(sizeBytes: number): string {
   let unit = 0;
   let value = sizeBytes;
@@ -377,7 +384,10 @@ function cpu(): InfoLines {
   };
 }
 
-/** The average time to live is not known, nor how many hashes have expiring fields. Redis says 0 before it has sampled any. */
+/**
+ * Returns the lines of INFO keyspace. `avg_ttl` and `subexpiry` are not tracked, so they are always 0.
+ * Redis also reports 0 before it has taken a sample.
+ */
 function keyspace(counts: readonly KeyCounts[], { isRedis74 }: TableView): InfoLines {
   const unknown = isRedis74 ? "avg_ttl=0,subexpiry=0" : "avg_ttl=0";
   const lines = counts.flatMap(({ all, expiring }, database) =>

@@ -1,13 +1,13 @@
 /**
- * The monitor of latency: for each kind of event, the worst of each second in which it took at least
- * `latency-monitor-threshold`. Like the slow log it is kept for each table, at the node that was asked.
+ * The latency monitor behind the LATENCY command. It records events that took at least `latency-monitor-threshold`, and keeps the
+ * worst duration per event type and second. Like the slow log, it is kept per table on the node that the client is connected to.
  */
 
 import type { Clock } from "../../base/clock.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { LatencyEventsView, LatencySample } from "../commands/session.ts";
 
-/** As in Redis. */
+/** The number of samples kept per event type, as in Redis. */
 export const MAX_SAMPLES = 160;
 
 interface Series {

@@ -1,21 +1,21 @@
 /**
- * How long the calls of a command took, in buckets: four for each doubling, so that a percentile is at most a quarter above
- * the truth, and whole doublings are those of LATENCY HISTOGRAM (1.024 µs · 2^n, as Redis has them).
- * Adding is a few instructions, since it is done for every command.
+ * A histogram of one command's durations. Each doubling of the duration has four buckets, so a percentile is at most 25 % too
+ * high. The doublings end at 1.024 µs · 2^n, like the buckets of Redis's LATENCY HISTOGRAM.
+ * `add` runs for every command, so it takes only a few instructions.
  */
 
-/** The upper end of the first doubling, µs. */
+/** The upper bound of the first bucket, in µs. */
 const FIRST_MICROS = 1.024;
 const PARTS = 4;
-/** Some nine minutes: what takes longer counts as that. */
+/** The histogram reaches about nine minutes. Longer durations fall into the last bucket. */
 const DOUBLINGS = 29;
 const LAST = PARTS * DOUBLINGS;
 const MAX_MS = (FIRST_MICROS * 2 ** DOUBLINGS - 1) / 1000;
-/** Milliseconds to quarters of the first doubling: whole numbers, whose highest bits are the bucket. */
+/** Converts milliseconds to units of FIRST_MICROS / 4. The highest bits of the resulting integer select the bucket. */
 const SCALE = (1000 * PARTS) / FIRST_MICROS;
 const HIGHEST_BIT = 31 - Math.log2(PARTS);
 
-/** Bucket 0 has all below the first end. */
+/** Returns the index of a duration's bucket. Bucket 0 holds all durations below FIRST_MICROS. */
 function bucketOf(elapsedMs: number): number {
   const quarters = (SCALE * Math.min(elapsedMs, MAX_MS)) | 0;
   if (quarters < PARTS) return 0;
@@ -48,7 +48,10 @@ export class LatencyHistogram {
     return 0;
   }
 
-  /** Whole microseconds, and how many calls took at most that: for each doubling that has calls. */
+  /**
+   * Returns a row for each non-empty doubling: its upper bound in whole microseconds, and the number of calls that took at most
+   * that long.
+   */
   cumulative(): readonly (readonly [micros: number, count: number])[] {
     const rows: [number, number][] = [];
     let seen = 0;

@@ -1,9 +1,9 @@
-/** The memory of this process, and the most that was used of it at any of the looks, which are taken once a second. */
+/** Measures the memory use of this process and tracks its peak. It is sampled once a second. */
 
 import { measureMemory } from "../../base/process/process-memory.ts";
 
 export class MemoryPeak {
-  /** Used at the start. */
+  /** The memory in use when the node started. */
   readonly #startBytes: number;
   #peakBytes = 0;
 

@@ -24,7 +24,7 @@ export function quoteCommand(argv: Argv): string {
   return words.join(" ");
 }
 
-/** @param tableName is put before the source, for a table that the monitor is not in. */
+/** @param tableName A prefix for the line's source. It is given if the command ran in a table other than the monitor's. */
 export function formatLine({ micros, database, source, command }: MonitorLine, tableName: string | undefined): string {
   const time = `${Math.floor(micros / 1e6)}.${String(micros % 1e6).padStart(6, "0")}`;
   return `+${time} [${database} ${tableName === undefined ? "" : `${tableName}:`}${source}] ${command}\r\n`;

@@ -1,10 +1,12 @@
 /**
- * MONITOR over the whole cluster. A command is shown by the node that its client asked, and the commands of a script by
- * the node that runs it. A node makes lines only while a monitor somewhere may see them, and sends them only there.
+ * MONITOR for the whole cluster. A command is reported by the node that its client is connected to. A script's commands are
+ * reported by the node that runs the script. A node produces a line only if some monitor may see it, and sends it only to the
+ * nodes of those monitors.
  *
  * Invariants
- * 1. A monitor sees the tables that its connection could enter, which is checked again for each line.
- * 2. Lines never hold anything up. A monitor that does not read is closed, and a peer that is behind learns how many it missed.
+ * 1. A monitor sees the tables that its connection could enter. This is checked again for each line.
+ * 2. Monitoring never delays a command. A monitor that does not read is closed.
+ *    Lines for a slow peer are dropped, and the peer receives their count.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -22,9 +24,12 @@ import type { ClientSession } from "../state/session.ts";
 import type { ClientList } from "./client-list.ts";
 import { formatLine, quoteCommand } from "./monitor-line.ts";
 
-/** The lines that are made while commands run without a break. Lines beyond a table's share are counted as missed. */
+/**
+ * The size limit of one batch: the lines produced in one uninterrupted run of commands.
+ * Lines beyond a table's share are dropped and counted as missed.
+ */
 const MAX_BATCH_BYTES = 8 * 1024 * 1024;
-/** Counted for each line beside its command. */
+/** The overhead counted for each line, in addition to the command's text. */
 const LINE_BYTES = 64;
 
 export interface MonitorsDeps {
@@ -37,13 +42,13 @@ export interface MonitorsDeps {
   readonly onChange: () => void;
 }
 
-/** Who asked for a command. A command without a table is shown to the administrator alone. */
+/** The origin of a command. If `table` is undefined, only the administrator sees the command. */
 interface CommandSource {
   readonly table: TableView | undefined;
   readonly name: string;
 }
 
-/** A node that lines go to, with the number of those that it has missed of each table. */
+/** A node that has monitors. `missed` counts, per table, the lines that were dropped instead of being sent to the node. */
 interface Audience {
   interest: MonitorInterest;
   readonly missed: Map<TableId, number>;
@@ -53,12 +58,15 @@ export class Monitors {
   readonly #deps: MonitorsDeps;
   readonly #topic: Topic<MonitorMessage>;
   readonly #own = new Map<ClientSession, Client>();
-  /** This node is among them while it has monitors. */
+  /** The nodes that have monitors, which can include this node. */
   readonly #audiences = new Map<NodeId, Audience>();
   #batch: MonitorLine[] = [];
   readonly #batchBytes = new SharedLimit(MAX_BATCH_BYTES);
   #announced: Promise<unknown> = Promise.resolve();
-  /** The wall clock has whole milliseconds. Lines take their microseconds from the monotonic one. */
+  /**
+   * Wall time minus monotonic time. Timestamps use the monotonic clock plus this offset, because the wall clock has no
+   * microseconds.
+   */
   #wallOffsetMs = 0;
 
   constructor(deps: MonitorsDeps) {
@@ -78,7 +86,10 @@ export class Monitors {
     return this.#audiences.size > 0;
   }
 
-  /** How many lines wait. A command that makes lines while it runs puts its own before them, at this place. */
+  /**
+   * The index of the next line in the batch. A caller saves it before it runs a command, to insert the command's line ahead of
+   * any lines that the command produces.
+   */
   get place(): number {
     return this.#batch.length;
   }
@@ -119,7 +130,7 @@ export class Monitors {
     this.#batchBytes.add(id, command.length + LINE_BYTES);
   }
 
-  /** The monitors are notified with the next lines. */
+  /** Counts dropped lines of a table. The monitors receive the count with the next batch. */
   noteMissed(table: TableView | undefined, count: number): void {
     for (const audience of this.#audiences.values()) {
       if (sees(audience.interest, table)) miss(audience, table?.id ?? NO_TABLE, count);

@@ -1,6 +1,4 @@
-/**
- * What the commands INFO, DEBUG, SHUTDOWN, WAIT and their like can do, for one connection.
- */
+/** Implements NodeControl for one connection: the operations behind INFO, DEBUG, SHUTDOWN, WAIT and similar commands. */
 
 import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
 import { Argv } from "../../base/argv.ts";
@@ -98,11 +96,14 @@ function describeHeap(): string {
   return `${lines.map(([name, value]) => `${name.replaceAll("_", " ")}: ${value}`).join("\n")}\n`;
 }
 
-/** INFO must answer soon, also while a slot waits for its leader. */
+/** How long INFO waits for the key counts. INFO must answer promptly even if a slot has no leader. */
 const KEYS_WAIT_MS = 1000;
 const NO_KEYS: readonly KeyCounts[] = [];
 
-/** Records of the connection's table in the whole cluster, by database; none where a leader does not answer, or not soon. */
+/**
+ * Returns the cluster-wide key counts of the connection's table, by database.
+ * Reports no keys if a leader fails or does not answer in time.
+ */
 async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise<readonly KeyCounts[]> {
   const { access } = session;
   if (!access.isAuthenticated || !access.table.exists) return NO_KEYS;
@@ -114,7 +115,7 @@ async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise
     );
     return isErrorReply(reply) ? [] : [...reply.toString("latin1").matchAll(/:(\d+)/g)].map(([, text]) => Number(text));
   };
-  // Both ways give the two counts of each database in turn.
+  // At either feature level, the replies flatten to one pair per database: all keys, then expiring keys.
   const names = access.table.featureLevel < NEW_COMMANDS_LEVEL ? ["dbsize", "pika|expiring"] : ["pika|keyspace"];
   const counted = Promise.all(names.map(count)).then((replies) => {
     const numbers = replies[0]?.length ? replies.flat() : [];

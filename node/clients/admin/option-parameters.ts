@@ -4,13 +4,13 @@ import { configTextOf, type LiveOption, type NodeOptions, nodeOptions } from "..
 import { between, type Parameter } from "./config.ts";
 
 /**
- * What a new value of an option does, once it has been checked against the option's row. Where the value that holds may
- * differ from the one that was set, `read` gives it to CONFIG GET.
+ * Applies a new, validated value of an option. If the effective value can differ from the value that was set, `read` returns the
+ * effective value for CONFIG GET.
  */
 type Effect<Value> = ((value: Value) => void) | { readonly apply: (value: Value) => void; readonly read: () => string };
 type Effects<Names extends LiveOption> = { readonly [Name in Names]: Effect<NodeOptions[Name]> };
 
-/** One parameter for each of `effects`. It shows its value in `started` until it is set. */
+/** Returns a CONFIG parameter for each entry of `effects`. The initial values come from `started`. */
 export function listOptionParameters<Names extends LiveOption>(
   started: Pick<NodeOptions, Names>,
   effects: Effects<Names>,

@@ -1,6 +1,6 @@
 /**
- * What CONFIG SET does to this node. A live option has only its effect here: its name and limits are in its row of
- * options/node-options.ts. Parameters that are no live options are written out in full.
+ * The effects of CONFIG SET on this node. For a live option, this file defines only the effect; its name and limits are in
+ * options/node-options.ts. Other parameters are defined here in full.
  */
 
 import type { Logger, LogSettings } from "../../base/log.ts";
@@ -19,10 +19,10 @@ import type { Statistics } from "./statistics.ts";
 const CANNOT_LISTEN = "Unable to listen on this port. Check server logs.";
 const CANNOT_BIND = "Failed to bind to specified addresses.";
 
-/** The classes of `client-output-buffer-limit` that have clients here. */
+/** The limits of `client-output-buffer-limit`, for the two client classes that exist on a node. */
 type ClassLimits = Readonly<Record<"normal" | "pubsub", OutputLimits>>;
 
-/** What live parameters change. */
+/** The state of the client server that CONFIG SET can change. */
 export interface ServerSettings {
   readonly listener: ListenerSettings;
   outputLimits: ClassLimits;
@@ -30,13 +30,13 @@ export interface ServerSettings {
   readonly slowLog: SlowLog;
 }
 
-/** What the process may have open (`ulimit -n`), and how much of that clients may take. */
+/** The process's limit on open files (`ulimit -n`), and how many of them client sockets may use. */
 export interface OpenFileRoom {
   readonly limit: number;
   readonly clients: number;
 }
 
-/** What the client server was started with, and the parts of it that are not settings. */
+/** The client server's startup options, and the components that its CONFIG parameters need. */
 interface ServerFacts {
   readonly host: string;
   /** The port in use. */
@@ -68,7 +68,7 @@ interface NodeSettings {
   readonly series: { limit: number };
 }
 
-/** It is checked here, and its value is that of the connection's table (commands/server/table-parameters.ts). */
+/** `notify-keyspace-events` is only validated here. Its value is stored per table (commands/server/table-parameters.ts). */
 const EVENTS: Parameter = {
   name: EVENTS_PARAMETER,
   value: "",
@@ -116,7 +116,7 @@ export function listParameters(settings: ServerSettings, server: ServerFacts): r
 
 export type ScriptOptions = Pick<NodeOptions, "busyReplyMs" | "scriptLimitMs">;
 
-/** The parameters of scripts. It also gives them the values that the node was started with. */
+/** Returns the CONFIG parameters for scripts. Also applies their startup values to `scripting`. */
 export function listScriptParameters(scripting: Scripting, given: ScriptOptions | undefined): readonly Parameter[] {
   const started = given ?? { busyReplyMs: scripting.running.thresholdMs, scriptLimitMs: scripting.limitMs };
   const setThreshold = (thresholdMs: number) => (scripting.running.thresholdMs = thresholdMs);
@@ -198,7 +198,7 @@ function listOtherParameters(settings: ServerSettings, server: ServerFacts): rea
   ];
 }
 
-/** A node never takes more clients than it has open files for. A warning names the limit where more are wanted. */
+/** Returns `wanted`, capped at the number of open files available to clients. Logs a warning if the cap applies. */
 function limitClients(wanted: number, { openFiles, log }: ServerFacts): number {
   if (openFiles === undefined || wanted <= openFiles.clients) return wanted;
   const { clients: maxClients, limit: openFileLimit } = openFiles;
@@ -206,7 +206,7 @@ function limitClients(wanted: number, { openFiles, log }: ServerFacts): number {
   return maxClients;
 }
 
-/** The limits after a value of `client-output-buffer-limit`, which may name several classes; undefined where it is malformed. */
+/** Parses a value of `client-output-buffer-limit`, which may name several classes. Returns the updated limits, or an error text. */
 function readOutputLimits(value: string, current: ClassLimits): ClassLimits | string {
   const words = value.trim().split(/\s+/);
   if (words.length === 0 || words.length % 4 !== 0) return "Wrong number of arguments";
@@ -230,7 +230,7 @@ function showOutputLimits({ normal, pubsub }: ClassLimits): string {
   return `normal ${show(normal)} slave 0 0 0 pubsub ${show(pubsub)}`;
 }
 
-/** What was chosen at the start: it can be set to what it is. */
+/** Returns the `check` for a parameter that is fixed at startup. It accepts only the current value. */
 function chosenAtStart(is: () => string, error: string): (value: string) => string | undefined {
   return (value) => (value === is() ? undefined : error);
 }

@@ -44,7 +44,10 @@ export function quotaParameter(limits: TableLimits | undefined, name: string): s
   return name === "maxmemory-policy" ? limits.policy : undefined;
 }
 
-/** People port these lines from redis.conf. They are accepted, and must never start deleting data. */
+/**
+ * Returns `maxmemory` and `maxmemory-policy`, which are accepted but ignored with a warning.
+ * Users copy them from redis.conf, and that must never start evicting data.
+ */
 export function listMemoryParameters(log: Logger): readonly Parameter[] {
   const ignored = (name: string, unset: string, field: string) => ({
     name,

@@ -1,15 +1,16 @@
 /**
- * SAVE and BGSAVE, and the time that LASTSAVE reports: that of the last durable flush, or of the last save that was asked for
- * if that was later. Scripts ask for LASTSAVE, call BGSAVE and wait until the number is another one: so it stands still while
- * a save in the background goes on, and is a later second once that is done.
+ * SAVE, BGSAVE and LASTSAVE. LASTSAVE reports the time of the last durable flush or of the last requested save, whichever is
+ * later.
+ * Users' scripts call BGSAVE and then poll until LASTSAVE changes. LASTSAVE therefore stays constant during a background save,
+ * and advances by at least one second when the save succeeds.
  */
 
 import { type Clock, delay } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 
-/** What holds the data. */
+/** The storage that SAVE and BGSAVE flush. */
 export interface SaveTarget {
-  /** Up to when the database has everything, ms since 1970. */
+  /** All writes before this time are in the database. In ms since 1970. */
   readonly lastSaveMs: number;
   /** Resolves once all that was executed before the call is in the database. */
   save(): Promise<void>;
@@ -61,7 +62,7 @@ export class Saves {
     };
   }
 
-  /** SAVE: undefined once it is done, or the error. */
+  /** Runs SAVE. Resolves to undefined on success, or to an error text. */
   async save(): Promise<string | undefined> {
     if (this.#runsSinceMs !== undefined) return IN_PROGRESS;
     try {
@@ -73,7 +74,7 @@ export class Saves {
     return undefined;
   }
 
-  /** BGSAVE: undefined where it has begun, or the error. */
+  /** Starts BGSAVE. Returns an error text if a save is already running. */
   saveInBackground(): string | undefined {
     if (this.#runsSinceMs !== undefined) return IN_PROGRESS;
     const reportedSeconds = this.lastSeconds();
@@ -93,7 +94,7 @@ export class Saves {
       const laterMs = (reportedSeconds + 1) * SECOND_MS;
       const waitMs = Math.min(laterMs - this.#clock.wallMs(), SECOND_MS);
       if (waitMs > 0) await delay(this.#clock, waitMs);
-      // A clock that was set back is no reason to wait for long.
+      // If the clock was set back, it has still not reached `laterMs`. Report that time anyway, instead of waiting longer.
       this.#savedMs = Math.max(this.#clock.wallMs(), laterMs);
     }
     this.#runsSinceMs = undefined;

@@ -1,7 +1,7 @@
 /**
- * SLOWLOG: the slowest commands lately that clients asked of this node, wherever they were executed, with the time until the
- * reply was there. Each table has a log of its own, so that one cannot push out another's entries. Arguments are shortened
- * as Redis does: at most 32, of at most 128 bytes.
+ * SLOWLOG: the recent slow commands of this node's clients, whichever node executed them. A duration lasts until the reply is
+ * known. Each table has its own log, so that one table cannot push out another's entries.
+ * As in Redis, an entry keeps at most 32 arguments of at most 128 bytes each.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -16,11 +16,11 @@ const MAX_ARGUMENTS = 32;
 const MAX_ARGUMENT_BYTES = 128;
 /** The limit for all tables together. Beyond it, the table that has the most loses its oldest entry. */
 const MAX_BYTES = 16 * 1024 * 1024;
-/** Counted for each entry, and for each of its arguments, beside their bytes. */
+/** The overhead counted for each entry and for each of its arguments. */
 const ENTRY_BYTES = 200;
 const SPACE = Buffer.from(" ");
 
-/** What was slow: a command, or an EXEC with what it ran. */
+/** A slow command. For an EXEC, `queued` holds the transaction's commands. */
 export interface SlowCommand {
   readonly argv: Argv;
   readonly queued?: readonly Argv[];
@@ -35,7 +35,7 @@ interface TableLog {
 export class SlowLog {
   /** Entries kept of each table. */
   maxLength = 128;
-  /** Commands that take at least so long are noted. */
+  /** Commands that take at least this long are logged. */
   thresholdMs = 10;
   readonly #clock: Clock;
   readonly #tables = new Map<TableId, TableLog>();
@@ -64,7 +64,10 @@ export class SlowLog {
     while (this.#sizeBytes > MAX_BYTES) this.#dropOldest(this.#largest());
   }
 
-  /** The logs of the tables that a connection may see, as one. It resets only its own. */
+  /**
+   * Returns a merged view of the logs of the tables that satisfy `isSeen`.
+   * Its `reset` clears only the tables that satisfy `isOwn`.
+   */
   viewOf({ isSeen, isOwn }: Readonly<Record<"isSeen" | "isOwn", (table: TableId) => boolean>>): SlowLogView {
     const seen = () => [...this.#tables].filter(([table]) => isSeen(table));
     return {
@@ -112,7 +115,7 @@ function sizeOf({ args, clientName }: SlowEntry): number {
   return args.reduce((sum, arg) => sum + arg.length + ENTRY_BYTES, ENTRY_BYTES + clientName.length);
 }
 
-/** At most 32 arguments: an EXEC's own and, a piece each, the commands that it ran. */
+/** Returns the arguments to log, at most 32. For an EXEC, each queued command is appended as one argument. */
 function shorten({ argv, queued = [] }: SlowCommand): Buffer[] {
   const count = argv.count + queued.length;
   const shown = count > MAX_ARGUMENTS ? MAX_ARGUMENTS - 1 : count;
@@ -136,7 +139,7 @@ function headOf(part: Buffer): Buffer {
   return rest > 0 ? Buffer.concat([head, Buffer.from(`... (${rest} more bytes)`)]) : head;
 }
 
-/** As much of a command as may be shown, in one piece. */
+/** Joins a command's arguments with spaces, after truncating them and redacting passwords. */
 function lineOf(argv: Argv): Buffer {
   const shownAt = redact(argv);
   const words = Array.from({ length: Math.min(argv.count, MAX_ARGUMENTS) }, (_, i) => {

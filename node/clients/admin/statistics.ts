@@ -1,8 +1,9 @@
 /**
- * What a node counts of its clients: plain numbers that hot paths add to; INFO and the metrics read them.
- * A command counts once, at the node that the client asked, when its reply is known, whoever executed it and in however
- * many parts: so the sums over all nodes are what clients sent. What peers ask for is not counted here. As in Redis,
- * what was refused before it ran is a rejected call, and a command that MULTI queued counts when EXEC runs it.
+ * The node's client statistics: plain counters that hot paths increment, and that INFO and the metrics read.
+ * - A command is counted once, on its client's node, when its reply is known. Commands forwarded by peers are not counted.
+ *   The sum over all nodes therefore equals what clients sent, even if commands were split.
+ * - As in Redis, a command that is refused before it runs counts as a rejected call.
+ * - As in Redis, a command queued by MULTI is counted when EXEC runs it.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -28,10 +29,13 @@ const RATE_WEIGHT = 0.25;
 
 /** The limit for an error's first word. Redis's are shorter. */
 const ERROR_NAME_BYTES = 32;
-/** The node's errors have some twenty names, but scripts can invent more. A name counts for the table that got it first. */
+/**
+ * The limit on distinct error names in `errors`. The node uses about twenty, but scripts can invent more.
+ * Each name is charged to the first table that received it.
+ */
 const MAX_ERROR_NAMES = 128;
 
-/** Errors of commands that no slot has taken, wherever that was found out. */
+/** Errors which mean that no slot accepted the command. They count as rejected calls, whichever node produced them. */
 const REJECTIONS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "NOREPLICAS", "OOM", "TRYAGAIN"]);
 
 const MINUS = 45;
@@ -42,7 +46,7 @@ const ERROR_BEHIND_LINE = Buffer.from("\r\n-");
 export interface AwaitedCommand {
   readonly client: Client;
   readonly plan: CommandPlan;
-  /** Stays as it is until the reply is there. */
+  /** The arguments, which must stay unchanged until the reply arrives. */
   readonly argv: Argv;
   /** When it began, monotonic ms. */
   readonly begunMs: number;
@@ -57,7 +61,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   readonly totals = new CommandCounts();
   inputBytes = 0;
   outputBytes = 0;
-  /** Reads from sockets that brought something, and writes to them. */
+  /** The numbers of non-empty socket reads and of socket writes. */
   readCount = 0;
   writeCount = 0;
   commandCount = 0;
@@ -69,14 +73,14 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   protocolErrors = 0;
   /** Connections that were closed for their output limits. */
   outputLimitCloses = 0;
-  /** Smoothed, a second. */
+  /** The rates are exponential moving averages, which `tick` updates. */
   commandsPerSecond = 0;
   inputBytesPerSecond = 0;
   outputBytesPerSecond = 0;
-  /** Commands that take at least so long are noted, in the slow log or as events of latency. */
+  /** The lower of the thresholds of the slow log and the latency monitor. */
   slowMs = 10;
   readonly latencyEvents: LatencyEvents;
-  /** Is notified of each EXEC with queued commands when it has its reply. */
+  /** Called when an EXEC with queued commands gets its reply. */
   onExec: (exec: AwaitedCommand, hasRun: boolean) => void = () => {};
   /** Called with each error reply, which is valid only during the call. */
   onError: (reply: Buffer, client: Client, plan: CommandPlan | undefined) => void = () => {};
@@ -96,13 +100,13 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     this.latencyEvents = new LatencyEvents(clock);
   }
 
-  /** Infinity turns either off. */
+  /** Sets the threshold of the slow log or of the latency monitor. Infinity disables it. */
   setThreshold(of: "slowLog" | "latencyEvents", thresholdMs: number): void {
     (of === "slowLog" ? this.#slowLog : this.latencyEvents).thresholdMs = thresholdMs;
     this.slowMs = Math.min(this.#slowLog.thresholdMs, this.latencyEvents.thresholdMs);
   }
 
-  /** Counts a command that has its reply, and returns false if it was rejected. @param error the reply's first word, if it is one. */
+  /** Counts a command that has its reply. Returns false if it was rejected. `error` is the first word of an error reply. */
   count(plan: CommandPlan, elapsedMs: number, error: string | undefined): boolean {
     if (error !== undefined && REJECTIONS.has(error)) {
       plan.rejectedCount++;
@@ -123,7 +127,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     this.totals.add(countsRow, bucket, elapsedMs);
   }
 
-  /** As `countTimed`, for a command whose duration is no latency: it has waited on purpose, or has run inside an EXEC. */
+  /** Like `countTimed`, but records no latency. For commands that wait on purpose or run inside an EXEC. */
   #countUntimed(client: Client, { countsRow }: CommandPlan): void {
     client.session.access.table.counts.addUntimed(countsRow);
     this.totals.addUntimed(countsRow);
@@ -135,7 +139,10 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     return this.countErrorText(reply.toString("latin1", 1, 1 + ERROR_NAME_BYTES), client);
   }
 
-  /** As `countError`. Also for an error that replaces a reply, because the command's turn was not logged or not committed. */
+  /**
+   * Like `countError`, but takes the error's text. It is also called when an error replaces a reply because the writes of its
+   * turn could not be logged or committed.
+   */
   countErrorText(text: string, client: Client): string {
     this.errorCount++;
     const name = /^[A-Z0-9_-]+/i.exec(text)?.[0] ?? "ERR";
@@ -149,8 +156,8 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   }
 
   /**
-   * Counts the commands that an EXEC ran, by its reply: nothing where that is an error or nil. Each gets its
-   * share of the time, as they run as one; they are in the slow log as one, too.
+   * Counts the commands that an EXEC ran. Counts nothing if EXEC replied with an error or nil.
+   * The commands run as a unit, so they share the elapsed time equally and get a single slow log entry.
    */
   countQueued(exec: AwaitedCommand, reply: Buffer, elapsedMs: number): void {
     const { client, argv, queued = [] } = exec;
@@ -174,7 +181,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   /** Counts a command whose reply comes later. */
   onReply(command: AwaitedCommand, buf: Buffer, start: number, end: number): void {
     const { client, plan, argv, begunMs } = command;
-    // What waits for data or followers takes as long as its client wants: that is no work, and not slow.
+    // A command that waits for data or followers counts as 0 ms. The client chose to wait, so the command is not slow.
     const elapsedMs = plan.command.isWaiting ? 0 : this.#replyMs() - begunMs;
     const error = buf[start] === MINUS ? this.countError(buf.subarray(start, end), client, plan) : undefined;
     if (this.count(plan, elapsedMs, error)) {
@@ -183,12 +190,13 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     }
     if (plan.command.isExec) this.countQueued(command, buf.subarray(start, end), elapsedMs);
     else if (elapsedMs < this.slowMs || !plan.command.isSlowLogged) return;
-    // A blocked command has run behind the one that served it, whose reply may be known only later in this turn.
+    // Defer the entry, so that it follows the entry of the command that unblocked this one.
+    // That command's reply may come later in this turn.
     else if (plan.command.isWaiting) setImmediate(() => this.noteSlow(client, { plan, argv }, elapsedMs));
     else this.noteSlow(client, { plan, argv }, elapsedMs);
   }
 
-  /** Replies of peers come many at once: the clock is read once for them. */
+  /** Returns the current monotonic time, cached until the next microtask, because replies from peers arrive in batches. */
   #replyMs(): number {
     if (this.#batchMs === undefined) {
       this.#batchMs = this.#clock.monotonicMs();
@@ -205,7 +213,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     this.#slowLog.add(client, { ...command, table }, elapsedMs);
   }
 
-  /** Forgets what was slow in deleted tables. */
+  /** Drops the slow log entries and latency events of deleted tables. */
   keepTables(exists: (table: TableId) => boolean): void {
     this.#slowLog.keepTables(exists);
     this.latencyEvents.keepTables(exists);

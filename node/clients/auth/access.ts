@@ -1,14 +1,14 @@
 /**
- * Who a connection is, which table it sees, and what it may do.
- * - A connection begins as a user of the table `default`. The administrator is who gave the administrator's password.
- * - A table with a password is entered by that password, or by the administrator, whatever else is set.
- * - A table that was entered stays open to its connection: a password that it gets or changes later is asked of others.
- * - What was proven holds for the table it was proven for, not for its name: another table may bear that later.
- * - Where no administrator's password is set, users of `default` may change the node's options, as in a Redis without a
- *   password. That gives them no rights over tables that have one.
- * - A user of a table enters no other table, not even an open one. What it may do in its own is up to user-gate.ts.
- * - A wrong combined password locks out a connection that has not logged in, until it logs in. Some clients ignore the error
- *   of AUTH, and would otherwise write to an open `default`.
+ * A connection's identity, current table and rights.
+ * - A connection starts as a user of the table `default`. It becomes the administrator by giving the administrator's password.
+ * - Entering a table that has a password takes that password or administrator rights, whatever else is configured.
+ * - A connection keeps access to a table that it has entered, even if the table's password is set or changed later.
+ * - A login is tied to the table, not to its name. It does not hold for a later table with the same name.
+ * - If no administrator password is set, users of `default` may change the node's options, as in a Redis without a password.
+ *   They gain no rights over tables that have a password.
+ * - A user of a table cannot enter any other table, not even an open one. user-gate.ts enforces its rules in its own table.
+ * - A wrong combined password (`pika~<login>~<password>`) locks out an anonymous connection until it logs in.
+ *   Some clients ignore the error of AUTH, and would otherwise write to an open `default`.
  */
 
 import { Argv, type ScriptCaller } from "../../base/argv.ts";
@@ -29,7 +29,7 @@ export function isRefusal(error: string): boolean {
   return error === ERRORS.wrongPassword;
 }
 
-/** In place of a name in the records of a login whose password is the name of a user. */
+/** Logged instead of the user name if the client seems to have swapped name and password. */
 const SWAPPED = "(the password in place of the name)";
 
 /** Recorded for a combined password that names no existing login. Any part of its text may be the secret. */
@@ -42,7 +42,7 @@ function isCombined(tables: Tables, { user, password }: Login): boolean {
   return isUnnamed && hasCombinedMarker(password) && !matchesAny(tables.default.passwordHashes, password);
 }
 
-/** What may be recorded about a login with a wrong name or password. */
+/** Returns the details of a failed login that are safe to log. */
 export function describeRefusedLogin(tables: Tables, command: LoginCommand, { user, password }: Login): RefusedLogin {
   if (isCombined(tables, { user, password })) {
     const userName = splitPassword(password)?.user ?? "";
@@ -51,13 +51,13 @@ export function describeRefusedLogin(tables: Tables, command: LoginCommand, { us
   }
   const name = user ?? DEFAULT_TABLE;
   const target = tables.findUser(name);
-  // A client that mixed the two up gave its password as the name, which must not be recorded.
+  // If the client swapped name and password, the name is the secret and must not be logged.
   const isSwapped =
     target === "unknown" && (hasCombinedMarker(name) || tables.findUser(password.toString()) !== "unknown");
   return { target, userName: isSwapped ? SWAPPED : name, command };
 }
 
-/** A connection's place among the connections of a table (connection/table-connections.ts). */
+/** Counts one connection towards a table's connection limit (connection/table-connections.ts). */
 export interface TableSeat {
   /** The table that the connection counts for. */
   readonly table: TableView | undefined;
@@ -68,7 +68,7 @@ export interface TableSeat {
 const UNCOUNTED: TableSeat = { table: undefined, moveTo: () => undefined };
 
 export class Access implements SessionAccess {
-  /** Set for a client's connection. The session of a script counts for no table. */
+  /** Counts the connection towards its table's connection limit. A script's session keeps UNCOUNTED. */
   seat = UNCOUNTED;
   table: TableView;
   database = 0;
@@ -76,11 +76,11 @@ export class Access implements SessionAccess {
   /** Set while the connection is logged in as a user of a table. */
   user: UserLogin | undefined = undefined;
   readonly #tables: Tables;
-  /** Tables that were entered by a password, or while none was wanted. */
+  /** The tables that the connection entered with a password, or while they required none. */
   readonly #entered = new Set<TableView>();
-  /** Whether `table` is one of these. */
+  /** Whether the current `table` is in `#entered`. */
   #isInside = false;
-  /** Whether the connection said who it is, or began to work as it was. */
+  /** Whether the connection has logged in, or has run a command other than a handshake command (trait `introduction`). */
   #hasBegun = false;
   /** The table whose own password the connection gave. */
   #proven: TableView | undefined;
@@ -94,7 +94,7 @@ export class Access implements SessionAccess {
   }
 
   get isAuthenticated(): boolean {
-    // Who sees no table at all has entered none, whatever it would want.
+    // A table that does not exist grants no access, even if it has no password.
     return this.#isInside || (this.table.exists && this.table.isOpen && !this.isLockedOut) || this.isAdmin;
   }
 
@@ -122,12 +122,15 @@ export class Access implements SessionAccess {
     return table.exists && this.#mayEnter(table);
   }
 
-  /** The table whose client the connection is; none while it is nobody's yet, and for the administrator. */
+  /**
+   * The table that the connection belongs to. Undefined for the administrator, and for a connection that has neither logged in
+   * nor started to use a table.
+   */
   get owner(): TableView | undefined {
     return this.#hasBegun && !this.isAdmin && this.isAuthenticated ? this.table : undefined;
   }
 
-  /** To be called with each command that the connection was allowed. Returns the error if its table takes no more connections. */
+  /** Must be called for each permitted command. Returns an error text if the table has reached its connection limit. */
   noteCommand(command: Command<Session>): string | undefined {
     if (this.#hasBegun && (this.seat.table === this.table || this.isAdmin)) return undefined;
     if (command.traits.includes("introduction")) return undefined;
@@ -137,37 +140,44 @@ export class Access implements SessionAccess {
     return this.seat.moveTo(this.table);
   }
 
-  /** Whether the connection may see, hold up and close the clients of a table, or those that are nobody's yet. */
+  /**
+   * Whether the connection may see, pause and close the clients of the table `owner`.
+   * Undefined stands for the clients that belong to no table yet.
+   */
   governs(owner: TableView | undefined): boolean {
     if (this.isAdmin || (owner !== undefined && owner === this.owner)) return true;
     if (!this.mayAdminister) return false;
-    // Who is nobody's yet may be about to log in where this connection has no rights.
+    // A client without a table may be about to log in to a table over which this connection has no rights.
     return owner === undefined ? !this.#tables.hasLoginBeside(this.#tables.default) : owner.isOpen;
   }
 
-  /** Whether it may create, change and delete the table's users. Having entered while the table was open is not enough. */
+  /**
+   * Whether the connection may create, change and delete the table's users.
+   * Having entered while the table was open is not enough.
+   */
   managesUsersOf(table: TableView): boolean {
     return this.isAdmin || (table === this.#proven && !table.isOpen);
   }
 
-  /** The tables that it has given the password of, or has entered while they wanted none. */
+  /** The tables that the connection entered with a password, or while they required none. */
   get entered(): readonly TableView[] {
     return [...this.#entered];
   }
 
-  /** The entered tables that it cannot work without: the one that it is in, and the one whose password it gave. */
+  /** The entered tables that the connection depends on: its current table, and the table whose password it gave. */
   get needed(): readonly TableView[] {
     return this.entered.filter((table) => table === this.table || table === this.#proven);
   }
 
-  /** Whether SELECT would let it into a table. */
+  /** Whether SELECT would let the connection enter the table. */
   couldEnter(table: TableView | undefined): boolean {
     return this.isAdmin || (table !== undefined && this.#mayEnter(table));
   }
 
   /**
-   * The table whose clients may see a command of this connection in MONITOR and SLOWLOG. What the administrator, or a
-   * connection that is nobody's yet, says about itself is no table's business.
+   * Returns the table whose clients may see this command in MONITOR and SLOWLOG, or undefined if only the administrator may.
+   * Session commands of a connection without an `owner` are hidden from all tables, if the administrator or a table other
+   * than `default` has a password.
    */
   audienceOf({ command }: CommandPlan): TableView | undefined {
     if (command.scope === "data" || command.isTransactionControl) return this.table;
@@ -180,7 +190,7 @@ export class Access implements SessionAccess {
     return this.#tables.all().filter((table) => this.governs(table));
   }
 
-  /** Looks the table up by its name again. Another one than before has to be entered anew. */
+  /** Looks up the current table by name again. If the table was recreated, access to the old table does not carry over. */
   refresh(): void {
     const table = this.#tables.named(this.table.name);
     if (table === undefined || table === this.table || this.user !== undefined) return;
@@ -189,7 +199,10 @@ export class Access implements SessionAccess {
     this.#enterOpen();
   }
 
-  /** Undefined when the password is right, else the error. Without `user`, the password is a combined one, or that of `default`. */
+  /**
+   * Logs in. Returns undefined on success, or an error text. Without `user`, the password is either a combined password or the
+   * password of `default`.
+   */
   authenticate(user: string | undefined, password: Buffer): string | undefined {
     const hasCombined = isCombined(this.#tables, { user, password });
     const error = hasCombined ? this.#authenticateCombined(password) : this.#authenticateAs(user, password);
@@ -211,7 +224,7 @@ export class Access implements SessionAccess {
   #authenticateAs(user: string | undefined, password: Buffer): string | undefined {
     if (user === ADMIN_USER) {
       if (!this.#tables.isAdminPassword(password)) return ERRORS.wrongPassword;
-      // A user's hold on its table must not outlast its rules.
+      // The user's ACL rules stop applying here, so also drop the table access that came with that user.
       if (this.user !== undefined) this.#leaveAll();
       this.userName = ADMIN_USER;
       return this.seat.moveTo(undefined);
@@ -226,7 +239,7 @@ export class Access implements SessionAccess {
     }
     const table = this.#tables.named(user ?? DEFAULT_TABLE);
     if (user === undefined && table?.isOpen === true) return ERRORS.noPasswordSet;
-    // Compared for tables that do not exist, too: the time of the answer does not reveal which ones do.
+    // Compare even if the table does not exist, so that the response time does not reveal which tables exist.
     const isRight = matchesAny(table?.passwordHashes ?? [], password);
     if (table === undefined || !(table.isOpen || isRight)) return ERRORS.wrongPassword;
     const refusal = this.#logIn(table, undefined);
@@ -243,8 +256,9 @@ export class Access implements SessionAccess {
   }
 
   /**
-   * Where SELECT leads from a database of the present table, or its error. A number stays in the table, but SELECT 0 in
-   * database 0 enters the table that the connection logged in to, as it did before there were databases.
+   * Returns the table and database that `SELECT word` leads to from database `from`, or an error text. A number selects a
+   * database of the current table. As an exception for backward compatibility, SELECT 0 in database 0 returns to the table that
+   * the connection logged in to.
    */
   findSelected(word: string, from: number): { readonly tableName: string; readonly database: number } | string {
     if (!/^-?\d+$/.test(word)) return { tableName: word, database: 0 };
@@ -262,13 +276,16 @@ export class Access implements SessionAccess {
     return table !== undefined && (this.governs(table) || table.name === this.homeName);
   }
 
-  /** For the session of a script, whose client has entered the table: it has the rights of the script's user, or of the table. */
+  /**
+   * Logs a script's session in to `table` without a password, since the script's client already has access.
+   * The session gets the rights of `caller`, or the table's own rights if there is no caller.
+   */
   actFor(table: TableView, caller: ScriptCaller | undefined): void {
     const user = caller && { name: caller.login.slice(table.name.length + 1), rules: caller.rules };
     this.#logIn(table, user && new UserLogin(this.#tables, table, user));
   }
 
-  /** As after connecting. */
+  /** Restores the state of a new connection, except that a lockout stays. */
   reset(): void {
     const wasAdmin = this.isAdmin;
     this.#leaveAll();
@@ -308,7 +325,7 @@ export class Access implements SessionAccess {
       if (refusal !== undefined) return refusal;
       this.#enter(table);
     } else if (this.isAdmin) {
-      // By its rights, which end when it logs in as somebody else.
+      // Do not record the table as entered: the administrator's access must end when the connection logs in as someone else.
       this.table = table;
       this.#isInside = false;
     } else return `NOPERM this connection may not enter table '${table.name}': AUTH ${table.name} <password>`;

@@ -1,9 +1,9 @@
 /**
- * Refused logins and denied commands: the entries of ACL LOG, their counters, and log lines for refused logins.
- * - Each table's are kept apart, and its logins apart from its denials, so that nobody pushes out the entries of others.
- *   Logins of users that do not exist share one list.
- * - What repeats within a minute is one entry with a count, as in Redis: it describes the last of them.
- * - A password never gets here.
+ * Records refused logins and denied commands, as ACL LOG entries and counters. Refused logins also go to the node's log.
+ * - Each table has one list for logins and one for denials, so that a flood in one list cannot push out other entries.
+ *   Logins of nonexistent users share one list.
+ * - As in Redis, repeats within a minute become one entry with a count. The entry describes the latest repeat.
+ * - Passwords never reach this module.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -11,27 +11,30 @@ import type { Logger } from "../../base/log.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { AclLogEntry } from "../commands/acl/acl-port.ts";
 
-/** Kept for each target. Redis keeps 128 entries in all (acllog-max-len). */
+/** The numbers of entries kept per LoginTarget. Redis keeps 128 entries in total (acllog-max-len). */
 const MAX_LOGINS = 32;
 export const MAX_DENIALS = 128;
 /** Redis's ACL_LOG_GROUPING_MAX_TIME_DELTA. */
 const GROUPED_MS = 60_000;
-/** Lines of the log about one user in a minute; the next one counts those that were left out. */
+/** The limit on log lines per LoginTarget and minute. The next line that is written reports how many were suppressed. */
 const LINES_A_MINUTE = 10;
 const MINUTE_MS = 60_000;
 /** Names of users that do not exist are cut to this. */
 const MAX_NAME_LENGTH = 64;
-/** Targets whose entries are kept: beyond, the one that was refused least lately is forgotten. */
+/** The limit on LoginTargets with a history. Beyond it, the least recently refused target is dropped. */
 const MAX_TARGETS = 1024;
 
-/** Whom a refusal concerns: a table and its users, the administrator, or nobody who exists. */
+/**
+ * The account that a refusal is filed under: a table (including its users), the administrator, or "unknown" for nonexistent
+ * names.
+ */
 export type LoginTarget = TableId | "admin" | "unknown";
 
 type Refusal = Pick<AclLogEntry, "reason" | "context" | "object" | "userName" | "client">;
 
 interface LoginAttempt {
   readonly target: LoginTarget;
-  /** As it was given. */
+  /** The user name as the client sent it. */
   readonly userName: string;
   readonly command: "auth" | "hello";
   /** The connection's line of CLIENT LIST. */
@@ -59,7 +62,7 @@ interface History {
 export type AclLogFilter = (target: LoginTarget, userName: string) => boolean;
 
 export class AclLog {
-  /** Since the process began. */
+  /** The refusals since the process started, by reason. */
   readonly counts: Record<AclLogEntry["reason"], number> = { auth: 0, command: 0, key: 0, channel: 0 };
   readonly #clock: Clock;
   readonly #log: Logger;
@@ -77,7 +80,7 @@ export class AclLog {
     const { target, command, client } = attempt;
     const userName = target === "unknown" ? attempt.userName.slice(0, MAX_NAME_LENGTH) : attempt.userName;
     const history = this.#historyOf(target);
-    // Nobody logs in within a transaction here.
+    // The context is always "toplevel", because logins never run inside a transaction.
     this.#add(history.logins, { reason: "auth", context: "toplevel", object: command, userName, client }, MAX_LOGINS);
     this.#write(history, { ...attempt, userName });
   }
@@ -106,7 +109,7 @@ export class AclLog {
     }
   }
 
-  /** For INFO stats. */
+  /** Returns the `acl_access_denied_` fields of INFO stats. */
   describe(): Readonly<Record<string, number>> {
     const since = (reason: AclLogEntry["reason"]) => this.counts[reason] - this.#countsAtReset[reason];
     return {
@@ -117,7 +120,7 @@ export class AclLog {
     };
   }
 
-  /** CONFIG RESETSTAT. Metrics count on. */
+  /** Resets the counts in INFO, for CONFIG RESETSTAT. The metrics are not reset. */
   resetStatistics(): void {
     this.#countsAtReset = { ...this.counts };
   }
@@ -133,7 +136,7 @@ export class AclLog {
     if (entries.length > maxLength) entries.length = maxLength;
   }
 
-  /** The target's, which is then the newest of all. */
+  /** Returns the target's history, creating it if needed, and marks it as the most recently used. */
   #historyOf(target: LoginTarget): History {
     const history = this.#histories.get(target) ?? {
       logins: [],

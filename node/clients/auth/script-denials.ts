@@ -1,6 +1,6 @@
 /**
- * Puts what a user's script was denied into ACL LOG. The entry belongs to the node that the script's client is connected
- * to, like all of that client's. If the client has left, the node that ran the script keeps it.
+ * Records the denied commands of scripts in ACL LOG. The entry goes to the node that the script's client is connected to, like
+ * that client's other entries. If the client has disconnected, the node that ran the script keeps the entry.
  */
 
 import type { Bus, Topic } from "../../calls/bus.ts";
@@ -33,7 +33,7 @@ export class ScriptDenials {
 
   #takeIfLocal(message: ScriptDenialMessage): boolean {
     const client = this.#clients.find(message.clientId);
-    // A connection that has entered another table since is none of this table's business.
+    // If the client has since switched tables, its details must not appear in this table's log.
     if (client?.session.access.table.id !== message.table) return false;
     this.#log(message, this.#clients.describe(client));
     return true;

@@ -81,7 +81,7 @@ export class UserDirectory implements SessionAcl {
     let table: TableView | undefined;
     for (const login of logins) {
       const place = this.#findManaged(login);
-      // What the connection may not see is as good as deleted.
+      // Treat a user that this connection may not see as nonexistent.
       if (typeof place === "string" && !this.#access.knowsUser(login)) continue;
       if (typeof place === "string") return place;
       if (table !== undefined && table !== place.table) return SEVERAL_TABLES;
@@ -108,7 +108,7 @@ export class UserDirectory implements SessionAcl {
     );
   };
 
-  /** The table's own login, and then its users. */
+  /** Describes the table's own login, followed by the table's users. */
   #describe(table: TableView): UserDescription[] {
     const access = this.#access;
     const { tables } = this.#deps;
@@ -133,7 +133,10 @@ export class UserDirectory implements SessionAcl {
     return [own, ...users.toSorted((a, b) => (a.name < b.name ? -1 : 1))];
   }
 
-  /** The user that a login names, whether or not it exists, if the connection may change it. Else the error. */
+  /**
+   * Splits a login into table and user name. The user need not exist.
+   * Returns an error text if the connection may not change that user.
+   */
   #findManaged(login: string): { readonly table: TableView; readonly name: string } | string {
     const access = this.#access;
     const { tables } = this.#deps;
@@ -149,7 +152,10 @@ export class UserDirectory implements SessionAcl {
   }
 }
 
-/** The words of ACL SETUSER with `#hash` for `>password` and `!hash` for `<password`, or the error. */
+/**
+ * Returns the arguments of ACL SETUSER with passwords hashed, or an error text.
+ * `>password` becomes `#hash`, and `<password` becomes `!hash`.
+ */
 function hashPasswords(given: readonly Buffer[]): string[] | string {
   const sizeBytes = given.reduce((sum, word) => sum + word.length, 0);
   if (given.length > MAX_USER_WORDS || sizeBytes > MAX_CHANGE_LENGTH) return TOO_MANY_WORDS;

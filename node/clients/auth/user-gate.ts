@@ -1,10 +1,10 @@
 /**
- * Holds the connections of tables' users to their rules: for each command, again at EXEC, and whenever the rules change.
+ * Enforces the ACL rules of table users: for each command, again at EXEC, and whenever the rules change.
  *
  * Invariants
- * 1. A script or function leaves here with its user's rules, which hold for its commands at whichever node runs it.
- * 2. After a topology update, no connection is logged in as a deleted user, and none waits for, listens to or monitors
- *    what its rules no longer allow.
+ * 1. A call of a script or function carries its user's rules. They apply to its commands on whichever node runs it.
+ * 2. After a topology update, no connection is logged in as a deleted user.
+ *    No connection keeps a blocking command, subscription or MONITOR that its rules now forbid.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -41,7 +41,10 @@ interface Request {
 }
 
 interface BlockingRequest extends Request {
-  /** The client's `blocking` before the command was dispatched. It is another one once the command waits. */
+  /**
+   * The value of `client.blocking` before this command was dispatched.
+   * A different value means that this command has started to wait.
+   */
   readonly before: Client["blocking"];
 }
 
@@ -49,7 +52,7 @@ export class UserGate {
   readonly #deps: UserGateDeps;
   /** The requests of the connections whose last command may block. */
   readonly #blocking = new WeakMap<Client, BlockingRequest>();
-  /** The plans that stand in for queued commands which EXEC denies, by command and error. */
+  /** A cache of the plans that replace queued commands denied at EXEC. The key is the command name and the error text. */
   readonly #standIns = new Map<string, CommandPlan>();
 
   constructor(deps: UserGateDeps) {
@@ -59,15 +62,16 @@ export class UserGate {
     });
   }
 
-  /** The error for a command of a user's connection, if it gets one. A refused EXEC has ended its transaction. */
+  /** Returns an error text if the user's rules deny the command. Refusing an EXEC also discards the transaction. */
   refusalOf(client: Client, user: UserLogin, request: Request): string | undefined {
     const { command, argv } = request;
     const { transaction, id } = client.session;
-    // The connection's Argv is used again. AUTH and RESET pass here too, so no later login inherits the caller.
+    // Always overwrite `caller`, because the connection reuses its Argv.
+    // AUTH and RESET also pass here, so a later login cannot inherit the caller.
     argv.caller = command.traits.includes("script") ? user.asScriptCaller(id) : undefined;
     this.#blocking.delete(client);
     const denied = check(user, request);
-    // As in Redis, a denied option is an error of the command's execution.
+    // As in Redis, a command with a denied option is still queued by MULTI. It fails when EXEC runs it.
     if (denied !== undefined && !(denied.denial.reason === "option" && transaction.isOpen)) {
       this.#log(client, denied, transaction.isOpen ? "multi" : "toplevel");
       const text = denialText(denied, user.table.isRedis74);
@@ -79,7 +83,10 @@ export class UserGate {
     return command.isExec && transaction.isOpen ? this.#checkQueued(client, user) : undefined;
   }
 
-  /** The rules may have changed since the commands were queued. One that they deny gets an error in its place. */
+  /**
+   * Rechecks the queued commands, because the rules may have changed. Each denied command is replaced by an error reply.
+   * Returns an error text if the whole EXEC must abort.
+   */
   #checkQueued(client: Client, user: UserLogin): string | undefined {
     const { transaction, id } = client.session;
     for (const [index, { plan, argv }] of transaction.queued.entries()) {
@@ -89,7 +96,7 @@ export class UserGate {
       if (denied === undefined || this.#isStandIn(plan)) continue;
       this.#log(client, denied, "multi");
       const text = execDenialText(denied);
-      // The commands behind a SELECT were queued for its database.
+      // A denied SELECT aborts the transaction, because the later commands were queued for the database that it selects.
       if (command.name === "select") {
         transaction.discard();
         return execAbortText(text);
@@ -108,7 +115,7 @@ export class UserGate {
     let standIn = this.#standIns.get(`${name} ${text}`);
     if (standIn === undefined) {
       const docs = "7.0.0 | O(1) | Answers with the denial.";
-      // The category keeps it out of MONITOR, which shows only what was executed.
+      // The category `admin` hides the replacement from MONITOR, which shows only executed commands.
       const row = { name, arity, flags: [], execute: refuse(text), categories: ["admin"], docs } as const;
       standIn = new CommandPlan(createRecord(row, { scope: "session", group }));
       this.#standIns.set(`${name} ${text}`, standIn);
@@ -128,7 +135,7 @@ export class UserGate {
     else if (session.isMonitor && permit(user, registry.resolve(MONITOR) as Command<Session>, MONITOR) !== undefined) {
       client.close("its user lost MONITOR");
     } else {
-      // It hears no more of keys that it may no longer read, so it must not keep them.
+      // Invalidate the client's whole cache, because it gets no more invalidations for keys that it may no longer read.
       queueMicrotask(() => trackers.of(session)?.invalidate("all"));
       this.#releaseBlocked(client, user);
     }

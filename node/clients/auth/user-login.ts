@@ -1,4 +1,4 @@
-/** A connection's login as a user of a table. It follows the user's rules, and ends with the user. */
+/** A connection's login as a user of a table. It picks up changes to the user's rules, and ends when the user is deleted. */
 
 import type { ScriptCaller } from "../../base/argv.ts";
 import type { Tables, TableView } from "../../calls/tables.ts";
@@ -6,7 +6,7 @@ import type { Caller } from "../../commands/table/permit.ts";
 import type { Permissions } from "../../meta/acl/permissions.ts";
 import { loginOf, type TableUser } from "../../meta/tables/table-users.ts";
 
-/** The rules of a deleted user, for what its connection does until it is closed. */
+/** The empty rules that apply to a deleted user's connection until it is closed. */
 const NO_RULES = "";
 
 export class UserLogin implements Caller {
@@ -27,7 +27,10 @@ export class UserLogin implements Caller {
     this.#user = user;
   }
 
-  /** Follows the newest topology, and returns what became of the rules. A later user of the same name is another user. */
+  /**
+   * Reloads the user's rules from the latest topology, and returns how they changed.
+   * A user that was recreated under the same name counts as "deleted".
+   */
   refresh(): "same" | "changed" | "deleted" {
     const found = this.table.exists ? this.table.findUser(this.#user.name) : undefined;
     const user = found?.id === this.#user.id ? found : undefined;
@@ -37,7 +40,7 @@ export class UserLogin implements Caller {
     return user === undefined ? "deleted" : "changed";
   }
 
-  /** What a script of the connection takes along to the node that runs it. */
+  /** Returns the login and rules that are sent with this connection's scripts to the node that runs them. */
   asScriptCaller(clientId: number): ScriptCaller {
     return { login: this.login, rules: this.permissions.text, clientId };
   }

@@ -1,4 +1,7 @@
-/** Arguments as texts, and texts as a reply. Commands of the session are rare enough to afford making strings. */
+/**
+ * Helpers that read arguments as strings and write strings as replies.
+ * Session commands are rare enough to afford the allocations.
+ */
 
 import type { Argv } from "../../base/argv.ts";
 import { matchesGlob } from "../../datatypes/glob.ts";

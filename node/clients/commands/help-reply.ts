@@ -1,4 +1,4 @@
-/** The reply of a container's HELP: a list of lines, framed as Redis does. */
+/** Builds the HELP reply of a command with subcommands, in Redis's format. */
 
 import type { Execute, SessionCommands } from "./session-rows.ts";
 

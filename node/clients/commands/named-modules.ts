@@ -31,7 +31,7 @@ export function describeModule(module: TableModule): string {
   return `name=${REDIS_NAMES[module]},ver=${VERSION},api=1,filters=0,usedby=[],using=[],options=[]`;
 }
 
-/** The group of commands of the module with this name in Redis, if the table names that module. */
+/** Returns the command group of the module that Redis calls `name`, or undefined if that module is not in `modules`. */
 export function findModuleGroup(modules: readonly TableModule[], name: string): CommandGroup | undefined {
   const module = modules.find((one) => REDIS_NAMES[one] === name);
   return module && GROUPS[module];

@@ -1,4 +1,4 @@
-/** What a table says that it is. Clients choose by this what they send. */
+/** The Redis version and mode that a table reports. Clients use them to decide which commands to send. */
 
 export interface ReportedTable {
   readonly isStandalone: boolean;

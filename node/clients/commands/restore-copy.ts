@@ -25,7 +25,10 @@ function readJson<Value>(schema: z.ZodType<Value>, argv: Argv): Value {
   throw new OperatingError("BadRequest", `invalid argument${json.path && `, ${json.path}`}: ${json.message}`);
 }
 
-/** It reads `argv` before it first waits. @returns a number, or nothing for OK. */
+/**
+ * Runs one step of PKRESTORE COPY. It does not use `argv` after its first `await`.
+ * Returns the integer to reply, or undefined for OK.
+ */
 async function runStep(restore: SessionRestore, argv: Argv): Promise<number | void> {
   switch (argv.text(2).toLowerCase()) {
     case "seed":

@@ -1,4 +1,4 @@
-/** The part of the port Session that is about the scripts of the connection's table. Texts have one character for each byte. */
+/** The part of the port Session for the scripts of the connection's table. Strings are latin1: one character per byte. */
 
 export interface FunctionStatistics {
   readonly running:
@@ -8,13 +8,13 @@ export interface FunctionStatistics {
   readonly functionCount: number;
 }
 
-/** A string in place of a result is the error. */
+/** The operations behind SCRIPT and FUNCTION. A method that returns a string has failed, and the string is the error text. */
 export interface SessionScripts {
   /** `sharing` resolves when all living nodes have the script. */
   load(body: string): { readonly sha: string; readonly sharing: Promise<void> | undefined } | string;
   exist(shas: readonly string[]): Promise<readonly boolean[]>;
   flush(): Promise<unknown>;
-  /** Undefined where a script was ended. */
+  /** Kills the running script or function. Resolves to undefined on success, or to an error text. */
   kill(kind: "eval" | "function"): Promise<string | undefined>;
   describeFunctions(): Promise<FunctionStatistics | string>;
 }

@@ -92,7 +92,7 @@ const functionHelp = answerHelp("FUNCTION", [
 ]);
 
 export const scriptingCommands = [
-  // It was answered before there were scripts.
+  // SCRIPT FLUSH needs no higher feature level, because versions without scripts already accepted it.
   ...defineSessionCommands("scripting", [
     {
       name: "script|flush",

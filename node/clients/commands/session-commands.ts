@@ -1,4 +1,4 @@
-/** All commands of the connection, the node and the cluster: what registry.ts is for commands over data. */
+/** The list of all session commands: those about the connection, the node and the cluster. registry.ts lists the data commands. */
 
 import type { SessionCommand } from "../../commands/table/command.ts";
 import { aclCommands } from "./acl/acl.ts";

@@ -1,6 +1,6 @@
 /**
- * How a command of the connection or the node is written down: as one row, like a data command
- * (commands/table/command-rows.ts). It may leave out `keys`, because hardly any of these commands has one.
+ * Helpers to define session commands. Each command is one row, like a data command (commands/table/command-rows.ts).
+ * `keys` is optional, because few session commands take keys.
  */
 
 import type { SessionCommand } from "../../commands/table/command.ts";
@@ -19,7 +19,7 @@ export interface SessionRow extends Row<Execute> {
 /** The flags of a command that Redis also allows while it is loading, and on a stale replica. */
 export const ANY_TIME: readonly ReadFlag[] = ["loading", "stale"];
 
-/** The records of session commands that belong to one group, and came with one feature level. */
+/** Turns rows into session commands of one group. `level` is the feature level that they require. */
 export function defineSessionCommands(
   group: SessionCommand["group"],
   rows: readonly SessionRow[],

@@ -1,8 +1,7 @@
 /**
- * The port Session: what the commands of the connection, the server and the cluster may see and do.
- * Implemented by clients/state/session.ts. It is a handful of narrow parts, so that each family of commands says by what
- * it uses what it can touch; none of them gives access to data, sockets or files.
- * Refusals are error texts (`ERR …`), never thrown.
+ * The port Session, through which connection, server and cluster commands access the node. clients/state/session.ts implements
+ * it. It is split into narrow parts, so that it is evident what each family of commands can touch.
+ * No part gives access to data, sockets or files. Refusals are returned as error texts (`ERR …`), and never thrown.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -18,7 +17,7 @@ import type { SessionMonitor, SessionTracking } from "./connection/tracking-port
 import type { SessionRestore } from "./restore-port.ts";
 import type { SessionScripts } from "./scripting-port.ts";
 
-/** What a connection said about itself. */
+/** The values of CLIENT SETNAME and CLIENT SETINFO. */
 export interface ClientIdentity {
   /** CLIENT SETNAME; "" for none. */
   name: string;
@@ -41,7 +40,7 @@ export interface SessionAccess {
   };
   /** `default`, the name of a table, the login of a table's user, or `admin`. */
   readonly userName: string;
-  /** The selected one of the table's numbered databases. */
+  /** The number of the selected database. */
   readonly database: number;
   readonly isAuthenticated: boolean;
   /** Logged in as administrator: may enter any table, and see and close its clients. */
@@ -50,9 +49,12 @@ export interface SessionAccess {
   readonly mayAdminister: boolean;
   /** Whether the cluster has more than one table. */
   readonly hasSeveralTables: boolean;
-  /** Whether there is such a user, as far as the connection may know: its own, `admin`, and those whose clients it may see. */
+  /**
+   * Whether the user exists and is visible to the connection. Visible are its own user, `admin`, and the users whose clients it
+   * may see.
+   */
   knowsUser(name: string): boolean;
-  /** SELECT: undefined, or the error. */
+  /** Runs SELECT. Returns undefined on success, or an error text. */
   select(database: string): string | undefined;
 }
 
@@ -61,7 +63,7 @@ export type LoginCommand = "auth" | "hello";
 /** MULTI and WATCH of a connection. */
 export interface SessionTransaction {
   readonly isOpen: boolean;
-  /** Whether a command runs as part of EXEC: none waits then. */
+  /** Whether EXEC is running the queued commands. They must not block. */
   readonly isExecuting: boolean;
   begin(): void;
   discard(): void;
@@ -82,7 +84,7 @@ export interface ClientFilter {
   readonly user?: string;
   readonly type?: string;
   readonly maxAgeSeconds?: number;
-  /** The connection that asks is left alone. */
+  /** Whether to exclude the calling connection (SKIPME). */
   readonly isSelfSkipped?: boolean;
 }
 
@@ -92,7 +94,7 @@ export interface ClientDirectory {
   list(filter: ClientFilter): string;
   /** The connection's own line. */
   own(): string;
-  /** Closes clients; how many. */
+  /** Closes the matching clients and returns their number. */
   kill(filter: ClientFilter): number;
   /** CLIENT UNBLOCK: whether that client was blocked. */
   unblock(id: number, how: "timeout" | "error"): boolean;
@@ -104,7 +106,7 @@ export interface ClientDirectory {
 export interface ConfigParameters {
   /** Names and values of the parameters that match any of the patterns (glob). */
   get(patterns: readonly string[]): ReadonlyMap<string, string>;
-  /** Sets all or none: undefined, or the error. */
+  /** Applies all changes or none. Returns undefined on success, or an error text. */
   set(changes: readonly (readonly [name: string, value: string])[]): string | undefined;
 }
 
@@ -135,16 +137,16 @@ export interface LatencySample {
 /** The events of latency in the connection's table. */
 export interface LatencyEventsView {
   isOn(): boolean;
-  /** By the name of the event. The oldest sample comes first, and there is at least one. */
+  /** Returns the samples by event name, oldest first. Every listed event has at least one sample. */
   list(): ReadonlyMap<string, { readonly samples: readonly LatencySample[]; readonly worstMs: number }>;
-  /** Whether there was such an event. */
+  /** Deletes an event's samples. Returns whether there were any. */
   reset(event: string): boolean;
 }
 
 /** COMMAND: all commands that the node knows. */
 export interface CommandCatalog {
   list(): readonly Command<Session>[];
-  /** By name in any case, `container|sub` for a subcommand. */
+  /** Looks up a command by name, ignoring case. A subcommand is named `container|sub`. */
   named(name: string): Command<Session> | undefined;
 }
 
@@ -152,15 +154,21 @@ export interface CommandCatalog {
 export interface ClusterView {
   readonly self: NodeId;
   current(): Topology;
-  /** Records in a slot of the connection's table that this node leads; undefined where it does not lead it. */
+  /** Returns the number of records in a slot of the connection's table, or undefined if this node does not lead the slot. */
   countRecords(slot: number): number | undefined;
-  /** Whether this node answers reads of all slots as a follower, and how many entries of their logs it has executed. */
+  /**
+   * `isFresh` says whether this node can serve follower reads for all of the table's slots.
+   * `offset` is the number of log entries that it has applied in those slots.
+   */
   describeFollowing(): { readonly isFresh: boolean; readonly offset: number };
-  /** Whether this node has no link to that one. */
+  /** Whether the local node has no link to `node`. */
   isDown(node: NodeId): boolean;
-  /** The one node that clients of the connection's table are sent to: the leader of its first slot whose leader is up. */
+  /** Returns the node to which the table's clients are directed: the first leader, in slot order, that is up. */
   findEntryNode(): TopologyNode | undefined;
-  /** Keys of a Redis slot that this node leads, at most `limit`. In a Range table: those of the whole table. */
+  /**
+   * Returns up to `limit` keys of a Redis slot, if this node leads it.
+   * In a Range table, the whole table is searched, whoever leads it.
+   */
   keysInRedisSlot(redisSlot: number, limit: number): Promise<readonly Buffer[]>;
 }
 
@@ -179,15 +187,15 @@ export interface SyncCounts {
 
 /** What the node does for administrators, and what it reports about itself. */
 export interface NodeControl {
-  /** The text of INFO's sections (lower case; empty: the default ones). */
+  /** Returns the text of INFO. `sections` are lower-case names. An empty list selects the default sections. */
   info(sections: readonly string[]): Promise<string>;
-  /** The lines of one of INFO's sections, but for the keyspace. */
+  /** Returns the fields of one INFO section. The section `keyspace` is not supported. */
   infoLines(section: string): Readonly<Record<string, string | number>>;
   /** The node's availability zone, or "" if it has none. */
   zone(): string;
   /** The latencies of the commands that were called. */
   latencies(): readonly CommandLatency[];
-  /** What V8 says of its heap. */
+  /** Returns V8's heap statistics as text. */
   describeHeap(): string;
   resetStatistics(): void;
   /** Begins an orderly stop. */
@@ -196,22 +204,26 @@ export interface NodeControl {
   /** Resolves after a time; DEBUG SLEEP holds its connection only. */
   sleep(durationMs: number): Promise<void>;
   /**
-   * Number of followers that have all that this connection wrote to its table, the smallest of the slots it wrote to
-   * (all of the table where it wrote to none or to many); waits for `count` up to a time (0: for ever).
+   * WAIT: waits until `count` followers have all of this connection's writes to its table. A `timeoutMs` of 0 means no timeout.
+   * Returns the lowest follower count among the slots that the connection wrote to.
+   * If it wrote to no slot, or to too many to track, all of the table's slots are considered.
    */
   waitReplicas(count: number, timeoutMs: number): Promise<number>;
-  /** WAITAOF: as `waitReplicas`, but a write counts where it is synced to disk. `leaders` is 1 if all its leaders have synced it. */
+  /**
+   * WAITAOF: like `waitReplicas`, but counts only replicas that have synced the writes to disk.
+   * The result's `leaders` is 1 if all leaders involved have synced them.
+   */
   waitSynced(wanted: SyncCounts, timeoutMs: number): Promise<SyncCounts>;
   readonly sentinel: SentinelView;
   /** Milliseconds since 1970 (whole) and the microseconds of that millisecond. */
   now(): { readonly ms: number; readonly micros: number };
-  /** LASTSAVE: when the last batch was durable in the database, or the last save that was asked for, seconds since 1970. */
+  /** LASTSAVE: returns the time of the last durable flush or requested save, in seconds since 1970. */
   lastSaveSeconds(): number;
-  /** SAVE: undefined once all is in the database, or the error. */
+  /** Runs SAVE. Resolves to undefined once all writes are in the database, or to an error text. */
   save(): Promise<string | undefined>;
-  /** BGSAVE: undefined where it has begun, or the error. */
+  /** Starts BGSAVE. Returns undefined on success, or an error text. */
   saveInBackground(): string | undefined;
-  /** COMPACT: undefined if it will run, or the error. */
+  /** Requests a compaction for COMPACT. Returns undefined if it will run, or an error text. */
   compact(): string | undefined;
 }
 
@@ -224,7 +236,7 @@ export interface Session {
   readonly acl: SessionAcl;
   readonly transaction: SessionTransaction;
   readonly pubsub: SessionPubSub;
-  /** Whether it listens to any channel or pattern. */
+  /** Whether the connection is subscribed to any channel or pattern. */
   readonly isSubscribed: boolean;
   readonly clients: ClientDirectory;
   readonly config: ConfigParameters;
@@ -234,16 +246,16 @@ export interface Session {
   readonly monitor: SessionMonitor;
   readonly commands: CommandCatalog;
   readonly cluster: ClusterView;
-  /** Whether it came in on the port for clients outside the cluster's network. */
+  /** Whether the connection came in on the port for clients outside the cluster's network. */
   readonly isExternal: boolean;
-  /** After READONLY: a follower may answer its reads. */
+  /** Set by READONLY. A follower may then answer the connection's reads. */
   isReadOnly: boolean;
   readonly node: NodeControl;
   readonly scripts: SessionScripts;
   readonly restore: SessionRestore;
   /**
-   * AUTH: undefined when the password is right, else the error. `user` is a table's name, a user's login or `admin`;
-   * undefined: the table `default`.
+   * Logs in, for AUTH or HELLO. Returns undefined on success, or an error text.
+   * `user` is a table name, a user's login or `admin`. Undefined means the table `default`.
    */
   login(command: LoginCommand, user: string | undefined, password: Buffer): string | undefined;
   setReplyMode(mode: ReplyMode): void;
@@ -252,6 +264,6 @@ export interface Session {
   isNoTouch: boolean;
   /** Closes the connection once all that was replied is sent. */
   closeAfterReply(): void;
-  /** RESET: as after connecting. */
+  /** RESET: restores the state of a new connection. */
   reset(): void;
 }

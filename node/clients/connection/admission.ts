@@ -1,12 +1,13 @@
 /**
- * Lets one connection take memory of the process only when there is room: before a large command is read, and before a command
- * runs that may need much.
+ * Memory admission control for one connection. It checks the process's free memory before a large command is read, and before a
+ * command runs that may need much memory. An upload is a large command that is still arriving.
  *
  * Invariants
- * 1. A large command is read only once there is room for it and its copies, beside what its table's other uploads were promised.
- *    So commands that have half arrived, or are whole, do not wait for each other.
- * 2. A command waits while others of its table get memory. It is refused only after a time in which none did.
- * 3. New uploads do not pass a large command of their table that waits.
+ * 1. A large command is read only when it and its copies fit, in addition to the memory promised to its table's other uploads.
+ *    Commands that have partly or fully arrived therefore never wait for each other.
+ * 2. A command keeps waiting while other commands of its table get memory.
+ *    It is refused after ROOM_WAIT_MS in which none did, or after MAX_WAIT_MS in total.
+ * 3. New uploads do not overtake a waiting large command of the same table.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -18,24 +19,33 @@ import type { ClientMemory } from "./client-memory.ts";
 import type { MemoryShare } from "./memory-share.ts";
 import type { MemoryUse } from "./memory-use.ts";
 
-/** The least room for what a command reads and answers, without which it waits. */
+/** The minimum free memory that a command needs for the data that it reads and for its reply. */
 const LEAST_ROOM_BYTES = 1024 * 1024;
-/** Commands of more bytes wait for room, too, whatever the others hold: while they are executed two or three more copies are made. */
+/**
+ * A command above this size always goes through admission, however little memory clients hold.
+ * Executing it makes two or three more copies of it.
+ */
 const LARGE_BYTES = 1024 * 1024;
 const COPIES = 2.5;
-/** These copy their value only once, page by page into the cache. */
+/** The commands that copy their value only once, page by page into the cache. */
 const STORES_STRING = /^(set|setnx|p?setex)$/i;
-/** Copies in memory of a large value that is read from the database and answered. */
+/** How many copies of a large value are in memory while it is read from the database and sent. */
 const READ_COPIES = 3;
-/** The most of the node's memory that is asked for on a guess about replies. A large reply asks for its own room, too. */
+/** Caps the estimated memory for replies, as a fraction of the node's memory. A large reply makes its own memory check as well. */
 const GUESSED_PART = 1 / 8;
-/** How long a command waits for room that nobody gets, how long it waits at most, and how often it looks. */
+/**
+ * A waiting command is refused after ROOM_WAIT_MS in which no command of its table got memory, or after MAX_WAIT_MS in total.
+ * It polls every ROOM_LOOK_MS.
+ */
 const ROOM_WAIT_MS = 5_000;
 const MAX_WAIT_MS = 60_000;
 const ROOM_LOOK_MS = 50;
-/** After so long a wait, stalled clients are closed for it. */
+/** Once a command has waited this long for memory, stalled clients may be closed to free some. */
 const STARVING_MS = 500;
-/** These run without room, so that clients can log in, and an administrator can find and close the clients that fill the memory. */
+/**
+ * The commands that run even without free memory. Clients must be able to log in, and an administrator must be able to find and
+ * close the clients that fill the memory.
+ */
 const WITHOUT_ROOM: ReadonlySet<string> = new Set([
   "auth",
   "client",
@@ -48,19 +58,25 @@ const WITHOUT_ROOM: ReadonlySet<string> = new Set([
   "select",
 ]);
 
-/** Replies above this size can make garbage faster than it is collected, so the room is looked at after every few MiB of them. */
+/**
+ * Replies above this size can create garbage faster than it is collected.
+ * Free memory is therefore checked after every CHECK_EVERY_BYTES of such replies.
+ */
 const SIZEABLE_BYTES = 4096;
 const CHECK_EVERY_BYTES = 4 * 1024 * 1024;
 
-/** After `wait`, the connection is asked to try again soon. `refuse`: the node has had no room for too long. */
+/**
+ * The result of admission. After `wait`, a timer makes the connection retry.
+ * `refuse` means that the command has waited too long for memory.
+ */
 type Admitted = "run" | "wait" | "refuse";
 
-/** The connection, as this sees it. */
+/** The part of a connection that Admission uses. */
 export interface Applicant {
   readonly lastActiveMs: number;
-  /** A command that waits for room is to be dispatched again. */
+  /** Dispatches again the command that is waiting for memory. */
   wake(): void;
-  /** An upload that waits for room is to ask again. */
+  /** Retries the admission of an upload that is waiting for memory. */
   onRoom(): void;
 }
 
@@ -71,7 +87,10 @@ export class Admission {
   readonly #clock: Clock;
   /** The size of the last reply. */
   #replyBytes = 0;
-  /** Until then, and for so many bytes of replies, the last admission also holds for the small commands behind it. */
+  /**
+   * An admission also covers the small commands that follow it, until `#creditEndMs` or until their replies use up
+   * `#creditBytes`.
+   */
   #creditEndMs = 0;
   #creditBytes = 0;
   #waitingSinceMs: number | undefined;
@@ -86,9 +105,9 @@ export class Admission {
   }
 
   /**
-   * Whether a command is to be admitted first: a quick look for each command. Many small ones that came or are answered together need no
-   * more room than one by one.
-   * @param heldBytes of the buffer that it lies in.
+   * Returns whether a command must pass `admit` before it runs. This check runs for every command, so it is cheap.
+   * Pipelined small commands need no more free memory than they would one by one.
+   * @param heldBytes The size of the buffer that contains the command.
    */
   isNeeded(argv: Argv, heldBytes: number): boolean {
     if (this.#replyBytes > SIZEABLE_BYTES && this.#memory.uncheckedBytes > CHECK_EVERY_BYTES) return true;
@@ -98,7 +117,7 @@ export class Admission {
     return this.#creditBytes <= 0 || this.#applicant.lastActiveMs > this.#creditEndMs;
   }
 
-  /** What one command of the client was answered: it may well ask for as much again. */
+  /** Records the size of a reply, as an estimate for the client's next reply. */
   noteReply(sizeBytes: number): void {
     this.#replyBytes = sizeBytes;
     if (sizeBytes <= SIZEABLE_BYTES) return;
@@ -107,7 +126,7 @@ export class Admission {
     share.largestReplyBytes = Math.max(share.largestReplyBytes, sizeBytes);
   }
 
-  /** Whether a command may run. */
+  /** Decides from the free memory whether a command runs, waits or is refused. */
   admit(argv: Argv): Admitted {
     const sizeBytes = argv.sizeBytes();
     const isLarge = sizeBytes > LARGE_BYTES;
@@ -133,12 +152,15 @@ export class Admission {
     return this.#wait(() => this.#applicant.wake());
   }
 
-  /** Whether the rest of the decoder's command may be read. A large one first gets all its memory, and is then read to its end. */
+  /**
+   * Returns whether the rest of the decoder's current command may be read.
+   * A large command first reserves all its memory, and is then read to its end.
+   */
   admitInput(decoder: Decoder): boolean {
     const { wantedBytes } = decoder;
     if (wantedBytes === 0 && decoder.isReserved) return true;
     if (this.#use.mustWait()) {
-      // The wait for its turn among the table's clients is no wait for room.
+      // Time spent throttled does not count towards the timeout of the wait for free memory.
       this.#waitingSinceMs = undefined;
       return false;
     }
@@ -148,12 +170,13 @@ export class Admission {
     if (verdict === "run") decoder.reserve();
     else decoder.refuse(NO_MEMORY);
     this.#use.note();
-    // If this has filled the memory of clients, it takes the one turn that there is beyond that.
+    // Called for its side effect: if the reservation has filled the client memory, claim the place of the one throttled
+    // connection that is still read.
     this.#use.mustWait();
     return true;
   }
 
-  /** `argv` has the arguments that have arrived. */
+  /** Decides whether to read the rest of a command of `sizeBytes`. `argv` holds the arguments that have arrived so far. */
   #admitUpload(argv: Argv, sizeBytes: number): Admitted {
     if (sizeBytes <= LARGE_BYTES) return "run";
     this.#withdrawPromise();
@@ -163,7 +186,8 @@ export class Admission {
     const isBehind = share.first !== undefined && share.first.waiter !== this && nowMs < share.first.untilMs;
     if (share.promisedBytes > 0) share.servedMs = nowMs;
     const isOverdue = this.#isOverdue(share, nowMs);
-    // The size may be a guess, so an upload that is alone is not asked for its copies before it is whole.
+    // The size may be an estimate. So if this is the table's only upload, memory for its copies is required only once it has
+    // fully arrived.
     const neededBytes = share.promisedBytes === 0 || isOverdue ? sizeBytes : share.promisedBytes + wholeBytes;
     if ((!isBehind || isOverdue) && replyLimit.hasRoom(this.#memory.headroomFor(share) + neededBytes)) {
       this.release();
@@ -179,14 +203,17 @@ export class Admission {
     return this.#wait(() => this.#applicant.onRoom());
   }
 
-  /** To be called about once a second. An upload that has stopped arriving no longer holds up others. */
+  /**
+   * Must be called about once a second. Withdraws the memory promised to an upload that has made no progress, so that it does not
+   * block other uploads.
+   */
   sweep(arrivedBytes: number): void {
     const promise = this.#promise;
     if (promise?.arrivedBytes === arrivedBytes) this.#withdrawPromise();
     else if (promise !== undefined) promise.arrivedBytes = arrivedBytes;
   }
 
-  /** Its command needs no more room. */
+  /** Ends the current command's wait for memory, and withdraws any memory promised to it. */
   release(): void {
     this.#withdrawPromise();
     this.#waitingSinceMs = undefined;

@@ -1,12 +1,13 @@
 /**
- * What happens while a client's replies are unread. Its commands wait, and it is read only a little further, so a slow reader
- * slows only itself. But many clients send a whole pipeline before they read anything, and would wait for the node for ever.
+ * Backpressure for a client that does not read its replies. Normally its commands wait and the node soon stops reading its
+ * socket, so a slow reader slows only itself. However, many clients send a whole pipeline before they read anything, and that
+ * would deadlock.
  *
  * Invariants
- * 1. A client whose input is full, and that takes none of its output, is read on while there is memory.
- * 2. Its commands are kept unexecuted up to the size of its output, and run beyond that. Whether its commands or its replies
- *    are larger, it thus holds about twice the smaller of the two.
- * 3. When there is no memory to go on, the connection is notified. Both sides never wait for each other for long.
+ * 1. If a client's input buffer is full and the client reads no output, the node keeps reading from it while memory lasts.
+ * 2. Such a client's commands stay buffered up to the size of its unsent output, and the excess is executed.
+ *    It therefore holds about twice the size of its commands or of its replies, whichever is smaller.
+ * 3. When memory runs out, the connection gets `onDeadlock`. Client and node never wait for each other for long.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -15,18 +16,18 @@ import type { MemoryUse } from "./memory-use.ts";
 import type { Output } from "./output.ts";
 import { HIGH_WATER_BYTES } from "./output-limits.ts";
 
-/** A client that takes no output for so long is not reading. */
+/** A client that accepts no output for this long counts as not reading. */
 const POLL_MS = 50;
-/** How long it may wait for memory. Common clients give up a write after 5 s. */
+/** How long a client that is not reading may wait for memory before `onDeadlock`. Common clients time out a write after 5 s. */
 const NO_ROOM_MS = 3_000;
 
-/** The connection, as this sees it. */
+/** The part of a connection that Backpressure uses. */
 export interface Sender {
   /** Whether the client has sent more than the node has taken. */
   readonly isSending: boolean;
-  /** Its commands may run, or its socket may be read, again. */
+  /** Makes the connection try again to run commands and to read its socket. */
   goOn(): void;
-  /** The client sends and does not read, and the node can hold no more for it. */
+  /** Called when the client keeps sending without reading, and the node has no memory left to buffer for it. */
   onDeadlock(): void;
 }
 
@@ -66,11 +67,11 @@ export class Backpressure {
     return this.#decoder.bufferedBytes > keptBytes && this.#mayGrow();
   }
 
-  /** Whether a client whose commands wait is not to be read. */
+  /** Returns whether to stop reading from a client whose commands are waiting. */
   isInputFull(): boolean {
     const { bufferedBytes } = this.#decoder;
     if (bufferedBytes <= this.#memory.stalledInputBytes) return false;
-    // Output that was full may have shrunk since. Its commands still wait until all of it is sent.
+    // Test for any unsent output, not for `isOutputFull`. Once the output was full, commands wait until all of it is sent.
     if (this.#output.unsentBytes === 0) return true;
     if (bufferedBytes <= this.#output.unsentBytes && this.#mayGrow()) return false;
     const { sentBytes } = this.#output;

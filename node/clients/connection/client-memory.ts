@@ -1,13 +1,13 @@
 /**
- * The memory of all clients: input that was not executed yet, replies that were not sent, and commands queued in transactions.
- * Any table may use all of it. Once it is full, the tables that hold more than their share are throttled, and the others go on.
+ * Accounts for the memory of all clients: unexecuted input, unsent replies, and commands queued in transactions.
+ * Any table may use all of it. Once it is full, only the tables that hold more than their share are throttled.
  *
  * Invariants
- * 1. Of all throttled connections, one is still read. Otherwise commands that have half arrived would wait for each other for ever.
- * 2. Throttled tables take turns at that. A turn ends when its connection is silent, or after a few seconds.
- *    Within a table, a connection that stays silent is replaced.
- * 3. Only connections of a table that is above its share are closed: for `maxmemory-clients`, or if they neither send nor read
- *    while the process is short of memory that others need.
+ * 1. One of the throttled connections is always still read. Otherwise partly received commands would wait for each other forever.
+ * 2. The throttled tables take turns to have one connection read, called the table's favourite. A table's turn ends when its
+ *    favourite is idle, or after a few seconds. A favourite that stays idle is replaced by another of the table's connections.
+ * 3. A connection is closed only if its table is above its share. There are two causes: `maxmemory-clients` is exceeded, or the
+ *    connection neither sends nor reads while the process lacks memory for others.
  */
 
 import type { TableId } from "../../meta/ids.ts";
@@ -15,11 +15,14 @@ import { replyLimit } from "../../resp/limits.ts";
 import { type MemoryHolder, MemoryShare } from "./memory-share.ts";
 import { chooseVictims, StallWatch } from "./memory-victims.ts";
 
-/** How long the connection that is read may stay silent, in calls of `tick`. */
+/** For how many calls of `tick` a table's favourite connection may be idle before it is replaced. */
 const PATIENCE_TICKS = 3;
-/** The longest turn of a table whose connection keeps sending, in calls of `tick`. */
+/** For how many calls of `tick` one throttled table is read before the next table gets its turn. */
 const TURN_TICKS = 4;
-/** The part of the limit that is divided into shares. Shares come on top of what a table took while it was alone. */
+/**
+ * The fraction of the limit that is divided into the tables' shares.
+ * A table gets its share even if another table has already filled the limit.
+ */
 const SHARED_PART = 1 / 2;
 /** The part of the limit that the process keeps free for work that cannot wait, such as replication. */
 const RESERVE_PART = 1 / 4;
@@ -38,10 +41,13 @@ export interface ClientMemoryDeps {
 
 export class ClientMemory {
   usedBytes = 0;
-  /** Above it, clients are throttled. */
+  /** Clients are throttled while `usedBytes` exceeds this limit. */
   readonly limitBytes: number;
   evictedCount = 0;
-  /** The size of large replies since a command last found room. Replies that were sent take memory until they are collected. */
+  /**
+   * The total size of large replies since the last successful check for free memory.
+   * Sent replies occupy memory until they are garbage-collected.
+   */
   uncheckedBytes = 0;
   readonly #deps: ClientMemoryDeps;
   readonly #holders = new Set<MemoryHolder>();
@@ -50,14 +56,14 @@ export class ClientMemory {
   #holdingCount = 0;
   /** The shares that have waiting connections, in the order of their turns. */
   readonly #queue = new Set<MemoryShare>();
-  /** The throttled share whose favourite is read. */
+  /** The throttled share whose turn it is to have its `favourite` connection read. */
   #reading: MemoryShare | undefined;
-  /** The favourite's `progressMark` when the turn began or at the last tick, and the ticks of this turn. */
+  /** The state of `#reading`'s turn: the last seen `progressMark` of its favourite connection, and the ticks used so far. */
   #turn = { mark: 0, ticks: 0 };
   readonly #stalls = new StallWatch();
   /** The shares whose commands have waited long for memory of the process since the last tick. */
   readonly #starving = new Set<MemoryShare>();
-  /** Above it, clients are closed; 0: never. */
+  /** The value of `maxmemory-clients`, above which clients are closed. 0 means no limit. */
   #evictionBytes = 0;
   #isEvicting = false;
 
@@ -93,12 +99,12 @@ export class ClientMemory {
     return this.isThrottled(share) && this.#deps.isContended() ? SHARED_PART * this.limitBytes : 0;
   }
 
-  /** A command has waited long for memory of the process. */
+  /** Records that a command of this share has waited a long time for free process memory. */
   noteStarving(share: MemoryShare): void {
     this.#starving.add(share);
   }
 
-  /** What a client holds has changed. */
+  /** Records a change in the memory that a client holds. */
   note(holder: MemoryHolder, changeBytes: number): void {
     const { share } = holder;
     if (share.usedBytes === 0) this.#holdingCount++;
@@ -117,7 +123,7 @@ export class ClientMemory {
     this.#evictLater();
   }
 
-  /** Whether the client has to wait: then `onRoom` is called later. */
+  /** Returns whether the client is throttled and must stop being read. If so, its `onRoom` is called later. */
   mustWait(holder: MemoryHolder): boolean {
     const { share } = holder;
     if (!this.isThrottled(share)) return false;
@@ -145,17 +151,19 @@ export class ClientMemory {
     this.#serveWaiting();
   }
 
-  /** Throttling frees nothing that a stalled client holds. So such clients are closed before other tables run out of memory. */
+  /** Closes stalled clients before other tables run out of memory. Throttling alone would not free the memory that they hold. */
   #reclaim(): void {
     const starving = [...this.#starving];
     this.#starving.clear();
     const isShareDenied = starving.some((share) => !this.isThrottled(share));
     const stalled = this.#stalls.findStalled(this.isFull && this.#deps.hasSeveralTables() ? this.#holders : []);
-    // A blocking command may never end. So what waits behind it is given up, but only for a table that is denied its share.
+    // A blocking command may never end, so clients that await one can be closed too.
+    // That happens only if a table within its share is starved of memory.
     const candidates = stalled.filter(({ awaits }) => awaits === undefined || isShareDenied);
     const excessBytes = this.usedBytes - this.limitBytes;
     const victims = chooseVictims(candidates, { excessBytes, shareBytes: this.#shareBytes });
-    // A message counts for each subscriber but is stored once, so the process is measured too.
+    // `usedBytes` can be too high, because a pub/sub message is stored once but counted for each subscriber.
+    // So check the process's real free memory too.
     if (victims.length === 0 || replyLimit.hasRoom((starving.length > 0 ? 1 : RESERVE_PART) * this.limitBytes)) return;
     this.#close(victims, "evicted: it neither sends nor reads, and the node is short of the memory that it holds");
   }
@@ -188,7 +196,7 @@ export class ClientMemory {
     if (share.favourite === holder) share.favourite = undefined;
     if (!share.waiting.delete(holder)) return;
     if (share.waiting.size === 0) this.#queue.delete(share);
-    // Its socket is paused, and it will get no turn.
+    // Wake the connection: its socket is paused, and it has just left the queue that would have resumed it.
     holder.onRoom();
   }
 

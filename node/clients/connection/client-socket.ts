@@ -22,7 +22,7 @@ export interface ClientSocket {
   readonly bytesRead: number;
   /** Input that an I/O thread has read and that `data` has not delivered yet. */
   readonly heldInputBytes?: number;
-  /** The same for a socket on this thread. */
+  /** Input that a socket on this thread has read and that `data` has not delivered yet. */
   readonly readableLength?: number;
   /** Output that the kernel has not taken yet. */
   readonly writableLength: number;
@@ -62,14 +62,17 @@ export function writeShort(socket: ClientSocket, buf: Buffer, start: number, end
 
 /** How a screening ends. One of the two is called once, unless the screening is dropped first. */
 export interface ScreeningEvents {
-  /** Nothing has been read from the socket yet. `certificateFault` says why the client's certificate is refused. */
+  /**
+   * Called with a socket from which no input has been consumed. `certificateFault` is the reason to refuse the client's
+   * certificate, if any.
+   */
   readonly onPassed: (socket: ClientSocket, certificateFault: string | undefined) => void;
   readonly onClosed: () => void;
 }
 
 /** A connection whose first byte, or whose TLS handshake, is still awaited. */
 export interface Screening {
-  /** Its time is over: a silent connection passes as plain, and an unfinished handshake is closed. */
+  /** Handles the timeout. A connection that has sent nothing passes as plaintext. An unfinished TLS handshake is closed. */
   expire(): void;
   drop(): void;
 }

@@ -1,8 +1,9 @@
 /**
- * Whether clients may or must use TLS, and the certificate that they are shown. Its files are read from the first moment
- * that TLS is on, and then again and again: a renewal is used for new connections, and a bad one leaves the old one in use.
- * The CAs of client certificates are reloaded in the same way, and independently. With them, the mode is always `required`.
- * Refuses to turn TLS on without a certificate that can be used.
+ * The TLS mode and certificate of the client port. TLS cannot be turned on without a usable certificate.
+ * The certificate files are polled once TLS has been turned on. A renewed certificate applies to new connections.
+ * If the new files are invalid, the old certificate stays in use.
+ * The CAs for client certificates are reloaded in the same way, but independently.
+ * If they are configured, the mode is always `required`.
  */
 
 import { readFileSync } from "node:fs";
@@ -28,7 +29,7 @@ export type ClientTlsOptions = Pick<NodeOptions, "tlsMode" | "tlsDir"> & Partial
 
 export class ClientTls implements Service, TlsSource {
   mode: ClientTlsOptions["tlsMode"];
-  /** Changes of the files that were not taken. */
+  /** The number of failed reloads of the certificate or the client CAs. */
   refusalCount = 0;
   /** Is called when the mode becomes `required`. */
   onRequired: (() => void) | undefined;
@@ -50,14 +51,17 @@ export class ClientTls implements Service, TlsSource {
     this.#deps = deps;
   }
 
-  /** `material.ca` has the CAs of client certificates, or is "". @throws OperatingError while TLS was never on. */
+  /**
+   * The credentials in use. `material.ca` holds the CAs for client certificates, or "".
+   * @throws OperatingError if TLS has never been turned on.
+   */
   get current(): TlsCredentials {
     const current = this.#current;
     if (!current) throw new OperatingError("NotStarted", "the client port's TLS certificate is not loaded yet");
     return { ...current, material: { ...current.material, ca: this.#clientCas?.value ?? "" } };
   }
 
-  /** When the certificate in use ends, ms since 1970; 0 where there is none. */
+  /** The expiry time of the certificate in use, in ms since 1970. 0 if there is no certificate. */
   get untilMs(): number {
     return this.#current?.validity?.untilMs ?? 0;
   }
@@ -79,7 +83,7 @@ export class ClientTls implements Service, TlsSource {
     await this.#clientCas?.stop();
   }
 
-  /** `tls-mode` of CONFIG. */
+  /** Returns the CONFIG parameter `tls-mode`. */
   listParameters(): Parameter[] {
     const tlsMode = (mode: ClientTls["mode"]) => {
       this.mode = mode;
@@ -118,7 +122,7 @@ export class ClientTls implements Service, TlsSource {
     };
     this.#files = new FollowedFile({ read: () => this.#take(), onChange, onFault }, clock);
     void this.#files.start();
-    // The node starts all the same, because a renewal may come at any moment.
+    // An expired or not yet valid certificate is only logged. The node still starts, because a renewal may arrive at any moment.
     const fault = this.#findUntimely(this.current);
     if (fault !== undefined) log.error({}, `${fault}: clients refuse it`);
   }
@@ -145,7 +149,10 @@ export class ClientTls implements Service, TlsSource {
     return new FollowedFile({ read, onChange, onFault }, clock);
   }
 
-  /** Takes the files if they are new and good, and answers the certificate that is in use then. */
+  /**
+   * Loads the certificate files if they have changed, and returns the certificate now in use.
+   * Throws if the new files are unusable.
+   */
   #take(): string {
     const names = { cert: join(this.#directory, "tls.crt"), key: join(this.#directory, "tls.key") };
     const [cert, key] = [readText(names.cert), readText(names.key)];

@@ -1,25 +1,28 @@
-/** Gives a connection its next command: one that is to be dispatched again, one that was dropped, or the decoder's next. */
+/**
+ * Supplies a connection's next command. That is a deferred command to retry, a dropped command that is owed an error, or the next
+ * command from the decoder.
+ */
 
 import type { Decoded, Decoder } from "../../resp/decoder.ts";
 import type { Client } from "../client.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import { RefusedPipeline } from "./refused-pipeline.ts";
 
-/** Input behind a command that waits is kept in blocks from this size on. */
+/** Once this much input is buffered behind a waiting command, further input goes into the decoder's block queue. */
 const QUEUED_INPUT_BYTES = 1024 * 1024;
 
 export class CommandSource {
   readonly decoder: Decoder;
   /** Whether the decoder's command is to be dispatched again, or dropped commands are still to be answered. */
   isDeferred = false;
-  /** Set once the socket is closed, because nobody will see the replies. */
+  /** Whether read commands are skipped. Set once the socket is closed, because nobody would see their replies. */
   skipsReads = false;
   refused: RefusedPipeline | undefined;
   readonly #client: Client;
   readonly #dispatcher: Dispatcher;
-  /** What came since a command waits for a leader: it waits by itself. */
+  /** The bytes received since a command began to wait for a leader. The commands in these bytes get a new wait deadline. */
   #laterBytes = 0;
-  /** Commands whose keys were read ahead and that are not over, the current one included. */
+  /** The number of unfinished commands, including the current one, whose keys have been prefetched. */
   #peekedCount = 0;
 
   constructor(client: Client, decoder: Decoder, dispatcher: Dispatcher) {
@@ -53,7 +56,8 @@ export class CommandSource {
       if (got !== "command") return got;
     } while (this.skipsReads && this.#dispatcher.isRead(decoder.argv));
     if (this.#peekedCount > 0) this.#peekedCount--;
-    // Commands that were sent together wait for leaders together: each by itself would make a long pipeline wait for minutes.
+    // Commands that arrived together share one deadline for finding a leader, so reset it only for later input.
+    // With a deadline per command, a long pipeline could wait for minutes.
     if (this.#laterBytes > decoder.bufferedBytes && session.lane.isIdle) {
       this.#laterBytes = 0;
       session.lane.waitDeadlineMs = 0;
@@ -61,7 +65,10 @@ export class CommandSource {
     return "command";
   }
 
-  /** If a command has had to wait for the disk, those behind it probably will too. */
+  /**
+   * Prefetches the keys of the pipelined commands. Called after a command has waited for the disk, since the next ones probably
+   * would too.
+   */
   readAhead(): void {
     if (this.#peekedCount > 0 || this.decoder.bufferedBytes === 0) return;
     this.#peekedCount = 1 + this.#dispatcher.peek(this.#client, this.decoder);

@@ -1,13 +1,16 @@
 /**
- * One client's socket: bytes in, commands to the dispatcher, replies out in order, once a turn.
+ * One client connection. It decodes input, dispatches the commands, and writes their replies in order at the end of each turn.
+ *
  * Invariants
- * 1. Replies leave in the order of their commands, and none before its turn is in the log.
- * 2. While a command waits (stalled), nothing behind it runs; what the client sends meanwhile is read up to a limit.
- * 3. The commands of a client that does not read its replies wait, unless it must send more before it reads (backpressure.ts).
- *    Beyond the output limits it is closed. Nor does it run on while more than a little waits behind a reply that is not known yet.
- * 4. It has a share of each turn, in time and in bytes of replies. The rest of its pipeline waits in the backlog.
- * 5. While tables compete, its commands also wait there whenever its table has had its share. They stay in the decoder.
- * 6. Once no more of its commands will run, its input is read and dropped, so that it gets to read its last replies.
+ * 1. Replies are sent in command order. No reply is sent before the writes of its turn are in the log.
+ * 2. While a command is stalled, no later command runs. Further input is read up to a limit.
+ * 3. If a client does not read its replies, its commands wait. The exception is a client that must send more before it reads
+ *    (backpressure.ts). Commands also wait while more than HIGH_WATER_BYTES of replies are queued behind a pending reply.
+ *    A client that exceeds the output limits is closed.
+ * 4. A connection gets a limited share of each turn, in time and in reply bytes. The rest of its pipeline waits in the backlog.
+ * 5. While tables compete for the thread, a connection also waits in the backlog once its table has used its share.
+ *    The waiting commands stay in the decoder.
+ * 6. Once no more commands will run, input is read and dropped, so that the client can finish sending and read its last replies.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -42,11 +45,11 @@ import { Output } from "./output.ts";
 import { HIGH_WATER_BYTES, OutputGuard, type OutputLimits, replyCutoffBytes } from "./output-limits.ts";
 import { TableTime } from "./table-time.ts";
 
-/** Output of one connection in one turn, after which it waits for the next: others get their share. */
+/** After this much output in one turn, a connection waits for the next turn, so that other connections get their share. */
 const TURN_OUTPUT_BYTES = 1024 * 1024;
-/** So much input is run without a break, as in Redis. */
+/** As in Redis, this much input runs without yielding to other connections. */
 const UNBROKEN_INPUT_BYTES = 16 * 1024;
-/** A command that took longer may have read the disk on this thread. */
+/** A command that took longer than this may have read from disk synchronously. */
 const SLOW_COMMAND_MS = 0.025;
 
 type State =
@@ -95,15 +98,18 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   readonly #time: TableTime;
   readonly #source: CommandSource;
   readonly #ending: Ending;
-  /** What its commands have taken of this turn. */
+  /** The time that this connection's commands have used in the current turn. */
   #turnMs = 0;
-  /** Others may be waiting for the next turn, so they go first in it. */
+  /**
+   * Whether this connection filled the turn's reply buffer. Others may be waiting because of that, so they go first in the next
+   * turn.
+   */
   #hasFilledTurn = false;
   #isInTurn = false;
   #isRunning = false;
-  /** What its running command has pushed to it. That follows the command's reply. */
+  /** Push messages that the running command has caused for its own connection. They are sent after the command's reply. */
   #ownPushes: Buffer[] | undefined;
-  /** When a sweep last found it waiting for the node or reading, and how much it had read. */
+  /** When `sweep` last found the client waiting for the node or reading output. Such time does not count as idle. */
   #busyMs = 0;
   #sweptSentBytes = 0;
   #state: State = "ready";
@@ -163,7 +169,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   #placePush(bytes: Buffer): void {
     if (this.#state === "closing" || this.#state === "closed") return;
     const { queue } = this;
-    // A blocking command may wait for ever, and nothing is before it.
+    // If the only pending reply is that of a blocked command, send the push ahead of it, because the command may block forever.
     if (queue.isEmpty || (queue.length === 1 && this.blocking?.isBlocked)) this.#output.addPush(bytes);
     else queue.add().answer([bytes]);
     this.#joinTurn();
@@ -183,7 +189,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     this.#ending.endInputAfter(delayMs);
   }
 
-  /** The node stops: it closes at a moment when nothing is unanswered. Once `isOverdue`, it takes no more commands. */
+  /**
+   * Closes the connection as soon as all its commands are answered, for example when the node stops.
+   * With `isOverdue`, no further input is accepted.
+   */
   drain(isOverdue: boolean): void {
     this.#ending.isDraining = true;
     this.session.endWaits();
@@ -191,7 +200,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     else this.#joinTurn();
   }
 
-  /** Closes what is idle or over its limits. To be called about once a second. */
+  /** Closes the connection if it is idle or over its output limits. Must be called about once a second. */
   sweep(nowMs: number, idleMs: number): void {
     const { sentBytes } = this.#output;
     if (sentBytes !== this.#sweptSentBytes && this.#output.unsentBytes > 0) this.#busyMs = nowMs;
@@ -222,7 +231,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   }
 
   onRoom(): void {
-    // It may be called while memory is being counted, which an upload's reservation would change.
+    // Defer this, because the caller may be updating the memory accounts, and `adjust` can change them by reserving memory for an
+    // upload.
     queueMicrotask(() => {
       if (this.#state === "ready") this.#input.adjust();
     });
@@ -255,7 +265,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   countBytes(): number {
     const waitingBytes = this.#output.unsentBytes + this.queue.heldBytes;
     const { lane, transaction } = this.session;
-    // Open calls lie in the decoder's buffers. A few small ones are not worth counting again in each turn.
+    // In-flight calls keep the decoder's buffers alive, so they count as input.
+    // Small amounts are ignored, to avoid a recount in every turn.
     const inputBytes = Math.max(this.#decoder.reservedBytes, lane.heldBytes > LARGE_BYTES ? lane.heldBytes : 0);
     return inputBytes + (this.#socket.heldInputBytes ?? 0) + waitingBytes + transaction.queuedBytes;
   }
@@ -274,7 +285,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     if (this.#ending.hasEnded) this.#ending.leaveBlocked();
   }
 
-  /** Whether what the client sends is only dropped. */
+  /** Whether further input is discarded instead of executed. */
   get #isDroppingInput(): boolean {
     return this.#ending.hasEnded || this.#state === "closing" || this.#state === "closed" || this.#decoder.error !== "";
   }
@@ -306,7 +317,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     this.#output.addRange(at, at + end - start, 0);
   }
 
-  /** Moves the replies that are known now to the turn. */
+  /** Moves the finished replies at the head of the queue to this turn's output. */
   #sendReady(): void {
     if (this.#state === "closed") return;
     for (let place = this.queue.takeReady(); place !== undefined; place = this.queue.takeReady()) {
@@ -316,14 +327,16 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
       if (isGivenUp || isMuted) continue;
       if (sizeOfPieces(reply) <= LARGE_BYTES) for (const piece of reply) this.#addReply(piece, 0, piece.length);
       else {
-        // A reply in many pieces has asked for its memory piece by piece, and the next one will do so, too.
+        // Use only the first piece as the size estimate for the next reply.
+        // A reply in many pieces checks for memory piece by piece.
         this.#admission.noteReply(reply[0]?.length ?? 0);
         this.#output.addLong(reply);
       }
     }
     this.#joinTurn();
     if (!this.queue.isEmpty || this.#state !== "untilEmpty") return;
-    // Replies of peers fill the output as well as its own do: the end of the turn shows whether the client reads.
+    // Replies to forwarded commands can fill the output too. If they have, wait for the end of the turn, which shows whether the
+    // client reads.
     if (this.hasRoomFor("next")) this.#resume();
     else this.#state = "untilTurnEnd";
   }
@@ -360,7 +373,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     }
   }
 
-  /** Its output is full. A command that waits for something else keeps waiting, and the backpressure polls for it. */
+  /**
+   * Whether to resume commands although the output is full. A command that waits for anything but the turn's end keeps waiting,
+   * and Backpressure polls for it.
+   */
   #mustRunOn(): boolean {
     return this.#state === "untilTurnEnd" && this.#pressure.mustRun();
   }
@@ -389,9 +405,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     if (this.#source.refused !== undefined) this.#memory.note();
     if (this.#state === "ready") this.#run();
     else if (this.#pressure.mustRun()) this.goOn();
-    // What is whole is executed by now.
+    // All commands that could run have run. Account for the input that the decoder still holds.
     if (this.#decoder.heldBytes > 0) {
-      // A lone command that waits for the disk is soon over, and its call refers to the chunk anyway.
+      // Skip `detach` if only one command is left and it waits for the disk.
+      // It ends soon, and its call references the chunk anyway.
       if (this.#decoder.bufferedBytes > 0 || !this.session.lane.isWorking) this.#decoder.detach();
       this.#memory.note();
       this.#input.adjust();
@@ -400,11 +417,11 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     noteChunk(chunk);
   }
 
-  /** Runs the commands that are there, as far as their order allows. */
+  /** Runs the buffered commands until one has to wait or the connection's share of the turn is used up. */
   #run(): void {
     const { turn, clock } = this.#deps;
     if (turn.isFull) {
-      // Others have filled the turn: this one runs in the next.
+      // Other connections have filled this turn's reply buffer, so run in the next turn.
       this.#state = "untilTurnEnd";
       this.#joinTurn();
       return;
@@ -483,8 +500,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   }
 
   /**
-   * Adds the reply from `mark` on so that it stays even if the turn cannot be logged. The effect of SELECT, MULTI or a queued
-   * command is not undone then, so an error would mislead the client.
+   * Adds the reply that starts at `mark` as final: it is sent even if the turn's writes cannot be logged.
+   * Such a failure does not undo SELECT, MULTI or the queuing of a command, so an error reply would mislead the client.
    */
   #addFinalReply(mark: number): void {
     const { reply } = this.#deps.turn;
@@ -528,13 +545,13 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     this.#state = verdict === "retry" ? "untilWoken" : "untilEmpty";
   }
 
-  /** Takes back a reply that the client does not want. */
+  /** Discards the reply that starts at `mark`, for CLIENT REPLY OFF or SKIP. */
   #mute(mark: number, isSkipped: boolean): void {
     this.#deps.turn.reply.rewind(mark);
     if (isSkipped) this.session.endSkip();
   }
 
-  /** Writes a protocol error; answers the number of replies that this made in the turn's buffer. */
+  /** Replies with a protocol error and starts to close. Returns the number of replies added to the turn's buffer, 0 or 1. */
   #fail(text: string): number {
     this.#state = "closing";
     this.#deps.statistics.protocolErrors++;
@@ -552,7 +569,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     this.#deps.turn.join(this);
   }
 
-  /** False where the client had to be closed. */
+  /** Enforces the output limits. Returns false if it closed the connection. */
   #checkOutput(): boolean {
     const outputBytes = this.#output.unsentBytes + this.queue.heldBytes;
     const why = this.#guard.check(outputBytes, this.#deps.outputLimits(this.session), this.#deps.clock);

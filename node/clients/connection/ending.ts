@@ -1,6 +1,6 @@
 /**
- * How a connection ends: the client sends no more or closes its socket, or the node drains.
- * What the client has asked for is answered first. A blocking command that waits for data is given up.
+ * Ends a connection when the client half-closes or closes its socket, or when the node drains it.
+ * Commands that were already received are answered first. A blocking command that waits for data is cancelled.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -12,7 +12,10 @@ import type { ClientSocket } from "./client-socket.ts";
 import type { CommandSource } from "./command-source.ts";
 import type { Output } from "./output.ts";
 
-/** Writes that a client sent before it closed are still executed, if they are at most one read and begin within this time. */
+/**
+ * Writes that a client sent before it closed are still executed. They must fit in ORPHAN_BYTES (one socket read) and start within
+ * ORPHAN_MS.
+ */
 const ORPHAN_BYTES = 64 * 1024;
 const ORPHAN_MS = 5_000;
 
@@ -32,16 +35,16 @@ interface ConnectionParts {
 
 export class Ending {
   hasEnded = false;
-  /** The connection is to close at a moment when nothing is unanswered. */
+  /** Whether to close the connection as soon as all its commands are answered. */
   isDraining = false;
-  /** The place of the reply to the last command that stalled the connection, until that is sent. */
+  /** The pending reply of the last command that stalled the connection. Cleared when that reply is sent. */
   stalledPlace: PendingReply | undefined;
   readonly #connection: EndingConnection;
   readonly #parts: ConnectionParts;
   readonly #clock: Clock;
   /** How the blocking command is being ended. */
   #leaving: "ended" | "silently" | undefined;
-  /** Set once the socket is closed while commands are left: it ends them in any case. */
+  /** The timer that releases the connection if its socket closed while commands were still pending. */
   #orphanTimer: Timer | undefined;
   #endTimer: Timer | undefined;
 
@@ -79,8 +82,9 @@ export class Ending {
   }
 
   /**
-   * A client that closes without reading resets the connection, perhaps while the rest of its pipeline waits its turn.
-   * @param isOutputFull its commands were waiting for it to read.
+   * Handles the close of the socket. A client that closes without reading resets the connection, possibly while part of its
+   * pipeline has not run yet. The writes in a small remainder are still executed.
+   * @param isOutputFull Whether the commands were waiting for the client to read.
    */
   onSocketClose(isOutputFull: boolean): void {
     const connection = this.#connection;
@@ -98,13 +102,14 @@ export class Ending {
   }
 
   /**
-   * Gives up the blocking command of a client that sends no more, without a reply. Nothing behind it runs. A command that is
-   * with a peer may find data all the same. Then it is answered, and the rest runs.
+   * Cancels the blocking command of a client whose input has ended. The command gets no reply, and later commands do not run.
+   * A forwarded command may still find data at the leader. In that case it is answered, and the later commands run.
    */
   leaveBlocked(): void {
     const { blocking, isClosed } = this.#connection;
     if (!blocking?.isBlocked || isClosed || this.#leaving === "silently") return;
-    // A leader can hand back a command that it has not tried yet. With `ended` it tries once, which matters if more commands follow.
+    // A leader may cancel a command that it has not tried yet. `ended` makes it try the command once first, which matters if more
+    // commands follow.
     const hasMore = this.#parts.source.decoder.bufferedBytes > 0;
     const how = hasMore && this.#orphanTimer === undefined && !this.isDraining ? "ended" : "silently";
     if (how === this.#leaving) return;
@@ -112,7 +117,7 @@ export class Ending {
     blocking.unblock(how);
   }
 
-  /** A reply is known. Returns whether it is that of a blocking command which found nothing after its client had ended. */
+  /** Called for each finished reply. Returns true for the empty reply of a blocking command that `leaveBlocked` cancelled. */
   endStall(place: PendingReply): boolean {
     if (place !== this.stalledPlace) return false;
     const first = place.reply?.[0];
@@ -122,7 +127,7 @@ export class Ending {
     return isGivenUp;
   }
 
-  /** Closes both ways once all is sent: a client that goes on sending must not keep the connection. */
+  /** Closes both directions once all output is sent, so that a client cannot keep the connection open by sending. */
   finish(): void {
     const { socket, source, output } = this.#parts;
     const maySend = this.isDraining || (source.decoder.error !== "" && !this.hasEnded);
@@ -143,14 +148,17 @@ export class Ending {
     return this.#connection.queue.isEmpty && !this.#parts.source.hasMore;
   }
 
-  /** The client has closed. If it was waiting for one reply, it may have timed out (calls/abandoned-calls.ts). */
+  /**
+   * Reports to the lane that the client closed. If it was waiting for a single reply, it may have timed out
+   * (calls/abandoned-calls.ts).
+   */
   #noteGivenUp(): void {
     const { session, lastActiveMs } = this.#connection;
     if (this.hasEnded || this.#parts.source.hasMore || session.replyMode !== "on") return;
     session.lane.noteInputEnd(this.#clock.monotonicMs() - lastActiveMs);
   }
 
-  /** A write that waits for a lock, or runs in steps, keeps the closed connection until it is over. */
+  /** Releases the closed connection after ORPHAN_MS. The delay is repeated while a write still waits for a lock or runs in steps. */
   #releaseLater(): void {
     this.#orphanTimer = this.#clock.after(ORPHAN_MS, () => {
       if (this.#connection.session.lane.isIdle) this.#connection.release();

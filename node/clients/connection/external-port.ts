@@ -10,7 +10,10 @@ import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 
 const RETRY_MS = 2000;
-/** Services and load balancers keep sending connections for a while after they were changed. */
+/**
+ * How long the port stays open after its removal from the topology.
+ * Services and load balancers keep sending connections for a while after a change.
+ */
 const LINGER_MS = 30_000;
 
 export interface ExternalPortDeps {

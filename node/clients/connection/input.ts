@@ -1,19 +1,25 @@
-/** When one connection's socket is read: not while its input has no room, and not beyond a turn's share of uploads. */
+/**
+ * Decides when a connection's socket is read. Reading pauses while the input buffer is full, and when large reads have used up
+ * the turn's budget.
+ */
 
 import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { ClientSocket } from "./client-socket.ts";
 
-/** A read of this size says that the client has sent more. */
+/** A read of at least this size suggests that more input is waiting. */
 const FULL_READ_BYTES = 32 * 1024;
-/** The same over TLS, which gives a record of at most 16 KiB at a time. */
+/** FULL_READ_BYTES for TLS sockets, which deliver one record of at most 16 KiB at a time. */
 const FULL_TLS_READ_BYTES = 8 * 1024;
-/** What such reads of all clients may bring in a turn. The event loop would read 2 MiB from each socket. */
+/** The budget per turn for the large reads of all clients. Without it, the event loop would read 2 MiB from each socket. */
 const TURN_UPLOAD_BYTES = 256 * 1024;
 
-/** The large reads of all clients of a node. */
+/** Shares the per-turn budget for large socket reads among all clients of a node. */
 export class Uploads {
   readonly #turn: Turn;
-  /** At most one for each client, by table. The tables take turns, and a table's clients go in the order of their arrival. */
+  /**
+   * The resume callbacks of paused clients, by table, at most one per client.
+   * Tables are served round-robin, and a table's clients in arrival order.
+   */
   readonly #waiting = new Map<number, (() => void)[]>();
   #turnBytes = 0;
   #isInTurn = false;
@@ -22,7 +28,7 @@ export class Uploads {
     this.#turn = turn;
   }
 
-  /** Counts a read, and says whether its client may be read on in this turn. */
+  /** Counts a large read. Returns whether its socket may still be read in this turn. */
   admits(sizeBytes: number): boolean {
     this.#joinTurn();
     this.#turnBytes += sizeBytes;
@@ -40,7 +46,7 @@ export class Uploads {
     if (this.#waiting.size > 0) this.#joinTurn();
   }
 
-  /** One client is read on in each turn. It gets at least two reads of 64 KiB. */
+  /** Resumes one paused client. This happens once per turn, and gives the client at least two reads of 64 KiB. */
   #resumeNext(): void {
     const [first] = this.#waiting;
     if (first === undefined) return;
@@ -77,7 +83,7 @@ export class Input {
     return socket.isPaused() && (socket.heldInputBytes ?? socket.readableLength ?? 0) > 0;
   }
 
-  /** Reads on, or stops reading, as there is room. */
+  /** Pauses or resumes the socket, depending on whether more input can be accepted. */
   adjust(): void {
     if (this.#isWaiting || this.#isFull()) this.#socket.pause();
     else if (this.#socket.isPaused()) this.#socket.resume();

@@ -1,8 +1,10 @@
 /**
- * The client port. It accepts connections up to `maxclients`. Beyond that, it admits administrators, and tables for which
- * another connection is closed. Once a second it closes the connections that are idle or do not read.
- * When it stops, commands in flight are answered for a bounded time.
- * While TLS is on, connections pass its gate first, so that even a refusal reaches the client in its own protocol.
+ * The listener of the client port.
+ * - It accepts connections up to `maxclients`. Beyond that, it admits administrators.
+ *   It may also admit a table's client by closing another connection (table-connections.ts).
+ * - Once a second, it closes the connections that are idle or do not read.
+ * - When it stops, commands in flight get a limited time to finish.
+ * - While TLS is on, connections pass the TlsGate first, so that even a refusal reaches the client in its own protocol.
  */
 
 import { createServer, type Server, type Socket } from "node:net";
@@ -25,32 +27,38 @@ import { isLoopback, PROTECTED_HINT, PROTECTED_TEXT } from "./protected-mode.ts"
 import { REFUSED_MS, type TableConnections, TOO_MANY_CLIENTS } from "./table-connections.ts";
 import { MAX_SURPLUS, TlsGate } from "./tls-gate.ts";
 
-/** How long connections may finish what they wait for when the node stops. */
+/** How long commands in flight may take to finish when the node stops. */
 const DRAIN_MS = 2_000;
-/** For so long of that time, a client that always has commands on their way is still read. */
+/** How long a draining connection is still read if it always has commands in flight. This is part of DRAIN_MS. */
 const DRAIN_READ_MS = 500;
 const SWEEP_MS = 1_000;
-/** Refused clients that get an error at the same time. More are just closed, since each of them is an open file. */
+/**
+ * The limit on refused sockets that are kept open to deliver the error.
+ * Each costs an open file, so any more are closed without a reply.
+ */
 const MAX_REFUSED = 16;
-/** Where open files are left, this part of `maxclients` may also wait for a handshake, and as many for a login. */
+/**
+ * How many extra connections may wait for a TLS handshake, as a fraction of `maxclients`. The same number may wait for a login.
+ * Both need spare open files.
+ */
 const SPARE_PART = 1 / 20;
-/** The most sockets beyond the open files of clients. */
+/** The maximum number of sockets beyond the open-file budget of clients. */
 export const SURPLUS_SOCKETS = MAX_REFUSED + MAX_WAITING + ADMIN_CONNECTIONS;
-/** Connections that the system keeps while we do not accept: Redis's tcp-backlog. */
+/** The length of the kernel's accept queue, like Redis's tcp-backlog. */
 const BACKLOG = 511;
 /** Redis's tcp-keepalive: a half-open connection is noticed after it. */
 export const KEEP_ALIVE_MS = 300_000;
 
 const TLS_REQUIRED_TEXT = "ERR this port requires TLS: connect with rediss://, or with redis-cli --tls";
 
-/** What can be changed while it runs. */
+/** The listener's settings that can change at run time. */
 export interface ListenerSettings {
   maxClients: number;
   /** Idle connections are closed after so long; 0: never. */
   idleMs: number;
   /** Whether connections of other machines are refused while the table `default` wants no password. */
   isProtected: boolean;
-  /** New connections that are silent for so long are probed; 0: never. */
+  /** The TCP keepalive delay for new connections. 0 disables keepalive. */
   keepAliveMs: number;
 }
 
@@ -112,7 +120,7 @@ export class Listener implements Service {
       { host: address.host, backlog: BACKLOG },
       { clock, log, wanted: deps.externalPort, onConnection: (socket) => this.#accept(socket) },
     );
-    // The routes take a topology after the tables.
+    // Defer the call, because the port is read from the routes, and they receive a new topology after the tables do.
     services.tables.onUpdate(() => queueMicrotask(this.#external.follow));
   }
 
@@ -184,7 +192,7 @@ export class Listener implements Service {
     return this.#deps.clients.count + this.#gate.placeCount;
   }
 
-  /** @param hasPlace whether it was within `maxclients` when it came. */
+  /** @param hasPlace Whether the connection was within `maxclients` when it was accepted. */
   #admit(socket: ClientSocket, hasPlace: boolean, certificateFault?: string): void {
     const { settings, services } = this.#deps;
     if (settings.isProtected && services.tables.default.isOpen && !isLoopback(socket.remoteAddress)) {
@@ -207,7 +215,10 @@ export class Listener implements Service {
     }
   }
 
-  /** Then every connection belongs to `default` from its start, so none is closed for another. */
+  /**
+   * Whether `default` is the only table and has no password. All connections then belong to it from the start, so none is closed
+   * to admit another.
+   */
   get #isOneOpenTable(): boolean {
     const { tables } = this.#deps.services;
     return tables.default.isOpen && tables.all().every((table) => table === tables.default);
@@ -217,7 +228,7 @@ export class Listener implements Service {
     return this.#takenCount < this.#deps.settings.maxClients + ADMIN_CONNECTIONS;
   }
 
-  /** For a connection that came to a full node. Returns the error if it gets no place. */
+  /** Tries to make room for a connection that arrived at `maxclients`. Returns an error text if it must be refused. */
   #findPlace(owner: TableView | "admin"): string | undefined {
     const { settings, tableConnections } = this.#deps;
     if (owner === "admin") return this.#hasRoomForAdmin ? undefined : TOO_MANY_CLIENTS;
@@ -231,14 +242,14 @@ export class Listener implements Service {
     return this.#deps.tls.mode === "required" && !socket.encrypted;
   }
 
-  /** TLS has become required. Plain connections are answered what they have asked, and then closed. */
+  /** Closes the plaintext connections when TLS becomes required. Their pending commands are answered first. */
   #drainPlain(): void {
     const { clock } = this.#deps;
     const plain = [...this.#connections].filter((connection) => !this.#secure.has(connection));
     const each = (act: (connection: Connection) => void) => () => {
       for (const connection of plain) if (this.#connections.has(connection)) act(connection);
     };
-    // Not in this turn, since one of them may be running the CONFIG SET.
+    // Start in a later turn, because one of these connections may be running the CONFIG SET.
     clock.after(
       0,
       each((connection) => connection.drain(false)),
@@ -253,7 +264,10 @@ export class Listener implements Service {
     );
   }
 
-  /** @param table counts the connection at once, because other logins may be admitted before this one has run. */
+  /**
+   * @param table The table to count the connection for immediately, because other logins may be admitted before this login has
+   * run.
+   */
   #open(socket: ClientSocket, table?: TableView): void {
     const { clients, settings, services } = this.#deps;
     if (settings.keepAliveMs > 0) socket.setKeepAlive(true, settings.keepAliveMs);
@@ -268,11 +282,11 @@ export class Listener implements Service {
     connection.open();
   }
 
-  /** Notifies the client, and lets go of the socket whatever it does: one that is not read would never end. */
+  /** Sends the error and closes the socket. A timer destroys the socket in any case, because the client might never close it. */
   #refuse(socket: ClientSocket, text = TOO_MANY_CLIENTS): void {
     this.#deps.statistics.rejectedConnections++;
     socket.on("error", () => socket.destroy());
-    // Connections that wait for their handshake without a place share these open files.
+    // With TLS, MAX_SURPLUS of these open files are reserved for handshakes beyond `maxclients`.
     if (this.#refusedCount >= MAX_REFUSED - (this.#deps.tls.mode === "disabled" ? 0 : MAX_SURPLUS)) {
       socket.destroy();
       return;

@@ -1,6 +1,6 @@
 /**
- * Keeps clients' sockets, and their TLS, on the calling thread: the command thread of a node without I/O threads, or an I/O thread.
- * A plain connection leaves its screening as the socket that it came as, so it costs nothing more afterwards.
+ * Handles client sockets and their TLS on the calling thread. That is an I/O thread, or the command thread if the node has no I/O
+ * threads. After the check for TLS, a plaintext connection keeps its original socket, so it has no further overhead.
  */
 
 import type { Socket } from "node:net";
@@ -34,7 +34,10 @@ export class LocalSockets implements SocketHost {
   readonly isFull = false;
   readonly #tls: TlsSource;
   readonly #onHandshakeFailed: HandshakeFailed;
-  /** By the addresses of both ends, which is all that a TLS socket reveals about the socket beneath it. */
+  /**
+   * The connections being screened for TLS, keyed by remote and local address.
+   * A TLS socket offers no other way to identify its underlying socket.
+   */
   readonly #guests = new Map<string, Guest>();
   #acceptor: TlsAcceptor | undefined;
 
@@ -59,13 +62,14 @@ export class LocalSockets implements SocketHost {
     const onData = (chunk: Buffer) => this.#sort(guest, chunk);
     const stopReading = () => raw.off("data", onData).off("end", close);
     const guest: Guest = { raw, ends, events, isShaking: false, stopReading };
-    // Only a connection that was reset has the same ends as a new one.
+    // An existing entry with the same addresses belongs to a connection that was reset, so close it.
     const former = this.#guests.get(ends);
     if (former !== undefined) this.#close(former);
     this.#guests.set(ends, guest);
     raw.on("data", onData).on("end", close).on("error", close).on("close", close);
     return {
-      // Pools open plain connections long before they use them, whereas TLS begins at once.
+      // A silent connection passes as plaintext. Pools open plaintext connections long before they use them, whereas a TLS
+      // handshake starts at once.
       expire: () => (guest.isShaking ? close() : this.#pass(guest, raw)),
       drop: () => {
         if (this.#leave(guest)) raw.destroy();
@@ -111,7 +115,7 @@ export class LocalSockets implements SocketHost {
     guest.events.onClosed();
   }
 
-  /** False if its screening has ended before. */
+  /** Ends a connection's screening. Returns false if it had already ended. */
   #leave(guest: Guest): boolean {
     if (this.#guests.get(guest.ends) !== guest) return false;
     guest.stopReading();

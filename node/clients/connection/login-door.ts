@@ -1,7 +1,9 @@
 /**
- * Finds out whom a connection beyond `maxclients` is for, so that a full node can still admit the administrator and the tables
- * that have few connections. Its first command decides: a login, SELECT of a table without a password, or any other command,
- * which is for the table `default`. Only a few connections wait at once, and the longest waiting makes room for a new one.
+ * Identifies the owner of a connection beyond `maxclients`, so that a full node can still admit the administrator and tables with
+ * few connections.
+ * The first command decides. A login, or a SELECT of a table without a password, names the owner.
+ * Any other command means the table `default`.
+ * Only a few connections can wait here. A new one displaces the oldest.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -16,11 +18,11 @@ import { readLogin } from "../commands/connection/connection.ts";
 import type { ClientSocket } from "./client-socket.ts";
 import { LOGIN_MS } from "./table-connections.ts";
 
-/** Connections of administrators beyond `maxclients`. */
+/** How many administrator connections are allowed beyond `maxclients`. */
 export const ADMIN_CONNECTIONS = 16;
-/** Connections beyond it that have not said yet who they are. */
+/** How many connections beyond `maxclients` may wait here for their first command. */
 export const MAX_WAITING = 16;
-/** What they may send meanwhile. */
+/** How much of a connection's first command is buffered here. */
 const MAX_BYTES = 16 * 1024;
 
 export interface LoginDoorDeps {
@@ -31,9 +33,9 @@ export interface LoginDoorDeps {
   readonly onWrongPassword: (attempt: RefusedLogin, address: string) => void;
 }
 
-/** What becomes of a connection that does not leave: one of these is called, once. */
+/** The callbacks for a waiting connection. Exactly one is called, unless the client disconnects first. */
 interface Outcome {
-  /** All that was read is still to be read from the socket: the login, too. */
+  /** Admits the connection. All input, including the login, has been put back into the socket. */
   readonly admit: (owner: TableView | "admin") => void;
   readonly refuse: () => void;
 }
@@ -73,12 +75,15 @@ export class LoginDoor {
     });
   }
 
-  /** Refuses those that wait. */
+  /** Refuses all waiting connections. */
   close(): void {
     for (const { refuse } of [...this.#waiting]) refuse();
   }
 
-  /** Hands on what arrives until the function that it gives back is called, or refuses the connection. */
+  /**
+   * Passes the socket's input to `onData`, and returns a function that ends the wait.
+   * The connection is refused if it times out or is displaced first.
+   */
   #wait(socket: ClientSocket, refuse: () => void, onData: (chunk: Buffer) => void): () => void {
     let timer: Timer | undefined;
     const leave = () => {
@@ -100,7 +105,10 @@ export class LoginDoor {
     return leave;
   }
 
-  /** Tries the command's login without any effect on the connection. */
+  /**
+   * Returns the owner that the command identifies, or undefined to refuse the connection.
+   * The login is only tested, and does not affect the connection.
+   */
   #identify(argv: Argv, socket: ClientSocket): TableView | "admin" | undefined {
     const { tables, onWrongPassword } = this.#deps;
     const access = new Access(tables);

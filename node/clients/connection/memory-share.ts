@@ -1,19 +1,22 @@
-/** What the clients of one table hold of a node's client memory. client-memory.ts keeps it up to date. */
+/** One table's share of a node's client memory. client-memory.ts keeps it up to date. */
 
 const ADMISSION_MS = 50;
 
 /** A connection, as far as its memory is concerned. */
 export interface MemoryHolder {
   readonly heldBytes: number;
-  /** It changes only while the connection holds nothing. */
+  /** The share that the connection is charged to. It changes only while `heldBytes` is 0. */
   readonly share: MemoryShare;
   /** CLIENT NO-EVICT. */
   readonly isNoEvict: boolean;
   /** A number that changes when the client sends or reads anything. */
   readonly progressMark: number;
-  /** `node`: the node owes it a reply, or has stopped reading it after its login. `data`: it is in a blocking command. */
+  /**
+   * What the client is waiting for. `node`: it is owed a reply, or it has logged in and the node has paused its socket.
+   * `data`: it is in a blocking command.
+   */
   readonly awaits: "node" | "data" | undefined;
-  /** There is room, or it is its turn. */
+  /** Called when the throttled connection may be read again. */
   onRoom(): void;
   close(why: string): void;
 }
@@ -26,18 +29,21 @@ export class MemoryShare {
   readonly waiting = new Set<MemoryHolder>();
   /** The connection that is read while this share is throttled and has its turn. */
   favourite: MemoryHolder | undefined = undefined;
-  /** What its uploads will need until they are executed. */
+  /** The memory promised to this table's large commands that are still arriving. It is held until they are executed. */
   promisedBytes = 0;
-  /** The large command that has the next turn for memory of the process, for as long as it keeps asking. */
+  /** The waiting large command that is first in line for free memory. It loses its place at `untilMs` unless it polls again. */
   first: { readonly waiter: object; readonly untilMs: number } | undefined = undefined;
-  /** When one of its commands last got memory that others wait for, monotonic ms. */
+  /** When a large or waiting command of this table last got memory, in monotonic ms. */
   servedMs = Number.NEGATIVE_INFINITY;
-  /** The favourite at the last tick. */
+  /** The `favourite` connection and its memory at the last tick. */
   #seen: { readonly holder: MemoryHolder; readonly heldBytes: number; silentTicks: number } | undefined;
   #admittedMs = Number.NEGATIVE_INFINITY;
   #admittedCount = 0;
 
-  /** Counts the commands that were admitted a moment ago. The memory that they need cannot be measured yet. */
+  /**
+   * Returns the number of commands admitted in the current window of ADMISSION_MS.
+   * Their memory use does not show in measurements yet.
+   */
   countAdmitted(nowMs: number): number {
     if (nowMs - this.#admittedMs > ADMISSION_MS) {
       this.#admittedMs = nowMs;

@@ -9,11 +9,11 @@ import type { BufferUse } from "../client.ts";
 import type { ClientMemory, MemoryOwner } from "./client-memory.ts";
 import type { MemoryHolder, MemoryShare } from "./memory-share.ts";
 
-/** What a client may hold however full the memory of all is: ordinary commands that come in two pieces. */
+/** A client may hold this much even when the client memory is full. It covers an ordinary command that arrives in two pieces. */
 const FREE_BYTES = 16 * 1024;
-/** Input that is kept for a connection whose command waits; then it is not read any more. */
+/** How much input is buffered behind a waiting command before the socket is paused. */
 const STALLED_INPUT_BYTES = 1024 * 1024;
-/** A connection that grows beyond the memory of clients looks for room each time that it has grown by so much. */
+/** While the client memory is full, a growing connection rechecks the process's free memory after each step of this size. */
 const GROWTH_STEP_BYTES = 1024 * 1024;
 
 export function memoryOwnerOf(access: Access): MemoryOwner {
@@ -21,16 +21,16 @@ export function memoryOwnerOf(access: Access): MemoryOwner {
   return (access.isAuthenticated ? access.table : access.seat.table)?.id ?? "anonymous";
 }
 
-/** The connection, as this sees it. */
+/** The part of a connection that MemoryUse uses. */
 export interface MemoryUser {
   readonly session: { readonly access: Access };
   readonly bufferUse: BufferUse;
   readonly lastActiveMs: number;
-  /** What it holds now. */
+  /** Returns the memory that the connection holds now. */
   countBytes(): number;
   readonly isNoEvict: boolean;
   readonly awaits: MemoryHolder["awaits"];
-  /** There is room to read on. */
+  /** Called when the throttled connection may be read again. */
   onRoom(): void;
   close(why: string): void;
 }
@@ -40,7 +40,7 @@ export class MemoryUse implements MemoryHolder {
   share: MemoryShare;
   readonly #user: MemoryUser;
   readonly #memory: ClientMemory;
-  /** What it held when the process last had room for it to grow. */
+  /** The value of `heldBytes` when `roomToGrow` last found free process memory. */
   #grantedBytes = 0;
 
   constructor(user: MemoryUser, memory: ClientMemory) {
@@ -67,7 +67,7 @@ export class MemoryUse implements MemoryHolder {
     return this.#memory.isFull && this.#memory.isThrottled(this.findShare());
   }
 
-  /** Input behind a command that waits, beyond which the client is not read. */
+  /** How much input may be buffered behind a waiting command before the socket is paused. */
   get stalledInputBytes(): number {
     return this.isFull ? FREE_BYTES : STALLED_INPUT_BYTES;
   }
@@ -80,7 +80,7 @@ export class MemoryUse implements MemoryHolder {
     this.#user.close(why);
   }
 
-  /** Counts again, and moves the memory along if the connection has entered another table. */
+  /** Updates the connection's memory charge. If the connection has switched tables, the charge moves to the new table. */
   note(heldBytes = this.#user.countBytes()): void {
     const share = heldBytes === 0 ? this.share : this.findShare();
     if (share !== this.share) {
@@ -102,14 +102,15 @@ export class MemoryUse implements MemoryHolder {
     this.#memory.note(this, changeBytes);
   }
 
-  /** Whether the client is not to be read now; `onRoom` is called later. */
+  /** Returns whether the client is throttled and must not be read now. If so, `onRoom` is called later. */
   mustWait(): boolean {
     return this.heldBytes > FREE_BYTES && this.#memory.mustWait(this);
   }
 
   /**
-   * Whether a client that does not read may hold more. Once the memory of clients is full, one at a time may, while the process
-   * has room beyond what other clients need. A client that has not logged in never may.
+   * Returns whether a client that does not read its replies may hold more memory. A client that has not logged in never may. Once
+   * the client memory is full, only one throttled client at a time may grow, and the others get "later".
+   * Even that client must leave enough process memory free for other clients.
    */
   roomToGrow(): "free" | "later" | "none" {
     if (!this.#user.session.access.isAuthenticated) return "none";

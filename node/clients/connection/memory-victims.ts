@@ -8,8 +8,8 @@ const STALLED_TICKS = 2;
 const MIN_STALLED_BYTES = 16 * 1024;
 
 /**
- * Takes the largest candidate of the table that holds the most, again and again, until they free `excessBytes`.
- * A table that holds at most `shareBytes` loses none, even if the excess then remains.
+ * Returns the connections to close in order to free `excessBytes`. It repeatedly picks the largest candidate of the table that
+ * holds the most. A table that holds at most `shareBytes` loses no connection, even if some excess remains.
  */
 export function chooseVictims(
   candidates: Iterable<MemoryHolder>,

@@ -1,6 +1,6 @@
 /**
- * How much unsent output a connection may have. Redis has no limit for normal clients; here a connection's commands first
- * wait (backpressure.ts), and these limits end what never drains.
+ * Limits on a connection's unsent output. Unlike in Redis, normal clients have limits too. Backpressure first pauses a slow
+ * reader's commands (backpressure.ts). These limits close a connection whose output still does not drain.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -9,12 +9,12 @@ import { replyLimit } from "../../resp/limits.ts";
 export interface OutputLimits {
   /** More than this closes the client at once; 0 for no limit. */
   readonly hardBytes: number;
-  /** More than this for `softSeconds` without falling below closes it; 0 for no limit. */
+  /** A client whose output stays above this for `softSeconds` is closed. 0 means no limit. */
   readonly softBytes: number;
   readonly softSeconds: number;
 }
 
-/** One value of the largest size and its like fit; what does not drain within a minute is cut. */
+/** The limits for normal clients. They allow a reply with a value of the maximum size, if it drains within a minute. */
 export const DEFAULT_OUTPUT_LIMITS: OutputLimits = {
   hardBytes: 1024 * 1024 * 1024,
   softBytes: 256 * 1024 * 1024,
@@ -28,27 +28,34 @@ export const DEFAULT_PUBSUB_LIMITS: OutputLimits = {
   softSeconds: 60,
 };
 
-/** Nothing slows publishers down, so subscribers that do not read could together take more than the node has. */
+/**
+ * The limits for subscribers while memory is short. Publishers are never slowed, so subscribers that do not read could otherwise
+ * exhaust the node's memory.
+ */
 const SHORT_PUBSUB_LIMITS: OutputLimits = { hardBytes: 64 * 1024, softBytes: 0, softSeconds: 0 };
-/** What the node must have free for subscribers to keep their limits. */
+/** With less free memory than this, the subscribers of a throttled table get SHORT_PUBSUB_LIMITS. */
 const PUBSUB_ROOM_BYTES = 8 * 1024 * 1024;
 
 /**
- * The limits of a subscriber now. A message counts for each subscriber but is stored once, so the room is measured too.
- * @param isThrottled whether the subscriber's table holds more than its share of a full client memory.
+ * Returns a subscriber's current output limits. They are tightened only if the process is really short of memory.
+ * `isThrottled` alone does not prove that, because a message is stored once but counted for each subscriber.
+ * @param isThrottled Whether the client memory is full and the subscriber's table holds more than its share.
  */
 export function limitSubscribers(limits: OutputLimits, isThrottled: boolean): OutputLimits {
   return isThrottled && !replyLimit.hasRoom(PUBSUB_ROOM_BYTES) ? SHORT_PUBSUB_LIMITS : limits;
 }
 
-/** With more unsent output than this a connection's commands wait: a slow reader slows itself down only. */
+/** A connection's commands wait while its unsent output exceeds this size, so that a slow reader slows only itself. */
 export const HIGH_WATER_BYTES = 1024 * 1024;
 
 export const OVER_HARD_LIMIT = "output buffer beyond its hard limit";
-/** A shorter reply is cheap to build, and the socket may take enough of it at once. */
+/**
+ * A reply below this size is always built in full, even if it exceeds the hard limit.
+ * That is cheap, and the socket may take enough of it at once.
+ */
 const MIN_STOPPED_BYTES = 4 * 1024 * 1024;
 
-/** The size at which one reply stops growing. Infinity where only the node's memory limits it. */
+/** Returns the size at which the building of one reply is aborted. Returns Infinity if only the node's memory limits it. */
 export function replyCutoffBytes({ hardBytes }: OutputLimits): number {
   return hardBytes === 0 || hardBytes >= replyLimit.bytes
     ? Number.POSITIVE_INFINITY
@@ -59,7 +66,7 @@ export function replyCutoffBytes({ hardBytes }: OutputLimits): number {
 export class OutputGuard {
   #softSinceMs = -1;
 
-  /** Undefined, or why the client must be closed. The clock is read only above the soft limit. */
+  /** Returns the reason to close the client, or undefined. Reads the clock only above the soft limit. */
   check(unsentBytes: number, limits: OutputLimits, clock: Pick<Clock, "monotonicMs">): string | undefined {
     if (limits.hardBytes > 0 && unsentBytes > limits.hardBytes) return OVER_HARD_LIMIT;
     if (limits.softBytes === 0 || unsentBytes <= limits.softBytes) {

@@ -1,6 +1,6 @@
 /**
- * What one connection sends: ranges of the turn's buffer and long replies in their own pieces, in order, written at the
- * end of the turn. A long reply is not copied, and reaches the socket a part in each turn.
+ * One connection's output, which is written in order at the end of each turn. It consists of ranges of the turn's shared reply
+ * buffer, and of long replies in their own buffers. A long reply is not copied, and is written to the socket one part per turn.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -15,15 +15,15 @@ import { type ClientSocket, SHORT_WRITE_BYTES, writeShort } from "./client-socke
 import { PushJoiner } from "./push-joiner.ts";
 import type { TableTime } from "./table-time.ts";
 
-/** What the socket is given of a long reply at once. */
+/** How much of a long reply is written to the socket at a time. */
 const PART_BYTES = 1024 * 1024;
-/** In place of a range's count: the next long reply stands here. */
+/** A special count in `#ranges`: the entry stands for the next long reply in `#long`. */
 const LONG = -1;
-/** The same for a run of pushes. */
+/** A special count in `#ranges`: the entry stands for the next batch of push messages in `#long`. */
 const PUSHES = -2;
-/** A client that has been sent everything and keeps its side open is closed once it has been silent for so long. */
+/** After all output is sent, a client that keeps its side open is closed once it has been silent for this long. */
 const LINGER_MS = 250;
-/** One that keeps sending is closed after so many of those periods. */
+/** A client that keeps sending is closed after this many periods of LINGER_MS. */
 const MAX_LINGER_COUNT = 8;
 
 const joiner = new PushJoiner();
@@ -40,23 +40,29 @@ export class Output {
   readonly #statistics: Statistics;
   readonly #onDrained: () => void;
   readonly #time: Pick<TableTime, "deferWrite">;
-  /** Start, end and count of replies of each range. A count of 0: these are in the log already, or need not be. */
+  /**
+   * Three numbers per range of the turn's buffer: start, end and reply count.
+   * The count is 0 for replies that do not depend on this turn being logged.
+   */
   readonly #ranges: number[] = [];
-  /** How much of that array is of this turn. It is used again, since most turns have one range. */
+  /** How many elements of `#ranges` belong to this turn. The array is reused, because most turns have only one range. */
   #usedCount = 0;
   readonly #long: Reply[] = [];
-  /** The last of `#long`, while the last range is a run of pushes. */
+  /**
+   * The batch that further push messages are appended to, which is the last element of `#long`.
+   * Undefined once other output follows it.
+   */
   #pushes: Buffer[] | undefined;
-  /** The rest of a long reply, and all that came behind it. */
+  /** The unwritten rest of a long reply, and all output that follows it. */
   readonly #queued: Buffer[] = [];
   #queuedBytes = 0;
   #totalBytes = 0;
   #isWritingPart = false;
-  /** What ends the socket once all is written. */
+  /** The function that closes the socket once all output is written. */
   #end: (() => void) | undefined;
   #isDiscarding = false;
 
-  /** @param onDrained is called when output that had to wait is with the system. */
+  /** @param onDrained Called when all buffered output has been handed to the kernel. */
   constructor(socket: ClientSocket, deps: OutputDeps, onDrained: () => void) {
     this.#socket = socket;
     this.#statistics = deps.statistics;
@@ -72,7 +78,7 @@ export class Output {
     return this.#isDiscarding ? 0 : this.#socket.writableLength + this.#queuedBytes;
   }
 
-  /** It grows as the client reads, by a part at most at a time. */
+  /** The total bytes sent. It grows as the client reads, in steps of at most one part of a long reply. */
   get sentBytes(): number {
     return this.#totalBytes - this.unsentBytes;
   }
@@ -82,12 +88,12 @@ export class Output {
     return !this.#isDiscarding && this.#socket.writableLength > 0;
   }
 
-  /** Whether `onDrained` is to come. */
+  /** Whether output is buffered, so that `onDrained` will be called. */
   get isDraining(): boolean {
     return this.#isWritingPart || this.#socket.writableNeedDrain;
   }
 
-  /** @param count of the replies in the range that become errors if the turn cannot be logged. */
+  /** @param count The number of replies in the range that become errors if the turn cannot be logged. */
   addRange(start: number, end: number, count: number): void {
     if (end === start) return;
     this.turnBytes += end - start;
@@ -115,7 +121,10 @@ export class Output {
     this.#long.push(this.#pushes);
   }
 
-  /** The turn has ended. With an error its writes were undone, and each counted reply is that error: returns how many. */
+  /**
+   * Writes the turn's output to the socket. If `error` is set, the turn's writes were undone, and the error replaces each reply
+   * counted by `addRange`. Returns the number of replaced replies.
+   */
   write(reply: ReplyWriter, error: string | undefined): number {
     const ranges = this.#ranges;
     const usedCount = this.#usedCount;
@@ -136,7 +145,7 @@ export class Output {
         revokedCount += count;
       } else {
         const start = ranges[i] as number;
-        // Ranges between which nobody else has written go out with one call.
+        // Merge adjacent ranges into one socket write.
         while (error === undefined && i + 3 < usedCount && ranges[i + 3] === ranges[i + 1]) i += 3;
         this.#writeRange(reply, start, ranges[i + 1] as number);
       }
@@ -144,7 +153,10 @@ export class Output {
     return revokedCount;
   }
 
-  /** Takes back all that was added in this turn, if any of it must be held. */
+  /**
+   * Removes and returns all of this turn's output if any reply in it must be held back, for a commit or a lease.
+   * Otherwise returns an empty list.
+   */
   takeHeld({ buf }: ReplyWriter, lapse: Lapse): DependentBytes[] {
     if (!this.#hasHeld(lapse)) return [];
     const long = [...this.#long];
@@ -171,7 +183,7 @@ export class Output {
     return false;
   }
 
-  /** The socket is closed: all that waits, and all that comes, is dropped. */
+  /** Drops all queued and future output. Called when the socket has closed. */
   discard(): void {
     this.#isDiscarding = true;
     this.#isWritingPart = false;
@@ -183,7 +195,10 @@ export class Output {
     this.#endBy(() => this.#socket.destroySoon());
   }
 
-  /** As `end`, but reads on for a while: input for a closed socket resets it, which destroys replies on their way. */
+  /**
+   * Like `end`, but keeps reading for a while. Input that reaches a closed socket causes a TCP reset, which destroys the replies
+   * in flight.
+   */
   linger(clock: Clock): void {
     const socket = this.#socket;
     if (this.#end !== undefined) return;
@@ -192,7 +207,7 @@ export class Output {
     const closeWhenSilent = () => {
       const { bytesRead } = socket;
       const look = () => (socket.bytesRead === bytesRead || --leftCount === 0 ? socket.destroy() : closeWhenSilent());
-      // The sockets are read before the look, in case this process stood still.
+      // `setImmediate` lets the event loop read the socket before the check, in case this process was stalled.
       timer = clock.after(LINGER_MS, () => setImmediate(look));
     };
     socket.on("close", () => timer?.cancel());
@@ -228,13 +243,14 @@ export class Output {
     const { buf } = reply;
     const sizeBytes = end - start;
     this.#statistics.writeCount++;
-    // A socket would send all that waits in one write, and neither free nor report any of it before the end.
+    // Write large output in parts. Otherwise the socket would send it as one write, and would neither free memory nor report
+    // progress until the end.
     const isInParts = this.#isWritingPart || this.#socket.writableLength + sizeBytes > 2 * PART_BYTES;
     if (sizeBytes <= SHORT_WRITE_BYTES && !isInParts) {
       writeShort(this.#socket, buf, start, end);
       return;
     }
-    // No copy is made where the buffer is given away, unless a small part would keep a huge one alive.
+    // Skip the copy if the ReplyWriter will not reuse its buffer. Still copy a small range, which would keep a huge buffer alive.
     const isOurs = reply.isGivenAway && 2 * sizeBytes >= buf.length;
     const bytes = isOurs ? buf.subarray(start, end) : Buffer.from(buf.subarray(start, end));
     if (isInParts) this.#enqueue([bytes]);

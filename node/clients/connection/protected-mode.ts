@@ -1,4 +1,4 @@
-/** Redis's protected mode: without a password a node is used from its own machine alone. */
+/** Redis's protected mode: a node without a password accepts only loopback connections. */
 
 /** The reply of Redis 7.0. */
 export const PROTECTED_TEXT =
@@ -16,7 +16,7 @@ export const PROTECTED_TEXT =
 export const PROTECTED_HINT =
   "refused a remote client in protected mode: start the node with --password-file, or with --protected-mode false";
 
-/** @param address of the other end, as a socket reports it. */
+/** @param address The socket's `remoteAddress`. */
 export function isLoopback(address: string | undefined): boolean {
   return address === "::1" || /^(::ffff:)?127\./.test(address ?? "");
 }

@@ -7,7 +7,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import type { Decoder } from "../../resp/decoder.ts";
 import type { Output } from "./output.ts";
 
-/** How long the client may take before it reads again. */
+/** The client is closed if it reads no output for this long. */
 const UNREAD_MS = 10_000;
 
 export class RefusedPipeline {
@@ -24,7 +24,7 @@ export class RefusedPipeline {
       "This command and all behind it were not executed: send shorter pipelines, or give the nodes more memory";
   }
 
-  /** Drops what has arrived. */
+  /** Drops the commands received so far, and adds them to `owedCount`. */
   dropCommands(): void {
     const decoder = this.#decoder;
     for (let got = decoder.next(); got === "command" || got === "refused"; got = decoder.next()) this.owedCount++;

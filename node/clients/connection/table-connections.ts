@@ -1,11 +1,12 @@
 /**
- * Counts a node's connections by table. It enforces `quota.maxConnections`, and chooses the connection that is closed when a
- * table logs in to a full node.
+ * Counts a node's connections by table and enforces `quota.maxConnections`.
+ * When a client logs in to a node at `maxclients`, it chooses the connection to close.
  *
  * Invariants
- * 1. A connection counts for the table that it entered last, also after RESET. Before its first table it is anonymous.
+ * 1. A connection counts for the table that it entered last, even after RESET. Until it enters a table, it is anonymous.
  *    The administrator's connections count for no table, and are never closed here.
- * 2. A table's connection is closed only for a table that is below its guarantee and then still has no more connections.
+ * 2. A connection of table A is closed for table B only if B has fewer than its guaranteed connections.
+ *    Afterwards, A must still have at least as many connections as B.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -18,11 +19,14 @@ import type { TlsGate } from "./tls-gate.ts";
 export const TOO_MANY_CLIENTS = "ERR max number of clients reached";
 /** How long a connection to a full node may take to log in. */
 export const LOGIN_MS = 2_000;
-/** How long a connection that is refused may take to read why. */
+/** How long a refused connection stays open, so that the client can read the error. */
 export const REFUSED_MS = 1_000;
 /** Allowed above `quota.maxConnections` while a table is restored. A restore has seven lanes, each with up to two connections at a node. */
 const RESTORE_CONNECTIONS = 32;
-/** A table can have this part of `maxclients` on a full node. It is small, because other tables lose connections for it. */
+/**
+ * The fraction of `maxclients` that each table is guaranteed on a full node.
+ * It is small, because the guarantee is met by closing other tables' connections.
+ */
 const GUARANTEED_PART = 1 / 10;
 const MIN_GUARANTEED = 8;
 
@@ -31,7 +35,7 @@ export interface TableConnectionsDeps {
   readonly statistics: Pick<Statistics, "rejectedConnections">;
 }
 
-/** The connections that hold a place while they are screened for TLS. They are anonymous too. */
+/** The connections that count towards `maxclients` while they are screened for TLS. They are treated as anonymous. */
 type Screened = Pick<TlsGate, "placeCount" | "oldestPlaceMs" | "dropOldestPlace">;
 
 class Seat implements TableSeat {
@@ -50,7 +54,7 @@ export class TableConnections {
   displacedCount = 0;
   readonly #deps: TableConnectionsDeps;
   readonly #seats = new Map<Client, Seat>();
-  /** The oldest first. */
+  /** The connections that have not entered a table yet, oldest first. */
   readonly #anonymous = new Set<Seat>();
   /** Only tables that have connections. */
   readonly #byTable = new Map<TableView, Set<Seat>>();
@@ -81,7 +85,7 @@ export class TableConnections {
     this.#seats.delete(client);
   }
 
-  /** The error for one more connection of a table that has reached its `quota.maxConnections`. The refusal is counted. */
+  /** If the table has reached its `quota.maxConnections`, counts a rejection and returns the error text. */
   refuseOverQuota(table: TableView): string | undefined {
     const { maxConnections, name } = table;
     const extraCount = table.isRestoring ? RESTORE_CONNECTIONS : 0;
@@ -90,7 +94,10 @@ export class TableConnections {
     return `${TOO_MANY_CLIENTS} for table '${name}': its quota.maxConnections allows ${maxConnections} at each node`;
   }
 
-  /** Closes one connection so that `table` can have its place on a full node. False if the table has no right to one. */
+  /**
+   * Closes one connection on a full node to make room for a client of `table`.
+   * Returns false if the table is not entitled to that.
+   */
   makeRoomFor(table: TableView, maxClients: number, screened: Screened): boolean {
     const [oldest] = this.#anonymous;
     const connectedMs = oldest?.client.connectedMs ?? Number.POSITIVE_INFINITY;
@@ -118,8 +125,8 @@ export class TableConnections {
     const refusal = table && this.refuseOverQuota(table);
     if (refusal !== undefined) {
       this.#deps.statistics.rejectedConnections++;
-      // The commands that the client has sent behind its login must not run in the table that it is still in.
-      // They are still answered, because some libraries report the error only when their whole handshake has replies.
+      // Commands pipelined after the failed login must not run in the connection's previous table.
+      // Each still gets an error, because some libraries report a failure only when their whole handshake has replies.
       seat.client.refuseAll(refusal, REFUSED_MS);
       return refusal;
     }

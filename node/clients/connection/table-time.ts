@@ -1,4 +1,4 @@
-/** One connection's use of its table's share of the thread: whom it charges, and when its commands have to wait. */
+/** Charges one connection's time on the command thread to its table's share, and decides when its commands must wait. */
 
 import type { Clock } from "../../base/clock.ts";
 import { ADMINISTRATOR, NEWCOMERS, type TableShare } from "../../base/time/table-shares.ts";
@@ -7,9 +7,12 @@ import type { TableView } from "../../calls/tables.ts";
 import type { ClientSession } from "../state/session.ts";
 
 export class TableTime {
-  /** Until when the commands that were admitted last may run, monotonic ms. */
+  /** The monotonic time until which the commands admitted by the last `begin` may run. */
   endMs = 0;
-  /** The table that they were admitted for. A newcomer has none, and is admitted again after each command. */
+  /**
+   * The table that the last `begin` admitted commands for. Undefined for a connection that belongs to no table yet, which is
+   * readmitted after each command.
+   */
   table: TableView | undefined;
   readonly #session: ClientSession;
   readonly #backlog: Backlog;
@@ -28,12 +31,12 @@ export class TableTime {
     this.#share = deps.backlog.shares.of(NEWCOMERS);
   }
 
-  /** Whom it charges. */
+  /** The id of the share that is charged: a table id, ADMINISTRATOR or NEWCOMERS. */
   get shareId(): number {
     return this.#share.id;
   }
 
-  /** Starts to time its commands, and returns whether they may run now. If not, it can `wait`. */
+  /** Starts timing the connection's commands. Returns whether they may run now. If not, the caller can call `wait`. */
   begin(nowMs: number): boolean {
     this.#fromMs = nowMs;
     this.endMs = this.#backlog.admitSmall(this.#findShare(), nowMs);
@@ -47,7 +50,10 @@ export class TableTime {
     this.#backlog.addSmall(this.#onShare, this.#share);
   }
 
-  /** A command may have changed its table. The former one, if any, pays up to here, and the new one admits what follows. */
+  /**
+   * Called when a command may have switched the connection's table. Charges the time so far to the previous table, if any, and
+   * begins again with the new table.
+   */
   switchTable(nowMs: number): void {
     this.#backlog.shares.chargeInput(this.table === undefined ? this.#findShare() : this.#share, this.#fromMs, nowMs);
     this.begin(nowMs);
@@ -57,7 +63,7 @@ export class TableTime {
     this.#backlog.shares.chargeInput(this.#findShare(), this.#fromMs, nowMs);
   }
 
-  /** It has written to its socket since `fromMs`. */
+  /** Charges the time since `fromMs`, which was spent writing to the socket. */
   chargeWrite(fromMs: number): void {
     this.#backlog.shares.chargeIndirect(this.#share, fromMs, this.#clock.monotonicMs());
   }

@@ -1,15 +1,18 @@
 /**
- * The limits on connections that are being screened while TLS is on: their first byte, or their handshake, is still awaited.
- * None stays longer than GATE_MS, and each one counts, either against `maxclients` or as one of a few beyond it.
+ * Limits the connections that are being screened for TLS: those whose first byte or handshake is still awaited.
+ * Screening lasts at most GATE_MS. Each connection counts either towards `maxclients` or towards a small surplus beyond it.
  */
 
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { ClientSocket, Screening, SocketHost } from "./client-socket.ts";
 
-/** From the accept to the end of the handshake. Thousands of clients that connect at once take some seconds. */
+/** The timeout from accept to the end of the TLS handshake. Thousands of simultaneous handshakes take several seconds. */
 export const GATE_MS = 10_000;
-/** Connections beyond `maxclients`, which may still get a place by their login. The longest waiting makes room for a new one. */
+/**
+ * How many connections beyond `maxclients` are screened at once, since their login may still admit them.
+ * A new one displaces the oldest.
+ */
 export const MAX_SURPLUS = 8;
 
 export interface TlsGateDeps {
@@ -17,7 +20,7 @@ export interface TlsGateDeps {
   readonly sockets: SocketHost;
   /** How many connections may wait in addition to MAX_SURPLUS. */
   readonly spareCount: () => number;
-  /** Nothing has been read from the socket yet. `hasPlace` is what it entered with. */
+  /** Called with a socket from which no input has been consumed. `hasPlace` is the value that was passed to `enter`. */
   readonly onPassed: (socket: ClientSocket, hasPlace: boolean, certificateFault: string | undefined) => void;
 }
 
@@ -29,7 +32,7 @@ interface Guest {
 
 export class TlsGate {
   readonly #deps: TlsGateDeps;
-  /** Both sets have the oldest first. */
+  /** The connections within `maxclients`, and those beyond it. Both sets are ordered oldest first. */
   readonly #placed = new Set<Guest>();
   readonly #surplus = new Set<Guest>();
 
@@ -37,12 +40,12 @@ export class TlsGate {
     this.#deps = deps;
   }
 
-  /** Connections here that hold one of the places of `maxclients`. */
+  /** The number of connections in screening that count towards `maxclients`. */
   get placeCount(): number {
     return this.#placed.size;
   }
 
-  /** When the oldest of them came, in monotonic ms. Infinity if there is none. */
+  /** When the oldest connection in `#placed` was accepted, in monotonic ms. Infinity if there is none. */
   get oldestPlaceMs(): number {
     const [oldest] = this.#placed;
     return oldest?.enteredMs ?? Number.POSITIVE_INFINITY;
@@ -64,7 +67,7 @@ export class TlsGate {
       },
       onClosed: () => this.#leave(guest),
     });
-    // The sockets are read first, in case this process was stalled.
+    // `setImmediate` lets the event loop read the socket before the timeout applies, in case this process was stalled.
     const timer = clock.after(GATE_MS, () => setImmediate(() => screening.expire()));
     const guest: Guest = { screening, timer, enteredMs: clock.monotonicMs() };
     (hasPlace ? this.#placed : this.#surplus).add(guest);

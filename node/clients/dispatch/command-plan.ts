@@ -1,4 +1,4 @@
-/** A command on this node: its record, and its counters (INFO commandstats). There is one for each command. */
+/** A command's definition together with its counters for INFO commandstats. A node has one plan per command name. */
 
 import { rowOfKind } from "../../calls/command-counts.ts";
 import { type Command, mayServeBlocked } from "../../commands/table/command.ts";
@@ -8,7 +8,7 @@ import type { Session } from "../commands/session.ts";
 export class CommandPlan {
   readonly command: Command<Session>;
   readonly latency = new LatencyHistogram();
-  /** Where `CommandCounts` has commands of its kind. */
+  /** The row of `CommandCounts` for this command's kind: read, write or other. */
   readonly countsRow: number;
   /** Whether it can add an element that a blocked client waits for. */
   readonly mayServeBlocked: boolean;

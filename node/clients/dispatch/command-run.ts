@@ -1,4 +1,4 @@
-/** What surrounds each command of a connection: its admission to memory, its faults, and its statistics. */
+/** Wraps the dispatch of each command with memory admission, error handling and statistics. */
 
 import type { Argv } from "../../base/argv.ts";
 import type { Logger } from "../../base/log.ts";
@@ -55,8 +55,8 @@ export class CommandRun {
   }
 
   /**
-   * Whether the command that was dispatched last could use stored data. One that was queued or refused could not, nor could
-   * one that is only about the connection or the node.
+   * Whether the last dispatched command could have used stored data.
+   * False if it was queued or refused, or if it concerns only the connection or the node.
    */
   get mayUseData(): boolean {
     const command = this.#deps.dispatcher.plan?.command;

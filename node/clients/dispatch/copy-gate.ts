@@ -1,10 +1,11 @@
 /**
- * Runs PKRESTORE COPY, except for its seed: passes a restore's copies to the slots that this node leads.
+ * Runs the steps of PKRESTORE COPY other than `seed`. It passes a restore's slot copies to the slots that this node leads.
  *
  * Invariants
- * 1. A copy has stored pages, which no command has checked. So it begins only with the restore token, and if the managers
- *    say that `spec.restore` asks for the restore.
- * 2. A table has at most one open copy on this node. That ends with its connection, its first failure, or the next copy.
+ * 1. A copy begins only with the restore token, and only if the managers confirm that `spec.restore` requests the restore.
+ *    The reason is that a copy contains raw pages, which no command has validated.
+ * 2. A table has at most one open copy on this node. The copy ends when its connection closes, when a step fails, or when the
+ *    next copy begins.
  * 3. A copy gets one call at a time.
  */
 
@@ -16,7 +17,7 @@ import type { ClientSession } from "../state/session.ts";
 
 export interface CopyGateDeps {
   readonly slots: RestoredSlots;
-  /** Asks the managers. @throws if none answers. */
+  /** Asks the managers whether the table's `spec.restore` requests the restore. @throws if no manager answers. */
   readonly isDeclared: (table: TableView) => Promise<boolean>;
 }
 
@@ -24,7 +25,7 @@ interface OpenCopy {
   readonly session: ClientSession;
   readonly copy: RestoredCopy;
   readonly ended: AbortController;
-  /** It never rejects. */
+  /** Resolves when the latest call on the copy has finished. It never rejects. */
   lastCall: Promise<unknown>;
 }
 

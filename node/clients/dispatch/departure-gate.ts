@@ -1,7 +1,8 @@
 /**
- * Keeps a job from going to a blocked client that has already closed. I/O threads report at their own pace, so a push can reach
- * the command thread before an earlier close does. While a table has blocked clients on this node, a command that may serve one
- * therefore waits until every thread has polled its sockets. That happens at most once for each read from its client.
+ * Prevents a blocked pop from taking an element for a client that has already disconnected.
+ * I/O threads report independently, so an LPUSH can reach the command thread before an earlier close does.
+ * While a table has blocked clients on this node, a command that may serve them waits until every I/O thread has polled its
+ * sockets. A client waits like this at most once per socket read.
  */
 
 import type { TableId } from "../../meta/ids.ts";
@@ -11,7 +12,7 @@ import type { CommandPlan } from "./command-plan.ts";
 
 export class DepartureGate {
   readonly #sockets: Pick<SocketHost, "catchUp">;
-  /** The clients that have blocked, by table. One that was served since is removed when it is next looked at. */
+  /** The clients that have blocked, by table. `#hasBlocked` lazily removes those that are no longer blocked. */
   readonly #blocked = new Map<TableId, Set<Client>>();
 
   constructor(sockets: Pick<SocketHost, "catchUp">) {
@@ -23,13 +24,16 @@ export class DepartureGate {
     this.#blocked.getOrInsertComputed(client.session.access.table.id, () => new Set()).add(client);
   }
 
-  /** The client is closed. */
+  /** Removes a client that has closed. */
   forget(client: Client): void {
     if (client.blocking === undefined) return;
     for (const clients of this.#blocked.values()) clients.delete(client);
   }
 
-  /** Whether a command whose plan `mayServeBlocked` must wait. Then its client is woken soon. */
+  /**
+   * Returns whether a command that may serve blocked clients must wait for the I/O threads to poll.
+   * If so, its client is woken afterwards.
+   */
   holds(client: Client, plan: CommandPlan): boolean {
     const { access, transaction } = client.session;
     if (!client.hasNewInput || !this.#hasBlocked(access.table.id)) return false;

@@ -1,8 +1,8 @@
 /**
- * Decides what becomes of each command of a client: it is refused, queued in a transaction, run by the connection's
- * own commands, or made a call in the connection's lane (calls/lane.ts), which keeps the order of execution.
- * Replies come in the order of the commands. Only commands for one slot that cannot block are dispatched while earlier
- * ones are unanswered; all others wait for the queue of replies to be empty.
+ * Dispatches each client command in one of four ways: it refuses the command, queues it in a transaction, runs it as a session
+ * command, or makes it a call in the connection's lane. The lane (calls/lane.ts) preserves the order of execution.
+ * Replies come in command order. Only non-blocking commands for a single slot are dispatched while earlier commands are
+ * unanswered. All others wait until the reply queue is empty.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -67,7 +67,10 @@ import { FLUSH_OF_NOTHING, ScriptGate } from "./script-gate.ts";
 import { hangUpWhenSpread } from "./spread-meanwhile.ts";
 
 const ONLY_FOR_SUBSCRIBERS = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
-/** A node of an earlier release takes no more than LEAST_ARGUMENT_LIMIT arguments from a restore that replays its log. */
+/**
+ * The feature level required for more than LEAST_ARGUMENT_LIMIT arguments.
+ * An older node would refuse such a command when a restore replays the log.
+ */
 const MANY_ARGUMENTS_LEVEL = 5;
 
 export interface DispatcherDeps {
@@ -83,7 +86,7 @@ export interface DispatcherDeps {
 }
 
 export class Dispatcher {
-  /** The plan of the command dispatched last; undefined where none ran: it was refused or queued. */
+  /** The plan of the last dispatched command. Undefined if that command was refused or queued. */
   plan: CommandPlan | undefined;
   readonly plans: ReadonlyMap<unknown, CommandPlan>;
   readonly departures: DepartureGate;
@@ -107,17 +110,17 @@ export class Dispatcher {
     this.plans = new Map(deps.registry.all.map((command) => [command, new CommandPlan(command)]));
   }
 
-  /** Runs one command of a client. `argv` is read before this returns, unless the verdict is to dispatch it again. */
+  /** Runs one command of a client. The caller may reuse `argv` afterwards, unless the verdict is `retry` or `whenEmpty`. */
   dispatch(client: Client, argv: Argv): Verdict {
     return client.session.access.table.limits === undefined ? this.pass(client, argv) : passQuota(client, argv, this);
   }
 
-  /** As `dispatch`, behind the table's quota. */
+  /** Like `dispatch`, but skips the check of the table's quota. */
   pass(client: Client, argv: Argv): Verdict {
     return this.#observers.isActive ? this.#observers.dispatch(client, argv, this) : this.run(client, argv);
   }
 
-  /** As `dispatch`, unobserved. */
+  /** Like `dispatch`, but skips the quota check, tracking and MONITOR. */
   run(client: Client, argv: Argv): Verdict {
     const { session } = client;
     const { reply } = this.#turn;
@@ -157,7 +160,7 @@ export class Dispatcher {
     if (session.access.table.standby === "filling" && usesData(session, plan))
       return this.#refuseAny(client, argv, FILLING);
     const busy = this.#running.isAny ? this.#scripts.refusalWhileBusy(session.access.table, found) : undefined;
-    // The script may be this client's own, and what it has sent behind that runs afterwards.
+    // The busy script may be this client's own pending command. Commands pipelined after it must wait instead of getting BUSY.
     if (busy !== undefined) return client.queue.isEmpty ? this.#refuseAny(client, argv, busy) : "whenEmpty";
     if (session.transaction.isOpen && !plan.command.isTransactionControl) {
       const error = refusalAsWrite(client, found) ?? session.transaction.queue(plan, argv);
@@ -167,7 +170,7 @@ export class Dispatcher {
       reply.simple("QUEUED");
       return "done";
     }
-    // Whoever pauses clients must not keep others from saying who they are.
+    // CLIENT PAUSE must not keep other clients from logging in.
     if (this.#pause.isActive && !plan.command.isNoAuth) {
       const commands = plan.command.isExec ? session.transaction.queued : [{ plan, argv }];
       const isWrite = commands.some(
@@ -191,7 +194,7 @@ export class Dispatcher {
     });
   }
 
-  /** Whether CLIENT PAUSE holds a command of the client. Then the client is woken when the pause ends. */
+  /** Returns whether CLIENT PAUSE delays the client's command. If so, the client is woken when the pause ends. */
   isPaused(client: Client, isWrite: boolean): boolean {
     const isHeld = this.#pause.isActive && this.#pause.holds(client.session.access.owner?.id, isWrite);
     if (isHeld) this.#pause.wait(client);
@@ -266,8 +269,10 @@ export class Dispatcher {
   }
 
   /**
-   * Whether a read that a follower could answer may lag behind the leader. EXEC would not notice a change from before its WATCH, and a
-   * cache would keep a value whose invalidation has come already. With BCAST, another connection may fill that cache.
+   * Returns whether this read may return stale data, so that a follower can serve it. That is unsafe in three cases:
+   * - The connection uses WATCH. EXEC would not notice a change that preceded the WATCH but that the read missed.
+   * - The read is tracked. The client could cache an old value after its invalidation has already arrived.
+   * - Any client tracks the key with BCAST. This connection may be filling that client's cache.
    */
   #mayBeStale(session: Client["session"], call: CommandCall): boolean {
     const isTracked = session.lane.origin !== undefined && !this.#observers.trackers.of(session)?.skipsCommand;
@@ -303,7 +308,7 @@ export class Dispatcher {
     const place = this.#takePlace({ client, plan, argv: call.argv, begunMs: client.lastActiveMs });
     open.begin(waitsAcross(call) ? hangUpWhenSpread(place) : place);
     if (isBlocking(call)) this.#noteBlocking(client, open);
-    // What follows a change of functions may go to another node, which must have heard of it.
+    // Stall after a change of functions: the next command may go to another node, which must know of the change first.
     if (call.kind === "task" || (call.isAcross && plan.command.keys.kind === "none")) return "stall";
     return isBlocking(call) || client.session.lane.isHeldUp ? "stall" : "later";
   }
@@ -313,7 +318,7 @@ export class Dispatcher {
     this.departures.noteBlocked(client);
   }
 
-  /** The MOVED for a call whose slot a peer leads. */
+  /** Returns the MOVED error for a call whose slot another node leads, or undefined if the call is not redirected. */
   #redirection(session: Session, { table, slot, command, argv }: CommandCall): string | undefined {
     const route = this.#deps.calls.routes.table?.find(table.id, slot);
     if (route?.kind !== "redirect") return undefined;
@@ -324,7 +329,7 @@ export class Dispatcher {
     return address && movedText(redisSlot, address.host, address.port);
   }
 
-  /** The place of a reply that comes later. The command is counted and timed then. */
+  /** Reserves a place in the client's queue for a later reply. The command is counted and timed when that reply arrives. */
   #takePlace(command: AwaitedCommand): PendingReply {
     const place = command.client.queue.add();
     place.watch(this.#deps.statistics, command);
@@ -357,7 +362,7 @@ export class Dispatcher {
     this.#deps.statistics.countQueued(exec, buf.subarray(mark, length), elapsedMs);
   }
 
-  /** An EXEC that is refused ends its transaction. */
+  /** Like `#refuse`, but if the command is EXEC, it discards the transaction and replies EXECABORT. */
   #refuseAny(client: Client, argv: Argv, text: string): Verdict {
     const { transaction } = client.session;
     const isExec = argv.lengthOf(0) === 4 && argv.text(0).toLowerCase() === "exec";
@@ -378,7 +383,7 @@ function refusalOfStranger({ table, isLockedOut }: Client["session"]["access"], 
   return !table.exists && !isLockedOut && plan.command.traits.includes("withoutTable") ? undefined : ERRORS.noAuth;
 }
 
-/** The error for a command, or an option of it, that some node of the cluster may not know yet. */
+/** Returns an error text if the command, or one of its options, needs a higher feature level than the cluster has. */
 function refusalByLevel(command: Command<Session>, argv: Argv, featureLevel: number): string | undefined {
   if (command.level > featureLevel) return levelTooLowText(command.name, command.level);
   if (argv.count > LEAST_ARGUMENT_LIMIT && featureLevel < MANY_ARGUMENTS_LEVEL) {
@@ -389,7 +394,7 @@ function refusalByLevel(command: Command<Session>, argv: Argv, featureLevel: num
   return isEarly ? levelTooLowText(option.name, option.level) : undefined;
 }
 
-/** Whether it may wait for keys of several slots as one, and would go key by key in a spread table. */
+/** Whether the call blocks on keys of several slots as one command. In a `Spread` table, the same command would run key by key. */
 function waitsAcross(call: CommandCall | TaskCall): boolean {
   return call.kind === "command" && call.isAcross && isBlocking(call) && goesKeyByKey(call.command);
 }

@@ -34,7 +34,10 @@ const outOfMemoryHint = ({ limits }: Table) =>
     ? "a command was refused: the table has reached quota.maxBytes; delete keys, or raise the quota"
     : "a command was refused: client buffers fill this node's memory, see maxmemory-clients";
 
-/** By the beginning of the error. A hint is undefined where the error needs no explanation. */
+/**
+ * Pairs of an error prefix and a function that returns its hint. The function returns undefined if the error needs no
+ * explanation.
+ */
 const HINTS: readonly (readonly [string, (table: Table) => string | undefined])[] = [
   [ERRORS.crossSlot, crossSlotHint],
   [ERRORS.nonLocalKey, crossSlotHint],
@@ -66,7 +69,7 @@ export class ErrorHints {
   note(reply: Buffer, client: Recipient, command: string): void {
     const { table, user } = client.session.access;
     const text = reply.toString("latin1", 1, COMPARED_BYTES);
-    // What the rules of a user deny is in ACL LOG.
+    // A denial by a user's ACL rules needs no hint, because it appears in ACL LOG.
     if (user !== undefined && text.startsWith(NO_PERMISSION)) return;
     const hint = HINTS.find(([start]) => text.startsWith(start.slice(0, COMPARED_BYTES - 1)))?.[1](table);
     if (hint === undefined) return;

@@ -1,6 +1,7 @@
 /**
- * When OBJECT FREQ answers a number, as PIKA FREQ does, instead of Redis's error (docs/decisions/0043-watching-a-cluster.md):
- * in a table with an LFU policy, and directly after a SCAN, which is how `redis-cli --hotkeys` asks.
+ * Decides when OBJECT FREQ returns a number, like PIKA FREQ, instead of Redis's error. It does so in a table with an LFU policy.
+ * It also does so directly after a SCAN, which is the pattern of `redis-cli --hotkeys`.
+ * See docs/decisions/0043-watching-a-cluster.md.
  */
 
 import { commandNamed } from "../../commands/registry.ts";
@@ -12,7 +13,10 @@ export const PIKA_FREQ = commandNamed("pika|freq");
 /** Clients that have sent nothing but OBJECT FREQ since a SCAN. */
 const scanning = new WeakSet<Client>();
 
-/** Call it for each OBJECT FREQ, before that becomes the client's last command. */
+/**
+ * Returns whether OBJECT FREQ should reply with a number. Must be called for each OBJECT FREQ, before `client.lastCommand` is
+ * updated.
+ */
 export function asksForFrequency(client: Client): boolean {
   if (client.lastCommand === "scan") scanning.add(client);
   else if (client.lastCommand !== OBJECT_FREQ.name) scanning.delete(client);

@@ -1,6 +1,6 @@
 /**
- * What looks at commands as they are dispatched: tracking, which notes the keys of a read before it is made, and MONITOR.
- * While neither is used, the dispatcher tests one flag for both.
+ * The observers of dispatched commands: CLIENT TRACKING and MONITOR. Tracking records the keys of a read before the read runs.
+ * While neither is in use, the dispatcher only tests the flag `isActive`.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -21,7 +21,10 @@ import { DEFAULT_MAX_KEYS, Tracking } from "../tracking/tracking.ts";
 import type { CommandPlan } from "./command-plan.ts";
 import { watchScript } from "./script-watch.ts";
 
-/** Each level of tracking, and each monitor's output, may take an eighth of what all clients may, and at most this. */
+/**
+ * Memory caps for each of the two levels of tracking (see tracking/tracking.ts), and for each monitor's output.
+ * Each is also limited to an eighth of the client memory.
+ */
 const MAX_TRACKING_BYTES = 128 * 1024 * 1024;
 const MAX_MONITOR_BYTES = 32 * 1024 * 1024;
 const MONITOR_HAS_NO_KEYS = "ERR Replica can't interact with the keyspace";
@@ -39,7 +42,7 @@ export interface ObserversDeps {
   readonly clock: Clock;
   readonly calls: Calls;
   readonly clients: ClientList;
-  /** What all clients together may hold. */
+  /** The memory limit for all clients together. */
   readonly clientBytes: number;
 }
 
@@ -48,7 +51,10 @@ export class Observers {
   readonly trackers: Trackers;
   readonly monitors: Monitors;
   readonly #tracking: Tracking;
-  /** The queued commands of each EXEC that is shown with its reply, since a watch may keep them from running. */
+  /**
+   * The queued commands of EXECs that follow a WATCH. MONITOR shows them only when EXEC replies, because the watch may abort
+   * them.
+   */
   readonly #watchedExecs = new WeakSet<readonly QueuedCommand[]>();
 
   constructor({ clientBytes, ...deps }: ObserversDeps) {
@@ -117,7 +123,7 @@ export class Observers {
     return verdict;
   }
 
-  /** An EXEC has its reply. */
+  /** Called when an EXEC has its reply. If it followed a WATCH, it is shown to the monitors now. */
   noteExec(exec: AwaitedCommand, hasRun: boolean): void {
     const { client, queued = [] } = exec;
     if (this.#watchedExecs.has(queued)) this.#show(client, hasRun ? [...queued, exec] : [exec], this.monitors.place);
@@ -129,9 +135,9 @@ export class Observers {
     const laterCount = monitors.place - place;
     for (const { plan, argv } of commands) {
       if (!plan.command.isMonitored) continue;
-      // The end of a transaction stands behind the lines of its scripts.
       if (plan.command.name === "select" && commands.length === 1) argv.database = client.session.access.database;
       const source = { table: client.session.access.audienceOf(plan), name: client.address };
+      // EXEC's line goes after the lines of its scripts. Other commands go before the lines that they produced.
       monitors.add(source, argv, monitors.place - (plan.command.isExec ? 0 : laterCount));
     }
   }

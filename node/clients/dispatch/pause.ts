@@ -1,12 +1,12 @@
 /**
- * CLIENT PAUSE: until a moment, commands of clients (all, or those that write) wait instead of running. The
- * administrator pauses every table's clients, others those of their own table.
- * Invariant: who waits is connected; a client waits for one command at most.
+ * CLIENT PAUSE: all commands, or only writes, wait until a deadline. The administrator pauses the clients of every table.
+ * Other users pause the clients of their own table.
+ * Invariant: every waiting client is still connected, and has at most one waiting command.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
 
-/** Who waits: a client, as far as the pause needs it. */
+/** A client whose command waits for a pause to end. */
 interface Waiter {
   wake(): void;
 }
@@ -16,7 +16,7 @@ interface Pause {
   readonly endMs: number;
 }
 
-/** Whose clients: a table's id, or those of every table and of the administrator. */
+/** The clients that a pause applies to. A number is a table id. "every" covers all tables and the administrator. */
 export type PauseScope = number | "every";
 
 export class ClientPause {
@@ -39,7 +39,7 @@ export class ClientPause {
     return this.#pauses.size > 0;
   }
 
-  /** Begins or prolongs pauses; the stronger of two kinds and the later of two ends hold. */
+  /** Begins or extends pauses. If a scope is already paused, the stricter mode and the later deadline apply. */
   begin(scopes: readonly PauseScope[], durationMs: number, what: "all" | "write"): void {
     const nowMs = this.#clock.monotonicMs();
     for (const scope of scopes) {
@@ -50,7 +50,7 @@ export class ClientPause {
     this.#schedule();
   }
 
-  /** Ends pauses, with that of every table all: those who wait go on, or wait for another one. */
+  /** Ends the pauses of these scopes. "every" ends all pauses. Waiting clients are woken, and wait again if another pause applies. */
   end(scopes: readonly PauseScope[]): void {
     if (scopes.includes("every")) this.#pauses.clear();
     else for (const scope of scopes) this.#pauses.delete(scope);
@@ -58,7 +58,10 @@ export class ClientPause {
     this.#schedule();
   }
 
-  /** Whether a command of the table's client has to wait; undefined: of who is no table's client, whom no table holds. */
+  /**
+   * Returns whether a command must wait. `tableId` is undefined for a client that belongs to no table, which only an "every"
+   * pause affects.
+   */
   holds(tableId: number | undefined, isWrite: boolean): boolean {
     if (holds(this.#pauses.get("every"), isWrite)) return true;
     return tableId !== undefined && holds(this.#pauses.get(tableId), isWrite);
@@ -73,12 +76,12 @@ export class ClientPause {
     return this.#waiting.has(waiter);
   }
 
-  /** The client has left. */
+  /** Removes a client that has disconnected. */
   forget(waiter: Waiter): void {
     this.#waiting.delete(waiter);
   }
 
-  /** Sets the timer anew. */
+  /** Sets the timer for the pause that ends first. */
   #schedule(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -88,7 +91,7 @@ export class ClientPause {
     this.#timer = this.#clock.after(Math.max(0, firstMs - this.#clock.monotonicMs()), () => this.#endPast(firstMs));
   }
 
-  /** Ends what has its end at `nowMs` or before. */
+  /** Ends the pauses whose deadline is at or before `nowMs`. */
   #endPast(nowMs: number): void {
     for (const [scope, { endMs }] of [...this.#pauses]) if (endMs <= nowMs) this.#pauses.delete(scope);
     this.#wakeAll();

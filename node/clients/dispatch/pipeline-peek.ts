@@ -1,4 +1,4 @@
-/** Looks at the commands that a client has sent behind one that waits for the disk, and has their keys read meanwhile. */
+/** Prefetches the keys of pipelined commands while an earlier command waits for the disk. */
 
 import type { FollowerReads } from "../../calls/follower-reads.ts";
 import { READ_AHEAD_KEYS, type ReadAhead } from "../../calls/scheduling/read-ahead.ts";
@@ -7,7 +7,7 @@ import { Decoder } from "../../resp/decoder.ts";
 import type { Session } from "../commands/session.ts";
 import type { ClientSession } from "../state/session.ts";
 
-/** No more is decoded twice. It also bounds the bytes that a pipeline of SETs reads ahead. */
+/** How much input is scanned ahead, and thus decoded twice. It also bounds the bytes that a pipeline of SETs prefetches. */
 const PEEK_BYTES = 64 * 1024;
 
 const PROBED_COMMANDS = 3;
@@ -18,7 +18,10 @@ export interface PeekDeps {
   readonly followerReads: Pick<FollowerReads, "isFresh">;
 }
 
-/** Returns for how many commands it need not be called again. Errors are left to the connection's own decoder. */
+/**
+ * Starts to prefetch the keys of the next commands. Returns how many commands can run before it needs to be called again.
+ * Protocol errors are left to the connection's own decoder.
+ */
 export function peekPipeline(
   source: Decoder,
   session: ClientSession,
@@ -44,7 +47,8 @@ export function peekPipeline(
         { command, argv, isFollowerRead: command.isWrite ? undefined : isFresh },
         leftCount,
       );
-    // The keys are cached, or the disk is fast. Looking on would cost more than it can gain.
+    // The first commands needed no prefetch, so the keys are cached or the disk is fast.
+    // Scanning further would cost more than it saves.
     if (count === PROBED_COMMANDS && leftCount === READ_AHEAD_KEYS) return READ_AHEAD_KEYS;
   }
   return count;

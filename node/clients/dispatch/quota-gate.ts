@@ -12,7 +12,7 @@ import type { CommandPlan } from "./command-plan.ts";
 
 export interface GatedDispatcher {
   planOf(argv: Argv): CommandPlan | undefined;
-  /** Dispatches behind the gate. */
+  /** Dispatches a command that has passed the quota check. */
   pass(client: Client, argv: Argv): Verdict;
   refuse(client: Client, text: string, plan: CommandPlan): Verdict;
 }
@@ -37,8 +37,9 @@ export function passQuota(client: Client, argv: Argv, dispatcher: GatedDispatche
 }
 
 /**
- * Commands that read or write data, publish, or change what the nodes or the managers keep for the table. Logins, health checks,
- * WATCH, commands about the connection, and those that show or kill a running script are free.
+ * Whether a command counts towards the table's rate limit. It counts if it uses data, publishes, or changes the table's state on
+ * the nodes or managers. Logins, health checks, WATCH and connection commands are free.
+ * So are the commands that show or kill a running script.
  */
 function isCounted({ scope, group, flags, traits, usesData, isTransactionControl }: Command<Session>): boolean {
   if (scope === "data") return true;

@@ -1,6 +1,6 @@
 /**
- * What a read-only table needs where a client's command enters. The slots refuse the writes themselves (shard/slot-shard.ts).
- * This only refuses sooner those that would be queued, split over leaders, or left waiting.
+ * Early checks for read-only tables, on the client's node. The slots themselves refuse all writes (shard/slot-shard.ts).
+ * These checks only refuse a write sooner if it would be queued, split over leaders, or left blocked.
  */
 
 import { type Command, isPlainWrite } from "../../commands/table/command.ts";

@@ -1,10 +1,11 @@
 /**
  * Keeps clients out of a table that a restore is filling, and runs PKRESTORE for the restore's connections.
- * The gate is checked where a client's command enters, so a command that passed it needs no pass at the leader it is forwarded to.
- * Invariant: BEGIN is answered only when every live node has closed the table, and END and ABORT only when they have opened it.
+ * Only the client's node checks the gate. A leader does not check forwarded commands again.
+ * Invariant: BEGIN replies only when every live node has closed the table.
+ * END and ABORT reply only when every live node has opened it.
  *
- * Every login of a table can send BEGIN, so BEGIN lifts no limit, apart from a fixed number of connections for the restore.
- * Only a restore that the table's spec declares is exempt from the quota, and the gate asks the managers about that.
+ * Any login of a table can send BEGIN, so BEGIN lifts no limit. It only allows a fixed number of extra connections.
+ * A restore is exempt from the quota only if the managers confirm that the table's spec declares it.
  */
 
 import { present } from "../../base/assert.ts";
@@ -31,7 +32,7 @@ export interface RestoreGateDeps {
   readonly clients: ClientList;
 }
 
-/** A step is sent so often before the client gets TRYAGAIN. */
+/** How many times a step is sent to the managers before the client gets TRYAGAIN. */
 const MAX_ATTEMPTS = 3;
 const RETRY_MS = 100;
 const NOT_APPLIED = "not all nodes have the table's new state yet";
@@ -63,7 +64,10 @@ export class RestoreGate {
   #closed: ReadonlySet<TableView> = new Set();
   /** Tables that this node has asked to close, and that other nodes may still serve. */
   readonly #unconfirmed = new WeakSet<TableView>();
-  /** The closed tables that a connection of this node has entered, and whether a question to the managers is in flight. */
+  /**
+   * The tables being restored in which a local connection has run PKRESTORE BEGIN.
+   * `isAsking` is set while `#checkDeclared` waits for the managers.
+   */
   readonly #entered = new Map<TableView, { isAsking: boolean }>();
 
   constructor(deps: RestoreGateDeps) {
@@ -74,12 +78,12 @@ export class RestoreGate {
     });
   }
 
-  /** A node without managers never calls it. */
+  /** Enables PKRESTORE. It is never called on a node without managers. */
   useManagers(relay: RelayRestoreStep): void {
     this.#relay = relay;
   }
 
-  /** It follows `useManagers`. */
+  /** Enables PKRESTORE COPY. Must be called after `useManagers`. */
   useSlots(slots: RestoredSlots, secret: SecretSource): void {
     this.#secret = secret;
     const isDeclared = async ({ id }: TableView): Promise<boolean> =>
@@ -105,7 +109,8 @@ export class RestoreGate {
   #checkEntered({ restoredTable, access: { table } }: ClientSession): CopyGate {
     if (this.#copies === undefined) throw new OperatingError("NotSupported", "this node takes no copies");
     if (table.isRestoring && restoredTable === table) return this.#copies;
-    // A connection follows its table to a new id without being let in there.
+    // If the table got a new id, the connection moved with it, but its BEGIN does not carry over.
+    // `Interrupted` makes the restore retry.
     const code = table.isRestoring && restoredTable !== undefined ? "Interrupted" : "OutOfStep";
     throw new OperatingError(code, "PKRESTORE BEGIN has not let this connection into a closed table");
   }
@@ -143,7 +148,10 @@ export class RestoreGate {
     return result;
   }
 
-  /** Nobody waits for the answer, so a restore goes on without managers. Its commands count until they have answered. */
+  /**
+   * Asks the managers whether the table's spec declares the restore, which exempts it from the quota.
+   * Callers do not wait for this, so a restore continues if the managers are down. The quota applies until they answer.
+   */
   async #checkDeclared(table: TableView): Promise<void> {
     if (!table.isRestoring) return void this.#entered.delete(table);
     const entry = this.#entered.getOrInsert(table, { isAsking: false });
@@ -174,7 +182,7 @@ export class RestoreGate {
     }
   }
 
-  /** A client that was blocked before the table was closed would take elements from the restored keys. */
+  /** Unblocks the clients of tables that were just closed for a restore. They would otherwise pop elements from the restored keys. */
   #releaseBlocked(): void {
     const before = this.#closed;
     this.#closed = new Set(this.#deps.tables.all().filter((table) => table.isRestoring));

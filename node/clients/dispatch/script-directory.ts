@@ -1,4 +1,4 @@
-/** The commands of the connection and the node that a script may call. It runs at a leader, far from its client's connection. */
+/** The session commands that a script may call. A script runs on a slot's leader, where its client's connection is not available. */
 
 import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
@@ -61,7 +61,7 @@ export function createCommandDirectory(deps: NodeCommandDeps): CommandDirectory 
   nodeCommands.set("publish", publishing(deps, false));
   nodeCommands.set("spublish", publishing(deps, true));
   nodeCommands.set("waitaof", { execute: (_, argv, reply) => answerWaitInScript(argv, reply) });
-  // Redis allows it in scripts since 7.2.
+  // Redis allows WAIT in scripts since 7.2.
   nodeCommands.set("wait", {
     execute: (script, argv, reply) =>
       tableOf(script, deps).isRedis74 ? answerWaitInScript(argv, reply) : reply.error(NOT_ALLOWED),
@@ -75,7 +75,7 @@ export function createCommandDirectory(deps: NodeCommandDeps): CommandDirectory 
 
 function sessionOf(script: CallingScript, { calls, services }: NodeCommandDeps): Session {
   const table = tableOf(script, { calls });
-  // A call of its own would wait for the script, which holds the table.
+  // Run KEYS inside the script. A separate call would deadlock, because the script holds the table.
   const listKeys = () => {
     const keys = render(2, (reply) => script.callData(Argv.of("keys", "*"), reply));
     if (isErrorReply(keys)) throw refusal(String(readReplyValue(keys)));

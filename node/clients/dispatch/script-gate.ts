@@ -1,4 +1,7 @@
-/** What the dispatcher must know of scripts: whom a busy one keeps out, and which ones CLIENT PAUSE WRITE lets through. */
+/**
+ * The dispatcher's checks for scripts: which commands get BUSY while a script runs, and which scripts may run during CLIENT PAUSE
+ * WRITE.
+ */
 
 import type { Argv } from "../../base/argv.ts";
 import { codeOf } from "../../base/errors.ts";
@@ -11,7 +14,7 @@ import type { Client } from "../client.ts";
 import type { Session } from "../commands/session.ts";
 import { answerOk } from "../commands/session-rows.ts";
 
-/** FUNCTION FLUSH below the feature level of functions, where there are none to remove. */
+/** Replaces FUNCTION FLUSH while the feature level is too low for functions. It just answers OK, since no functions can exist. */
 export const FLUSH_OF_NOTHING: SessionCommand<Session> = createRecord(
   { name: "function|flush", arity: -2, flags: [], execute: answerOk, docs: "7.0.0 | O(1) | Answers OK." },
   { scope: "session", group: "scripting" },
@@ -24,15 +27,18 @@ export class ScriptGate {
     this.#scripting = scripting;
   }
 
-  /** The BUSY for a command, if it gets one. A transaction that is begun meanwhile is spoilt by its first command. */
+  /**
+   * Returns the BUSY error if a running script excludes this command.
+   * MULTI is allowed, but the first queued command gets BUSY, which makes EXEC fail.
+   */
   refusalWhileBusy(table: TableView, { flags, traits }: Command<Session>): string | undefined {
     if (flags.includes("allowBusy") || traits.includes("whileBusy")) return undefined;
     return this.#scripting.running.refusalFor(table);
   }
 
   /**
-   * Whether a command with the flag `write` is a script that says `no-writes`. Where the table's functions must be fetched to
-   * tell, it answers false and wakes the client later.
+   * Returns whether the command runs a script or function that declares `no-writes`.
+   * If the table's functions must be fetched first, it returns false and wakes the client after the fetch.
    */
   declaresNoWrites(client: Client, name: string, argv: Argv): boolean {
     const { evals, copies } = this.#scripting;
@@ -48,13 +54,16 @@ export class ScriptGate {
     return catalog?.find(argv.text(1))?.flags.includes("no-writes") ?? false;
   }
 
-  /** EXEC runs SCRIPT LOAD after its data commands, so a script is kept as soon as it is queued: an EVALSHA may follow. */
+  /**
+   * Caches the script of a SCRIPT LOAD as soon as MULTI queues it. EXEC runs data commands before SCRIPT LOAD, so a queued
+   * EVALSHA would otherwise not find the script.
+   */
   noteQueued(table: TableView, name: string, argv: Argv): void {
     if (name !== "script|load") return;
     try {
       this.#scripting.evals.add(table.id, argv.text(2), true);
     } catch (thrown) {
-      // EXEC will meet the same limit, and answer with it.
+      // Ignore a refusal here. EXEC will hit the same limit and report it.
       if (codeOf(thrown) !== "CommandRefused") throw thrown;
     }
   }

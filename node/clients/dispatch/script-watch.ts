@@ -1,4 +1,4 @@
-/** What tracking and MONITOR learn of one run of a script, at the node that runs it. */
+/** Reports the commands of one script run to tracking and MONITOR, on the node that runs the script. */
 
 import type { Argv } from "../../base/argv.ts";
 import type { CallOrigin } from "../../calls/call-origin.ts";
@@ -10,17 +10,20 @@ import type { ScriptWatch } from "../../scripts/script-context.ts";
 import type { Monitors } from "../admin/monitors.ts";
 import type { Tracking } from "../tracking/tracking.ts";
 
-/** The commands of one script that are kept until it ends. Those beyond are counted as not shown. */
+/**
+ * The limit on a script's commands that are buffered for MONITOR until the script ends.
+ * Further commands are only counted as missed.
+ */
 const MAX_KEPT_BYTES = 4 * 1024 * 1024;
-/** Counted for each of them beside its arguments. */
+/** The overhead counted for each buffered command, in addition to its arguments. */
 const COMMAND_BYTES = 256;
-/** The declared keys follow the script and their number. */
+/** The index of the first key in `EVAL script numkeys key …`. */
 const FIRST_KEY = 3;
 
 export interface WatchedScript {
   readonly table: TableView;
   readonly script: PreparedScript;
-  /** Undefined unless its client tracks. */
+  /** Identifies the calling client if it has CLIENT TRACKING on. */
   readonly origin: CallOrigin | undefined;
 }
 
@@ -51,7 +54,7 @@ export function watchScript(
       if (keptBytes <= MAX_KEPT_BYTES) kept.push(argv.own());
       else missedCount++;
     },
-    // A script may begin several times, and only the run that counts is shown.
+    // A script may be restarted several times. MONITOR shows only the run that commits.
     onCommit: () => {
       for (const argv of kept) monitors.add({ table, name: "lua" }, argv);
       if (missedCount > 0) monitors.noteMissed(table, missedCount);

@@ -1,13 +1,14 @@
 /**
- * A blocked pop over slots that led together is refused with CROSSSLOT once the table is spread and its slots have parted.
- * The same command works when it is sent again, but a worker takes that error for its own fault and exits.
+ * Handles a pop that is blocked on several slots while its table changes from `Together` to `Spread`. The pop fails with
+ * CROSSSLOT once the slots have different leaders. A retry would succeed, but job workers treat CROSSSLOT as their own bug and
+ * exit.
  */
 
 import type { ReplyTaker } from "../../calls/replies/replies.ts";
 
 const CROSS_SLOT = "-CROSSSLOT ";
 
-/** Closes the connection instead, which workers recover from. Nothing was executed. */
+/** Wraps a pending reply so that CROSSSLOT closes the connection, which job workers recover from. The command was not executed. */
 export function hangUpWhenSpread(place: Required<Pick<ReplyTaker, "answer" | "hangUp">>): ReplyTaker {
   return {
     answer: (reply) => {

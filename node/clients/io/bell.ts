@@ -26,7 +26,7 @@ export class Bell {
 
   forget(listener: () => void): void {
     this.#listeners.delete(listener);
-    // A wait that never ends would keep this object alive.
+    // Ring to end the pending `waitAsync`, which would otherwise keep this object alive forever.
     ring(this.counter);
   }
 
@@ -35,7 +35,7 @@ export class Bell {
     if (!this.#isListening) return;
     this.#seenCount = Atomics.load(this.counter, 0);
     for (const listener of this.#listeners) listener();
-    // What arrives until then needs no wake-up.
+    // Go to sleep only after the event loop has run. Data that arrives before then needs no wake-up.
     setImmediate(this.#wait);
   };
 

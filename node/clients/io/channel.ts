@@ -1,11 +1,12 @@
 /**
- * One end of the link between the command thread and an I/O thread: a ring in each direction, a bell on which each end sleeps,
- * and a message port for what is rare or is not bytes.
+ * One end of the link between the command thread and an I/O thread. Records travel through one ring buffer per direction.
+ * Rare or non-binary data travels as messages through a MessagePort. Each end sleeps on a Bell.
  *
  * Invariants
- * 1. Records and messages arrive in the order in which they were sent. A record announces each message.
- * 2. Sending never blocks. What the ring cannot take waits here, and senders of data must then stop until `whenRoom` calls them.
- * 3. An end lets the event loop run between two reads of its ring, and wakes the other end once for all that it has sent.
+ * 1. Records and messages arrive in the order in which they were sent. To ensure that, each message is announced by a record.
+ * 2. Sending never blocks. Records that do not fit in the ring are queued here.
+ *    Senders of data must then stop until `whenRoom` calls them.
+ * 3. An end lets the event loop run between two reads of its ring. It wakes the other end once per batch of records.
  */
 
 import { MessageChannel, type MessagePort, receiveMessageOnPort, type Transferable } from "node:worker_threads";
@@ -14,11 +15,11 @@ import { copyRange } from "../../base/bytes/bytes.ts";
 import { Bell, ring } from "./bell.ts";
 import { createRingMemory, NO_ROOM, RingReader, type RingRecord, RingWriter } from "./ring.ts";
 
-/** The kind of record that announces a message. Callers use the kinds below it. */
+/** The record kind that announces a message. Callers must use smaller numbers for their kinds. */
 const MESSAGE = 127;
 const EMPTY = Buffer.alloc(0);
 
-/** What one end needs. It can be passed to a worker, with `port` transferred. */
+/** The shared memory and port of one end of a channel. It can be passed to a worker, with `port` transferred. */
 export interface ChannelEnd {
   readonly inbox: SharedArrayBuffer;
   readonly outbox: SharedArrayBuffer;
@@ -32,7 +33,7 @@ export interface ChannelDeps<In> {
   readonly bell: Bell;
   readonly onRecord: (record: RingRecord) => void;
   readonly onMessage: (message: In) => void;
-  /** Calls back when this thread has sent all that belongs together. */
+  /** Schedules `flush` for when this thread has finished its current batch of sends. */
   readonly defer: (flush: () => void) => void;
 }
 
@@ -90,7 +91,7 @@ export class Channel<Out, In> {
     this.#deps.bell.forget(this.#poll);
   }
 
-  /** Adds a record, and returns where in `buf` the caller must put its bytes at once, or NO_ROOM. */
+  /** Adds a record. Returns the offset in `buf` at which the caller must immediately write its bytes, or NO_ROOM. */
   reserve(kind: number, id: number, sizeBytes: number): number {
     if (this.#isFull) return NO_ROOM;
     const at = this.#writer.add(kind, id, sizeBytes);
@@ -102,7 +103,7 @@ export class Channel<Out, In> {
     return at;
   }
 
-  /** Copies the bytes, into the ring or else into this thread's memory. */
+  /** Sends a record. The bytes are copied into the ring, or into `#overflow` if the ring is full. */
   send(kind: number, id: number, bytes: Buffer = EMPTY): void {
     const at = this.reserve(kind, id, bytes.length);
     if (at !== NO_ROOM) copyRange(bytes, 0, bytes.length, this.buf, at);

@@ -16,16 +16,16 @@ import { ID_COUNT, NO_SOCKET, ORDER, type OrderMessage, REPORT, type ReportMessa
 import type { RingRecord } from "./ring.ts";
 import { ThreadSocket } from "./thread-socket.ts";
 
-/** Sources end in .ts, and what is built in .js. */
+/** The worker's entry file. Its extension is .ts in the sources and .js in a build. */
 const PROGRAM = new URL(`./io-worker${extname(import.meta.filename)}`, import.meta.url);
 const HEAP_LIMITS = { maxYoungGenerationSizeMb: 3 };
-/** A thread that has not ended by then is terminated. */
+/** How long `stop` waits for the thread to exit before it terminates the thread. */
 const STOP_MS = 3_000;
 
 export interface IoThreadDeps {
   readonly tls: TlsSource;
   readonly onHandshakeFailed: HandshakeFailed;
-  /** The thread has ended by itself, and its connections are lost. */
+  /** Called if the thread exits unexpectedly. Its connections are lost. */
   readonly fatal: (error: unknown) => void;
 }
 
@@ -36,7 +36,7 @@ export class IoThread implements Service {
   /** A socket stays here until the thread has closed it. */
   readonly #sockets = new Map<number, ThreadSocket>();
   readonly #screenings = new Map<number, ScreeningEvents>();
-  /** One for each `poll` that the thread has not answered, the oldest first. */
+  /** The callbacks of the `poll` requests that the thread has not answered yet, oldest first. */
   readonly #polls: (() => void)[] = [];
   readonly #ready = Promise.withResolvers<void>();
   readonly #exited = Promise.withResolvers<void>();
@@ -45,7 +45,7 @@ export class IoThread implements Service {
   #material: TlsMaterial | undefined;
   #lastId = 0;
 
-  /** @param bell the command thread's. */
+  /** @param bell The command thread's bell. */
   constructor(bell: Bell, deps: IoThreadDeps) {
     this.#deps = deps;
     const [own, other] = createChannelEnds(RING_BYTES, bell);
@@ -54,7 +54,7 @@ export class IoThread implements Service {
       bell,
       onRecord: (record) => this.#onRecord(record),
       onMessage: (message) => this.#onMessage(message),
-      // All replies of a turn are written in one callback.
+      // All replies of a turn are written in one callback, so `nextTick` flushes them together.
       defer: (flush) => process.nextTick(flush),
     });
   }
@@ -72,7 +72,8 @@ export class IoThread implements Service {
       transferList: [workerData.port],
       resourceLimits: HEAP_LIMITS,
       execArgv: [],
-      // Otherwise Node would open the standard streams, which the log writes to by itself.
+      // Do not pipe the worker's output. Node would open the process's standard streams for that, but the logger writes to them
+      // directly.
       stdout: true,
       stderr: true,
     });
@@ -80,7 +81,7 @@ export class IoThread implements Service {
     let cause: unknown;
     worker.on("error", (error) => {
       cause = error;
-      // The thread's messages may be gone, although the ring still announces them.
+      // Stop reading: the ring may announce messages that were lost with the thread.
       this.#channel.close();
     });
     worker.once("exit", (code) => this.#onExit(cause ?? `exit code ${code}`));
@@ -88,7 +89,7 @@ export class IoThread implements Service {
     return this.#ready.promise;
   }
 
-  /** The thread first sends what was written to its sockets. */
+  /** Stops the thread. It first sends the pending output of its sockets. */
   async stop(): Promise<void> {
     const worker = this.#worker;
     if (worker === undefined || this.#state === "ended") return;
@@ -125,7 +126,10 @@ export class IoThread implements Service {
     };
   }
 
-  /** Calls back once the thread has reported what its sockets have received so far. Never if it ends before that. */
+  /**
+   * Calls `done` once the thread has reported all that its sockets have received so far.
+   * If the thread exits first, `done` is never called.
+   */
   poll(done: () => void): void {
     this.#polls.push(done);
     this.#channel.send(ORDER.poll, NO_SOCKET);
@@ -144,7 +148,10 @@ export class IoThread implements Service {
     return socket;
   }
 
-  /** A transfer duplicates the descriptor, which fails if the process has none left. Only that connection is lost. */
+  /**
+   * Transfers a socket to the thread. Returns false on failure, which loses only that connection.
+   * A transfer duplicates the file descriptor, so it fails if the process has none left.
+   */
   #post(message: OrderMessage & { readonly socket: Socket }): boolean {
     try {
       // Node's types do not list sockets as transferable yet.

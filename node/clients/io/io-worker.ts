@@ -23,14 +23,14 @@ import { ORDER, type OrderMessage, REPORT, type ReportMessage } from "./protocol
 import { ReadSweeper } from "./read-sweeper.ts";
 import type { RingRecord } from "./ring.ts";
 
-/** How often the command thread learns what a stalled socket holds. */
+/** How often the buffered bytes of a stalled socket are reported to the command thread. */
 const REPORT_MS = 50;
 /** How long the last replies may take to reach the kernel when the node stops. */
 const LAST_WRITES_MS = 500;
 
 export type IoWorkerSetup = ChannelEnd;
 
-/** The certificate that the command thread sent last. It has read and checked the files. */
+/** The latest certificate from the command thread, which has already read and validated the files. */
 class SentCertificate implements TlsSource {
   readonly #listeners = new Set<() => void>();
   #current: TlsCredentials | undefined;
@@ -156,11 +156,14 @@ class IoWorker {
   }
 }
 
-/** The first callback may still run in this iteration of the event loop. */
+/**
+ * Calls `run` after the event loop has polled the sockets. One `setImmediate` is not enough, because it may still fire in this
+ * iteration.
+ */
 function afterPoll(run: () => void): void {
   setImmediate(() => setImmediate(run));
 }
 
-// Waiting on shared memory does not keep a thread alive.
+// Keep the thread alive by referencing the port. Waiting on shared memory would not do that.
 present(parentPort, "the port to the command thread").ref();
 new IoWorker(workerData as IoWorkerSetup).start();

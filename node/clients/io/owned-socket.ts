@@ -30,7 +30,7 @@ export class OwnedSocket {
   #creditBytes = INPUT_WINDOW_BYTES;
   #isStopped = false;
   #isWatched = false;
-  /** Output that the command thread counts until it is confirmed. */
+  /** The bytes of `writeConfirmed` orders that the kernel has not taken yet. The command thread already counts them. */
   #awaitedBytes = 0;
   #reportedOutputBytes = 0;
   #reportedInputBytes = 0;
@@ -75,7 +75,10 @@ export class OwnedSocket {
     this.#socket.destroySoon();
   }
 
-  /** Reports changes in the bytes that the command thread does not know of. Returns whether there may be further changes. */
+  /**
+   * Reports to the command thread how much input and unconfirmed output is buffered here, if that has changed.
+   * Returns whether it must be called again.
+   */
   reportHeld(): boolean {
     const socket = this.#socket;
     const { channel } = this.#deps;

@@ -1,6 +1,6 @@
 /**
- * What the command thread and an I/O thread say to each other. A record's id names a socket. Records for a socket that the
- * receiver has closed are ignored. Both threads run the same program, so nothing here has a version.
+ * The protocol between the command thread and an I/O thread. A record's id identifies a socket. Records for a socket that the
+ * receiver has closed are ignored. Both threads run the same build, so the protocol has no version.
  */
 
 import type { Socket } from "node:net";
@@ -12,14 +12,14 @@ export const RING_BYTES = 1024 * 1024;
 export const RECORD_BYTES = 64 * 1024;
 /** An I/O thread stops reading a socket when so many of its bytes have not been consumed. */
 export const INPUT_WINDOW_BYTES = 128 * 1024;
-/** Ids stay small integers. They wrap around, and skip those in use. */
+/** The number of socket ids, chosen so that they stay small integers. Ids wrap around, skipping those in use. */
 export const ID_COUNT = 2 ** 30 - 1;
 /** The id in a record that is about no socket. */
 export const NO_SOCKET = ID_COUNT;
 
 /** Records to an I/O thread. */
 export const ORDER = {
-  /** Bytes to send. The thread reports them, by `heldOutput`, only if the kernel does not take them. */
+  /** Bytes to send without confirmation. If the kernel does not take them, the I/O thread reports them in `heldOutput`. */
   write: 1,
   /** Bytes to send, which `written` confirms. */
   writeConfirmed: 2,
@@ -29,11 +29,11 @@ export const ORDER = {
   end: 4,
   destroySoon: 5,
   destroy: 6,
-  /** A count of seconds. */
+  /** Enables TCP keepalive. The payload is the delay in seconds. */
   keepAlive: 7,
-  /** The time for the socket's screening is over. */
+  /** The socket's TLS screening has timed out. */
   expire: 8,
-  /** For no socket: the thread polls all of them, and answers `polled`. */
+  /** Makes the thread poll all its sockets and answer `polled`. The record's id is NO_SOCKET. */
   poll: 9,
 } as const;
 
@@ -44,7 +44,7 @@ export const REPORT = {
   written: 2,
   /** How many bytes of `write` the thread holds now. */
   heldOutput: 3,
-  /** How many bytes of input it holds now. Both threads subtract later `data` from this count. */
+  /** How many bytes of input the I/O thread has buffered. Both threads subtract later `data` records from this count. */
   heldInput: 4,
   /** The client has closed its sending side. */
   ended: 5,
@@ -56,7 +56,7 @@ export const REPORT = {
 
 export type OrderMessage =
   | { readonly type: "adopt" | "screen"; readonly id: number; readonly socket: Socket }
-  /** Precedes the first `screen`, and the first one after each renewal. */
+  /** The TLS certificate. It is sent before the first `screen`, and before the next `screen` after each renewal. */
   | { readonly type: "certificate"; readonly material: TlsMaterial }
   | { readonly type: "stop" };
 

@@ -1,20 +1,20 @@
 /**
- * Frees the buffers of an I/O thread's reads soon after their use. The thread makes few other objects, so V8 by itself would let
- * tens of megabytes of them pile up. Its heap is small, which makes a full collection a matter of milliseconds.
+ * Triggers garbage collection to free an I/O thread's read buffers promptly. The thread allocates few other objects, so V8 would
+ * otherwise let tens of megabytes of buffers pile up. The thread's heap is small, so a full collection takes only milliseconds.
  */
 
 import { getHeapStatistics } from "node:v8";
 import { heapCollector } from "../../base/process/heap-collector.ts";
 
 const SWEEP_EVERY_BYTES = 2 * 1024 * 1024;
-/** Growth of the buffers that survive a collection of young objects, after which the whole heap is collected. */
+/** A full collection runs once the buffers that survive young-generation collections have grown by this much. */
 const MAX_GROWTH_BYTES = 6 * 1024 * 1024;
 
 export class ReadSweeper {
   readonly #collectYoung = heapCollector("young");
   readonly #collectAll = heapCollector();
   #unsweptBytes = 0;
-  /** The least that buffers have taken since the last full collection. */
+  /** The lowest buffer memory measured since the last full collection. */
   #leastBytes = Number.POSITIVE_INFINITY;
 
   noteRead(sizeBytes: number): void {

@@ -8,7 +8,7 @@
  *
  * Invariants
  * 1. The reader sees records in the order of writing, and only after `publish`.
- * 2. A writer that found no room has left a request, which the reader sees after it has freed some.
+ * 2. A writer that finds the ring full sets WANTS_ROOM. The reader sees that flag after it has freed space.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -98,7 +98,7 @@ export class RingWriter {
     this.#read = Atomics.load(this.#head, READ);
     if (this.#fits(sizeBytes)) return true;
     Atomics.store(this.#head, WANTS_ROOM, 1);
-    // The reader may have finished just before the request.
+    // Check again: the reader may have freed space just before WANTS_ROOM was set, and would then not see the flag.
     this.#read = Atomics.load(this.#head, READ);
     return this.#fits(sizeBytes);
   }
@@ -121,7 +121,10 @@ export class RingReader {
     this.#position = Atomics.load(this.#head, READ);
   }
 
-  /** Passes on the records that were published before this call, and frees them. Returns whether the writer waits for that. */
+  /**
+   * Passes each published record to `take`, and then frees their space.
+   * Returns whether the writer is waiting for space and must be woken.
+   */
   read(take: (record: RingRecord) => void): boolean {
     const written = Atomics.load(this.#head, WRITTEN);
     if (written === this.#position) return false;

@@ -2,10 +2,11 @@
  * The command thread's side of a socket that an I/O thread owns (owned-socket.ts).
  *
  * Invariants
- * 1. The I/O thread holds a bounded part of the output. The rest waits here uncopied, so a slow client fills no ring.
- * 2. `writableLength` includes what the I/O thread holds. A short write to an idle socket is not confirmed, so it counts only
- *    once that thread reports that the kernel has not taken it.
- * 3. Input is credited when it is delivered, and not during a pause, so a paused socket soon stops being read.
+ * 1. The I/O thread holds a bounded part of the output. The rest waits here uncopied, so a slow client cannot fill the ring.
+ * 2. `writableLength` includes the output that the I/O thread holds. Short writes to an idle socket are not confirmed.
+ *    They count only after the I/O thread reports that the kernel has not taken them.
+ * 3. The I/O thread gets credit to read more only when input is delivered, and never during a pause.
+ *    It therefore soon stops reading a paused socket.
  */
 
 import { EventEmitter } from "node:events";
@@ -17,7 +18,7 @@ import type { Channel } from "./channel.ts";
 import { INPUT_WINDOW_BYTES, ORDER, type OrderMessage, RECORD_BYTES, REPORT, type ReportMessage } from "./protocol.ts";
 import { NO_ROOM, type RingRecord } from "./ring.ts";
 
-/** Output that may be with the I/O thread and await its confirmation. */
+/** The limit on output that has been sent to the I/O thread and awaits its confirmation. */
 const OUTPUT_WINDOW_BYTES = 256 * 1024;
 /** How much may be sent in short writes before a confirmation is asked for. */
 const UNCONFIRMED_BYTES = 64 * 1024;
@@ -42,7 +43,7 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
   #isPaused = false;
   #isEndDue = false;
 
-  /** Output that is not in the ring yet. The first `#outputOffset` bytes of the first piece are. */
+  /** Output that waits to be copied into the ring. The first `#outputOffset` bytes of the first piece have already been copied. */
   readonly #output: Buffer[] = [];
   #outputOffset = 0;
   #outputBytes = 0;
@@ -50,11 +51,11 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
   #threadOutputBytes = 0;
   #unconfirmedBytes = 0;
   #confirmedBytes = 0;
-  /** Each is called when `#confirmedBytes` reaches its mark. */
+  /** The callbacks of writes. Each runs when `#confirmedBytes` reaches its `mark`. */
   readonly #callbacks: { readonly mark: number; readonly run: () => void }[] = [];
   #isCorked = false;
   #isEnding = false;
-  /** Orders that follow the last output. */
+  /** The `end` and `destroySoon` orders, which are sent once all output is in the ring. */
   readonly #lastOrders: number[] = [];
 
   constructor(id: number, accepted: Socket, channel: Channel<OrderMessage, ReportMessage>) {
@@ -113,7 +114,10 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
     if (!this.#isCorked) this.#sendOutput();
   }
 
-  /** Takes all, or nothing if the write needs a confirmation or has to wait. */
+  /**
+   * Writes all the bytes without confirmation, and returns their count.
+   * Returns 0 if the write needs a confirmation or has to wait.
+   */
   tryWrite(buf: Buffer, start: number, end: number): number {
     const sizeBytes = end - start;
     if (sizeBytes > SHORT_WRITE_BYTES || this.#unconfirmedBytes + sizeBytes > UNCONFIRMED_BYTES) return 0;
@@ -154,7 +158,7 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
     this.#channel.sendCount(ORDER.keepAlive, this.#id, Math.floor(delayMs / 1000));
   }
 
-  /** The socket is closed, or its thread has ended. */
+  /** Drops all buffers and emits `close`. Called when the socket has closed or its I/O thread has exited. */
   noteClosed(): void {
     if (this.destroyed) return;
     this.destroyed = true;
@@ -180,7 +184,7 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
       this.#flow();
     } else if (kind === REPORT.finished) this.emit("finish");
     else {
-      // Input that was resumed a moment ago is still delivered.
+      // The socket has closed. First deliver the buffered input, in case `resume` was just called and has not taken effect yet.
       this.#flow();
       this.noteClosed();
     }

@@ -55,7 +55,7 @@ export class ThreadSockets implements SocketHost {
     this.#catching = [];
     let leftCount = this.#threads.length;
     const onPolled = () => {
-      // A socket that was closed emits that in the next tick.
+      // Call back in the next tick, after the sockets that were found closed have emitted `close`.
       if (--leftCount === 0) for (const done of callers) process.nextTick(done);
     };
     for (const thread of this.#threads) thread.poll(onPolled);

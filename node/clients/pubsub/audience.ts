@@ -1,4 +1,7 @@
-/** Who listens to one channel or pattern of one table: connections here, and how many at each other node. */
+/**
+ * An audience is the subscribers of one channel or pattern in one table.
+ * It holds the local connections, and a count for each other node.
+ */
 
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Protocol } from "../../resp/reply.ts";
@@ -12,9 +15,12 @@ export interface Hearer {
 export class Audience {
   readonly table: TableId;
   readonly kind: SubscriptionKind;
-  /** One character a byte. */
+  /** The channel or pattern, as a latin1 string. */
   readonly name: string;
-  /** Made when they are first needed: most audiences have listeners at one node only. */
+  /**
+   * The local subscribers, and the subscriber counts of other nodes.
+   * Both are created lazily, because most audiences exist on one node only.
+   */
   local: Set<Hearer> | undefined;
   remote: Map<NodeId, number> | undefined;
   #remoteCount = 0;
@@ -29,7 +35,7 @@ export class Audience {
     return this.local?.size ?? 0;
   }
 
-  /** At all nodes. */
+  /** The number of subscribers on all nodes. */
   get count(): number {
     return this.localCount + this.#remoteCount;
   }

@@ -1,6 +1,7 @@
 /**
- * The channels of keyspace notifications. A table's own clients hear `__keyevent@0__:del`. Its visitors hear
- * `__keyevent@orders:0__:del`, in a space of channels in which nobody can publish.
+ * The channel names of keyspace notifications. A table's own clients use names like `__keyevent@0__:del`. Clients that listen
+ * from another table are called visitors, and use names like `__keyevent@orders:0__:del`.
+ * The visitors' channels form a separate namespace, in which no client can publish.
  */
 
 import type { KeyEvent } from "../../commands/events/key-events.ts";
@@ -14,7 +15,10 @@ const VISITORS_FROM = 2 ** 31;
 const HEAD = "__key";
 const NAMES_A_TABLE = /^__key[^@:]{1,5}@([^_:]+):[^_:]+__:/;
 
-/** What stands in place of a table's id for the channels of its visitors (docs/formats/peer-wire.md). */
+/**
+ * Returns the pseudo table id for the channels on which other tables' clients receive this table's events
+ * (docs/formats/peer-wire.md).
+ */
 export function visitorsOf(table: TableId): TableId {
   return (table + VISITORS_FROM) as TableId;
 }
@@ -23,7 +27,10 @@ export function isOfVisitors(table: TableId): boolean {
   return table >= VISITORS_FROM;
 }
 
-/** Undefined where a subscription can hear nothing of other tables. Otherwise the table that it names, if any: `*` for a pattern of names. */
+/**
+ * Returns which other tables' keyspace events a subscription can match, or undefined if none. `tableName` is the table named in
+ * the subscription. It is `*` if that name has wildcards, and undefined if the pattern names no table.
+ */
 export function findReach(kind: SubscriptionKind, name: string): { tableName: string | undefined } | undefined {
   if (kind === "shard") return undefined;
   const tableName = NAMES_A_TABLE.exec(name)?.[1];
@@ -33,7 +40,10 @@ export function findReach(kind: SubscriptionKind, name: string): { tableName: st
   return prefix.startsWith(HEAD) || HEAD.startsWith(prefix) ? { tableName: isWild ? "*" : tableName } : undefined;
 }
 
-/** @param tableName is given for the table's visitors. */
+/**
+ * Returns the keyspace and keyevent messages for an event. Pass `tableName` to get the channel names for subscribers in other
+ * tables.
+ */
 export function publicationsOf({ event, database, key }: KeyEvent, classes: number, tableName?: string): Publication[] {
   const place = tableName === undefined ? database : `${tableName}:${database}`;
   const publications: Publication[] = [];

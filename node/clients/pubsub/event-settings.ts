@@ -1,6 +1,7 @@
 /**
- * `notify-keyspace-events` of each table. Every node keeps all settings on its disk and passes on what is new to it, and
- * the later of two settings wins. So a table's clients can change theirs at any node, also while no manager is there.
+ * The setting `notify-keyspace-events` of each table. Every node stores all settings on its disk, and broadcasts any setting that
+ * is new to it. The later of two settings wins. Clients can therefore change the setting on any node, even while no manager is
+ * reachable.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -12,7 +13,7 @@ import type { SettingsFile } from "./settings-file.ts";
 export interface EventSettingsDeps {
   readonly bus: Bus;
   readonly clock: Clock;
-  /** Undefined: they are kept in memory only. */
+  /** The file that stores the settings. If undefined, they are kept only in memory. */
   readonly file: SettingsFile | undefined;
 }
 
@@ -43,7 +44,10 @@ export class EventSettings {
     return this.#settings.get(table)?.classes ?? 0;
   }
 
-  /** Resolves when it is in force at every living node and on this one's disk, or with an error text. */
+  /**
+   * Sets a table's event classes. Resolves once every live node has applied them and this node has saved them.
+   * Resolves to an error text if saving failed.
+   */
   async set(table: number, classes: number): Promise<string | undefined> {
     const version = Math.max(this.#deps.clock.wallMs(), (this.#settings.get(table)?.version ?? 0) + 1);
     const news = this.#merge([{ table, classes, version }]);
@@ -51,13 +55,16 @@ export class EventSettings {
     return fault && `ERR the setting is active, but this node could not save it (${fault}): set it again later`;
   }
 
-  /** Forgets the settings of deleted tables. The file follows with the next change. */
+  /** Drops the settings of deleted tables. The file is updated with the next change. */
   keepTables(isDeleted: (table: number) => boolean): void {
     for (const table of this.#settings.keys()) if (isDeleted(table)) this.#settings.delete(table);
     this.#merge([]);
   }
 
-  /** Takes those that are later than the known ones, and answers them. Between equal versions the classes decide. */
+  /**
+   * Stores the settings that are newer than the known ones, and returns them.
+   * If the versions are equal, the higher `classes` value wins.
+   */
   #merge(settings: readonly EventSetting[]): EventSetting[] {
     const news = settings.filter((setting) => {
       const known = this.#settings.get(setting.table);

@@ -1,7 +1,7 @@
 /**
- * Who listens to what in the whole cluster. Each node reports to all others how many listeners it has of each name: the
- * changes of a turn together, and everything in a greeting.
- * Invariant: an audience is here exactly while it has a listener at some node.
+ * The subscriptions of the whole cluster. Each node reports its subscriber count per channel or pattern to all other nodes.
+ * It sends the changes once per turn, and the full state when a peer connects.
+ * Invariant: an Audience is stored here exactly as long as it has a subscriber on some node.
  */
 
 import type { Bus, Topic } from "../../calls/bus.ts";
@@ -12,15 +12,15 @@ import type { Audience, Hearer } from "./audience.ts";
 import { isOfVisitors } from "./event-channels.ts";
 import { TableChannels } from "./table-channels.ts";
 
-/** What a subscription is counted as beside its name: its entries in the tables of its node. */
+/** The memory counted for a subscription's map entries, in addition to its name. */
 export const SUBSCRIPTION_BYTES = 400;
-/** The limit for one message on the bus. */
+/** The maximum number of subscriber counts in one bus message. */
 const MESSAGE_INTERESTS = 4096;
 
 export class Interests {
   /** Channels and patterns that have a listener at this node. */
   readonly localCounts: Record<SubscriptionKind, number> = { channel: 0, shard: 0, pattern: 0 };
-  /** What the subscriptions of all tables and nodes are counted as at this node. */
+  /** The estimated memory that the subscriptions of all tables and nodes take on this node. */
   sizeBytes = 0;
   readonly #tables = new Map<TableId, TableChannels>();
   readonly #bus: Bus;
@@ -49,12 +49,12 @@ export class Interests {
     });
   }
 
-  /** Undefined where nobody listens to anything of the table. */
+  /** Returns the table's subscriptions, or undefined if it has no subscriber on any node. */
   of(table: TableId): TableChannels | undefined {
     return this.#tables.get(table);
   }
 
-  /** The hearer must not be in the audience yet. */
+  /** Subscribes `hearer` and returns the audience. `hearer` must not be subscribed to that name already. */
   join(hearer: Hearer, { table, kind, name }: Pick<Audience, "table" | "kind" | "name">): Audience {
     const audience = this.#obtain(table, kind, name);
     audience.local ??= new Set();
@@ -69,7 +69,7 @@ export class Interests {
     this.#dropIfUnheard(audience);
   }
 
-  /** Resolves when every living node knows of all changes so far. Undefined: it is so now. */
+  /** Returns a promise that resolves when every live node knows of all changes so far. Returns undefined if they already do. */
   announced(): Promise<unknown> | undefined {
     return this.#announced;
   }

@@ -1,6 +1,6 @@
 /**
- * Pushes messages to the listeners at this node. They are encoded once for each protocol, and messages that follow each
- * other for one audience become one push.
+ * Pushes messages to this node's subscribers. Each message is encoded once per RESP version.
+ * Consecutive messages for the same audience share one buffer.
  */
 
 import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
@@ -20,7 +20,7 @@ export class LocalDelivery {
   #audience: Audience | undefined;
   #run: Publication[] = [];
 
-  /** `flush` must follow before anything else happens. */
+  /** Buffers a message for the audience's local subscribers. The caller must call `flush` before any other work runs. */
   add(audience: Audience, publication: Publication): void {
     if (audience.localCount === 0) return;
     if (audience !== this.#audience) this.flush();

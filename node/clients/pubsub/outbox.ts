@@ -1,6 +1,7 @@
 /**
- * The order of what one table publishes at this node. A message is sent at once, unless one before it waits: for the log or the commit,
- * or for the next turn because matching and delivering have used up this one's share.
+ * Keeps the messages that one table publishes on this node in order. A message is sent at once, unless an earlier message is
+ * waiting. Messages wait for their write to be logged or committed.
+ * They also wait for a later turn once matching and delivery have used up SLICE_STEPS.
  */
 
 import { BoundedQueue } from "../../base/bounded-queue.ts";
@@ -11,11 +12,11 @@ import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
 
-/** Steps of matching and delivering after which others get their turn: a few milliseconds. */
+/** The steps of matching and delivery after which the outbox yields to other work. They take a few milliseconds. */
 const SLICE_STEPS = 1_000_000;
-/** Announcements that wait for their slice; more are dropped. */
+/** The limit on keyspace events and script messages that wait for a time slice. Any more are dropped. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024;
-/** Counted for each of them beside its channel and message. */
+/** The overhead counted for each waiting message, in addition to its channel and payload. */
 const ITEM_BYTES = 128;
 
 export interface OutboxDeps {
@@ -23,15 +24,18 @@ export interface OutboxDeps {
   readonly turn: Turn;
   readonly backlog: Backlog;
   readonly send: (what: Publication | KeyEvent) => void;
-  /** Some were sent at another time than in a command. */
+  /** Called after queued messages were sent outside a command, so that the owner can flush them. */
   readonly onSent: () => void;
   readonly onDropped: () => void;
 }
 
-/** An announcement, or a client's PUBLISH that sends itself. A connection has at most one of these here. */
+/**
+ * A script's message, a keyspace event, or a callback that performs a client's PUBLISH.
+ * A connection has at most one such callback queued.
+ */
 type Item = Publication | KeyEvent | (() => void);
 
-/** What one turn has added. The turn is known by its reply buffer. */
+/** The items added in one turn. `turn` is that turn's reply buffer, which identifies the turn. */
 interface Batch {
   turn: object | undefined;
   readonly items: Item[];
@@ -41,7 +45,7 @@ interface Batch {
 export class Outbox {
   readonly #deps: OutboxDeps;
   readonly #ready = new BoundedQueue<Item>({ maxCount: Number.POSITIVE_INFINITY, maxWeight: Number.POSITIVE_INFINITY });
-  /** What waits for the log or the commit, the oldest first. */
+  /** The batches whose turn is not logged or committed yet, oldest first. */
   readonly #batches: Batch[] = [];
   #spentSteps = 0;
 
@@ -54,7 +58,10 @@ export class Outbox {
     return this.#batches.length === 0 && this.#ready.count === 0 && this.#spentSteps < SLICE_STEPS;
   }
 
-  /** Sends it behind all that is here, once this turn is safe. An announcement of a turn that is undone is not sent. */
+  /**
+   * Queues an item, to be sent once this turn's writes are logged or committed.
+   * If the turn is undone, its keyspace events and script messages are dropped.
+   */
   add(item: Item): void {
     const { turn, table } = this.#deps;
     const last = this.#batches.at(-1);
@@ -64,7 +71,7 @@ export class Outbox {
     }
     const batch: Batch = { turn: turn.reply, items: [item] };
     this.#batches.push(batch);
-    // The turn after the next has the same buffer.
+    // Forget the buffer when the turn ends. It is reused two turns later, and that turn must start a new batch.
     turn.whenSafe(NO_DEPENDENCY, () => {
       batch.turn = undefined;
     });

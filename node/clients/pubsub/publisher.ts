@@ -1,10 +1,11 @@
 /**
- * Publishing at one node. The node at which a message is published matches it against the interests of all nodes, so the
- * others only look up names.
+ * Publishes messages on one node. The publishing node matches a message against the subscriptions of all nodes, so the receiving
+ * nodes only look up names.
  *
  * Invariants
- * 1. What one table publishes at this node reaches each listener in that order, at most once.
- * 2. A PUBLISH waits while its table has too much queued for a live node that it goes to. So no number of clients makes the bus drop one.
+ * 1. The messages that one table publishes on this node reach each subscriber in order, and at most once.
+ * 2. A PUBLISH waits while its table has too much queued for a live destination node.
+ *    The bus therefore never drops a PUBLISH, however many clients publish.
  */
 
 import type { Bus } from "../../calls/bus.ts";
@@ -21,9 +22,9 @@ import { LocalDelivery } from "./local-delivery.ts";
 import { Outbox } from "./outbox.ts";
 import { RemoteDelivery } from "./remote-delivery.ts";
 
-/** Bytes that the patterns of one message may compare: some tens of milliseconds. */
+/** The limit on byte comparisons for matching one message against all patterns. Reaching it takes some tens of milliseconds. */
 export const MAX_MATCH_STEPS = 4_000_000;
-/** What a message is counted as, and giving it to one listener. */
+/** The cost in steps of one message, and of its delivery to one subscriber. */
 const MESSAGE_STEPS = 200;
 const DELIVERY_STEPS = 2;
 export const TOO_DEAR = "ERR matching takes too many steps: use shorter channel names, or fewer and simpler patterns";
@@ -36,7 +37,7 @@ export interface PublisherDeps {
   readonly nameOf: (table: TableId) => string | undefined;
 }
 
-/** The number of listeners, or the error. */
+/** The result of PUBLISH: the number of subscribers, or an error text. */
 export type Published = number | string;
 
 export class Publisher {
@@ -60,7 +61,7 @@ export class Publisher {
     return this.#local.deliveredCount;
   }
 
-  /** Messages that a limit kept from some of their listeners without a client being notified. */
+  /** The number of messages that some subscribers missed because of a limit, without any client getting an error. */
   get droppedCount(): number {
     return this.#droppedCount + this.#remote.droppedCount;
   }
@@ -81,12 +82,12 @@ export class Publisher {
     if (this.isHeard(table)) this.#outboxOf(table).add(what);
   }
 
-  /** Whether anybody listens to anything of the table. */
+  /** Whether the table has any subscriber, including clients of other tables that listen to its keyspace events. */
   isHeard(table: TableId): boolean {
     return this.#interests.of(table) !== undefined || this.#interests.of(visitorsOf(table)) !== undefined;
   }
 
-  /** Lets go of what is kept for tables that are gone. */
+  /** Drops the outboxes of deleted tables. */
   keepTables(isDeleted: (table: TableId) => boolean): void {
     for (const table of this.#outboxes.keys()) if (isDeleted(table)) this.#outboxes.delete(table);
   }
@@ -108,7 +109,10 @@ export class Publisher {
     return countOf(audiences);
   }
 
-  /** Counts the work of matching and of delivering. Undefined where matching was given up; then nobody gets the message. */
+  /**
+   * Returns the audiences that match a message, and charges the work to the table's outbox.
+   * Returns undefined if matching exceeded MAX_MATCH_STEPS, in which case nobody gets the message.
+   */
   #findAudiences(table: TableId, publication: Publication, space = table): readonly Audience[] | undefined {
     const audiences = this.#match(space, publication);
     const matchSteps = MAX_MATCH_STEPS - this.#work.leftSteps;
@@ -146,7 +150,7 @@ export class Publisher {
     return work.leftSteps < 0 ? undefined : audiences;
   }
 
-  /** Takes what another node has published. */
+  /** Delivers another node's messages to the local subscribers. */
   #take(publications: readonly SentPublication[]): void {
     for (const sent of publications) {
       const audiences = this.#interests.of(sent.table as TableId)?.audiences;

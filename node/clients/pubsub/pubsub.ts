@@ -1,4 +1,4 @@
-/** Pub/sub of one node, put together (docs/reference/pubsub.md). */
+/** Assembles the pub/sub components of one node (docs/reference/pubsub.md). */
 
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
@@ -45,7 +45,7 @@ export class PubSub implements Announcer {
     calls.useAnnouncer(this);
     tables.onUpdate(() => {
       for (const subscriber of this.active) subscriber.closeIfTableIsGone();
-      // Ids only grow, so a table above all known ones may be one that this node has not heard of yet.
+      // Table ids only grow. An unknown id above all known ones may belong to a new table, so do not treat it as deleted.
       const newest = Math.max(0, ...tables.all().map(({ id }) => id));
       const isDeleted = (table: number) => !(tables.get(table as TableId)?.exists ?? table > newest);
       this.publisher.keepTables(isDeleted);

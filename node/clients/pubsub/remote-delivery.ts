@@ -1,8 +1,9 @@
 /**
- * Sends messages to the nodes that have listeners for them: all of a turn in one frame, ahead of the turn's replies.
+ * Sends messages to the nodes that have subscribers for them. A turn's messages go in one frame per node, before the turn's
+ * replies.
  *
- * Keyspace events and the messages of scripts cannot wait for a node that is behind. Each table may queue its share of them, and
- * loses its own messages beyond that. Otherwise the bus would overflow, and drop the messages of all tables.
+ * Unlike a client's PUBLISH, keyspace events and script messages cannot wait for a lagging node. Each table may queue its share
+ * of them, and loses only its own messages beyond that. Otherwise the bus would overflow and drop the messages of all tables.
  */
 
 import { SharedLimit } from "../../base/shared-limit.ts";
@@ -16,21 +17,24 @@ import type { Audience } from "./audience.ts";
 
 /** A frame that has reached this size leaves before the end of its turn. */
 const FRAME_BYTES = 256 * 1024;
-/** Counted for a publication beside its names and message. */
+/** The overhead counted for each publication, in addition to its names and message. */
 const HEADER_BYTES = 16;
-/** What tables may send to a node that is behind, until it confirms. */
+/** The limit on unconfirmed bytes that all tables together may send to a lagging node. */
 const MAX_QUEUED_BYTES = 32 * 1024 * 1024;
-/** A table's PUBLISH waits only once it has queued so much itself, since others may keep the node behind for long. */
+/**
+ * A PUBLISH waits for a lagging node only once its own table has queued this much, because other tables may keep that node
+ * lagging for a long time.
+ */
 const UNWAITED_BYTES = 256 * 1024;
-/** Counted for each frame beside its publications: its own header, and the question that follows it. */
+/** The overhead counted for each frame: its header, and the confirmation request that follows it. */
 const FRAME_OVERHEAD_BYTES = 128;
 
 interface Frame {
   readonly publications: (SentPublication & { readonly patterns: string[] })[];
   sizeBytes: number;
-  /** What the last of them was made from. */
+  /** The source of the last entry in `publications`. A message that matches several audiences is thus added only once. */
   last: Publication | undefined;
-  /** What each table has added while the node was behind. */
+  /** The bytes that each table added to this frame while the destination node was lagging. */
   queuedBytes?: Map<TableId, number>;
 }
 
@@ -50,7 +54,7 @@ export class RemoteDelivery {
     this.#topic = deps.bus.open("publications", publicationsCodec, { take: (_from, sent) => take(sent) });
   }
 
-  /** @param table has published it. The audiences may be those of its visitors. */
+  /** @param table The publishing table. The audiences may be clients of other tables that listen to its keyspace events. */
   send(table: TableId, audiences: readonly Audience[], publication: Publication): void {
     let refused: Set<NodeId> | undefined;
     for (const audience of audiences) {
@@ -87,7 +91,7 @@ export class RemoteDelivery {
     return false;
   }
 
-  /** Sends what has been gathered. */
+  /** Sends all pending frames. */
   readonly flush = (): void => {
     this.#isDue = false;
     for (const [node, frame] of this.#frames) this.#sendFrame(node, frame);
@@ -128,7 +132,10 @@ export class RemoteDelivery {
     if (queuedBytes !== undefined) this.#releaseWhenConfirmed(node, queuedBytes);
   }
 
-  /** The answer to an empty message confirms all that was sent before it. */
+  /**
+   * Releases the tables' queued bytes once the node has received them.
+   * It sends an empty request, whose answer confirms all earlier messages.
+   */
   #releaseWhenConfirmed(node: NodeId, queuedBytes: ReadonlyMap<TableId, number>): void {
     void this.#topic.ask(node, []).then(() => {
       for (const [table, sizeBytes] of queuedBytes) this.#queueOf(node).add(table, -sizeBytes);

@@ -1,6 +1,6 @@
 /**
- * `notifications.json` in the data directory (docs/formats/README.md): `notify-keyspace-events` of each table.
- * It is written to a temporary file, synced and renamed, so it is whole or the one before.
+ * The file `notifications.json` in the data directory (docs/formats/README.md), which stores each table's
+ * `notify-keyspace-events`. It is replaced atomically: written to a temporary file, synced and renamed.
  */
 
 import { readFileSync } from "node:fs";
@@ -27,7 +27,7 @@ export class SettingsFile {
   readonly #log: Logger;
   #latest: readonly EventSetting[] = [];
   readonly #writes = new SerialQueue();
-  /** The write that has not begun yet. It takes what was saved last. */
+  /** The queued write that has not started yet. It will write `#latest`, so further saves can share it. */
   #next: Promise<string | undefined> | undefined;
 
   constructor(directory: string, log: Logger) {
@@ -35,7 +35,10 @@ export class SettingsFile {
     this.#log = log;
   }
 
-  /** A file that cannot be read keeps no node from starting: its peers have the settings too. */
+  /**
+   * Returns the stored settings, or none if the file is unreadable. The node can still start then, because its peers have the
+   * settings too.
+   */
   read(): readonly EventSetting[] {
     const path = join(this.#directory, FILE_NAME);
     try {
@@ -47,7 +50,7 @@ export class SettingsFile {
     }
   }
 
-  /** Resolves when these or later settings are on disk, or with why they are not. */
+  /** Resolves to undefined once these or later settings are on disk, or to an error code. */
   save(settings: readonly EventSetting[]): Promise<string | undefined> {
     this.#latest = settings;
     this.#next ??= this.#writes.run(() => {

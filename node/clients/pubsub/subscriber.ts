@@ -1,7 +1,10 @@
 /**
- * One connection's subscriptions, and the port SessionPubSub over them.
- * Invariants: they are all in one table; a change is confirmed once every living node knows of it, and no message comes
- * before the confirmation of its subscription or after that of its end.
+ * One connection's subscriptions. Implements the port SessionPubSub.
+ *
+ * Invariants
+ * - All of a connection's subscriptions are in one table.
+ * - SUBSCRIBE and UNSUBSCRIBE are confirmed only once every live node knows of the change.
+ * - No message arrives before the confirmation of SUBSCRIBE, or after the confirmation of UNSUBSCRIBE.
  */
 
 import { Pace } from "../../base/time/pace.ts";
@@ -24,7 +27,7 @@ import { MAX_MATCH_STEPS, type Published, type Publisher, TOO_DEAR } from "./pub
 import { refuseSubscriptions } from "./subscription-room.ts";
 import { rangeOf } from "./table-channels.ts";
 
-/** Steps of PUBSUB CHANNELS in one turn, and what looking at a name is counted as. */
+/** PUBSUB CHANNELS yields after LIST_SLICE_STEPS of work. Each name costs NAME_STEPS in addition to its matching. */
 const LIST_SLICE_STEPS = 1_000_000;
 const NAME_STEPS = 100;
 
@@ -32,7 +35,7 @@ const LONG_NAME = `ERR channel name or pattern is too long: at most ${MAX_NAME_B
 const OTHER_TABLE = "ERR this connection has subscriptions in another table: unsubscribe first";
 const PREFIXES = { channel: "", shard: "s", pattern: "p" } as const;
 
-/** The connection, as its subscriptions see it. */
+/** The part of a session that Subscriber uses. */
 export interface SubscriberSession {
   readonly protocol: Protocol;
   readonly replyMode: string;
@@ -53,14 +56,14 @@ export interface SubscriberDeps {
   readonly limitBytes: number;
 }
 
-/** The name, or none, and how many subscriptions the connection has after it. */
+/** One reply to SUBSCRIBE or UNSUBSCRIBE: the channel or pattern, if any, and the connection's resulting number of subscriptions. */
 type Confirmation = readonly [name: string | undefined, count: number];
 
 export class Subscriber implements SessionPubSub, Hearer {
   readonly #session: SubscriberSession;
   readonly #deps: SubscriberDeps;
   readonly #held: Partial<Record<SubscriptionKind, Map<string, Audience>>> = {};
-  /** One for each subscription that may hear the keyspace events of other tables. */
+  /** The VisitRequest of each subscription that can match the keyspace events of other tables. */
   #visitRequests: Map<Audience, VisitRequest> | undefined;
   /** The table of its subscriptions. */
   #table: TableView | undefined;
@@ -125,12 +128,15 @@ export class Subscriber implements SessionPubSub, Hearer {
     );
   }
 
-  /** Ends all subscriptions without a word. */
+  /** Ends all subscriptions without notifying the client. */
   reset(): void {
     for (const kind of SUBSCRIPTION_KINDS) this.#leave(kind);
   }
 
-  /** Ends all subscriptions and says so: the connection has logged in as somebody who may not hear them. */
+  /**
+   * Ends all subscriptions and sends the client unsubscribe messages.
+   * Called when the connection logs in as another user, who may lack access to them.
+   */
   revoke(): void {
     for (const kind of SUBSCRIPTION_KINDS) {
       const confirmations = this.#leave(kind);
@@ -138,13 +144,16 @@ export class Subscriber implements SessionPubSub, Hearer {
     }
   }
 
-  /** The connection is closed. The rest of an EXEC may still run, and must not subscribe. */
+  /** Ends all subscriptions of a closed connection. New ones are refused too, because the rest of an EXEC may still run. */
   release(): void {
     this.#isReleased = true;
     this.reset();
   }
 
-  /** A subscriber of a deleted table would wait for ever. Closed, its client connects again and learns what is there. */
+  /**
+   * Closes the connection if the table of its subscriptions was deleted.
+   * The client then reconnects, instead of waiting forever for messages.
+   */
   closeIfTableIsGone(): void {
     if (this.#table?.exists === false) this.#session.receiver?.close("the table of its subscriptions was deleted");
   }
@@ -201,7 +210,10 @@ export class Subscriber implements SessionPubSub, Hearer {
     return names.some(({ length }) => length > MAX_NAME_BYTES) ? LONG_NAME : undefined;
   }
 
-  /** @param names are new to the connection. */
+  /**
+   * Returns an error text if the new subscriptions would exceed a memory limit.
+   * `names` excludes those that the connection already has.
+   */
   #refusalForRoom(table: TableView, names: readonly string[], visits: readonly VisitRequest[]): string | undefined {
     if (names.length === 0) return undefined;
     if (visits.length > 0 && !this.#session.visitor.hasRoomFor(visits)) return TOO_MANY_VISITS;
@@ -212,7 +224,7 @@ export class Subscriber implements SessionPubSub, Hearer {
     const newVisitBytes = visits.length > 0 ? visitor.sizeOf(visits) : 0;
     const localBytes = subscribedBytes + newBytes;
     const totalBytes = interests.sizeBytes + newBytes + newVisitBytes;
-    // A table's visits include those for tracking, which the total does not count.
+    // Cap the table's bytes at the total, because `usedBytesOf` includes cross-table tracking and `totalBytes` does not.
     const tableBytes = Math.min(totalBytes, localBytes + remoteBytes + visitor.usedBytesOf(table) + newVisitBytes);
     return refuseSubscriptions({ localBytes, tableBytes, totalBytes }, limitBytes);
   }
@@ -237,7 +249,7 @@ export class Subscriber implements SessionPubSub, Hearer {
     this.#session.visitor.remove(visitRequest);
   }
 
-  /** By the names that are new to the connection, and may hear other tables. */
+  /** Returns a VisitRequest, by name, for each new subscription that can match the keyspace events of other tables. */
   #visitsOf(home: TableView, kind: SubscriptionKind, names: readonly string[]): Map<string, VisitRequest> {
     const { interests } = this.#deps;
     const visits = new Map<string, VisitRequest>();
@@ -253,7 +265,7 @@ export class Subscriber implements SessionPubSub, Hearer {
     return visits;
   }
 
-  /** Channels and patterns are counted together, and shard channels by themselves. */
+  /** Returns the subscription count for a confirmation. Channels and patterns are counted together, and shard channels separately. */
   #countBeside(kind: SubscriptionKind): number {
     return kind === "shard" ? this.count("shard") : this.count("channel") + this.count("pattern");
   }
@@ -269,7 +281,8 @@ export class Subscriber implements SessionPubSub, Hearer {
   }
 
   #confirm(word: string, confirmations: readonly Confirmation[], reply: ReplyWriter): void | Promise<LaterReply> {
-    // CLIENT REPLY does not silence confirmations. As pushes they wait behind the place of the reply, which stays empty.
+    // CLIENT REPLY does not silence confirmations. If replies are muted, send them as pushes, which queue behind the command's
+    // empty reply.
     const isMuted = this.#session.replyMode !== "on";
     if (isMuted) this.#pushConfirmations(word, confirmations);
     const write: LaterReply = (out) => writeConfirmations(out, word, isMuted ? [] : confirmations);

@@ -1,6 +1,6 @@
 /**
- * The audiences of one table, and which of them get a message. Patterns are filed by the plain bytes that they begin
- * with, so a message is matched only against those that can fit.
+ * The audiences (subscribed channels and patterns) of one table. Patterns are indexed by their literal prefix, so a message is
+ * tested only against patterns that can match it.
  */
 
 import { type ByteRange, type GlobWork, matchesGlob } from "../../datatypes/glob.ts";
@@ -8,13 +8,13 @@ import type { TableId } from "../../meta/ids.ts";
 import { MAX_NAME_BYTES, type SubscriptionKind } from "../../wire/bus/pubsub.ts";
 import { Audience } from "./audience.ts";
 
-/** A pattern is filed by at most so many of its first bytes. */
+/** The maximum length of the literal prefix by which a pattern is indexed. */
 const MAX_PREFIX_BYTES = 64;
 
 export class TableChannels {
-  /** What the subscriptions of this node's connections are counted as. */
+  /** The estimated memory of the subscriptions of this node's connections. */
   subscribedBytes = 0;
-  /** The same for those of other nodes. Each of these counts a name once. */
+  /** The estimated memory of other nodes' subscriptions. A name counts once per node. */
   remoteBytes = 0;
   readonly audiences: Readonly<Record<SubscriptionKind, Map<string, Audience>>> = {
     channel: new Map(),
@@ -22,7 +22,7 @@ export class TableChannels {
     pattern: new Map(),
   };
   readonly #table: TableId;
-  /** By the length of the prefix, then by the prefix. */
+  /** The patterns, indexed by the length of their literal prefix and then by the prefix. */
   readonly #patterns = new Map<number, Map<string, Map<Audience, ByteRange>>>();
 
   constructor(table: TableId) {
@@ -55,7 +55,10 @@ export class TableChannels {
     if (byPrefix?.size === 0) this.#patterns.delete(prefix.length);
   }
 
-  /** The channel's own audience first, then those of patterns. Incomplete if `work` is used up afterwards. */
+  /**
+   * Returns the audiences that get a message: the channel's own, then those of matching patterns.
+   * The result is incomplete if `work.leftSteps` ends up negative.
+   */
   match(channel: Buffer, isSharded: boolean, work: GlobWork): Audience[] {
     const name = channel.toString("latin1", 0, MAX_NAME_BYTES + 1);
     const own = this.audiences[isSharded ? "shard" : "channel"].get(name);
@@ -81,13 +84,13 @@ export class TableChannels {
   }
 }
 
-/** The bytes of a name, in memory of their own: a slice of the buffers' pool would keep all of it alive. */
+/** Copies a name into an unpooled buffer. A slice of Node's buffer pool would keep the whole pool alive. */
 export function rangeOf(name: string): ByteRange {
   const buf = Buffer.alloc(name.length, name, "latin1");
   return { buf, start: 0, end: buf.length };
 }
 
-/** The plain bytes that a pattern begins with. */
+/** Returns a pattern's literal prefix: the bytes before its first special character, up to MAX_PREFIX_BYTES. */
 export function prefixOf(pattern: string): string {
   const head = pattern.slice(0, MAX_PREFIX_BYTES);
   const special = head.search(/[*?[\\]/);

@@ -2,12 +2,15 @@
 
 export const SWITCH_CHANNEL = "+switch-master";
 
-/** rueidis also connects to the addresses in `+reboot` and `+sentinel`. */
+/**
+ * The channels on which clients may not publish. `+reboot` and `+sentinel` are included because rueidis connects to the addresses
+ * in them.
+ */
 const RESERVED = [SWITCH_CHANNEL, "+reboot", "+sentinel"].map((name) => Buffer.from(name));
 
 /**
- * The error for a PUBLISH on such a channel, or undefined. Clients send their password to the address in these messages,
- * so neither a user who may only publish nor a client of another table may forge one.
+ * Returns the error for a PUBLISH on a reserved Sentinel channel, or undefined. Clients send their password to the address in
+ * such a message. A forged message would leak it to a publish-only user or to another table's client.
  */
 export function refuseSentinelChannel(
   table: { readonly hasSentinelClients: boolean },

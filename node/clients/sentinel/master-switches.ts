@@ -1,9 +1,10 @@
 /**
- * Sends `+switch-master` when a Standalone table gets another master. Jedis, rueidis and Lettuce's master/replica mode leave a dead
- * node only on this message. Like a Sentinel, each node notifies only its own subscribers, and only what it sees itself.
+ * Sends `+switch-master` when a Standalone table gets a new master. Jedis, rueidis and Lettuce's master/replica mode leave a dead
+ * node only on this message. Like a Sentinel, each node notifies only its own subscribers, based on its own view.
  *
- * The table's own subscribers hear it, also by patterns. Sentinel connections that did not log in are in the table `default`.
- * They hear it of every table that they could enter, but not by a pattern, so an application there gets no new messages.
+ * The table's own subscribers get the message, by channel or by pattern. Sentinel connections that have not logged in are in the
+ * table `default`, so subscribers there get it for every table that they could enter. They must subscribe to the exact channel,
+ * so that the patterns of an application in `default` receive no unexpected messages.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -20,7 +21,7 @@ import type { ClientSession } from "../state/session.ts";
 import { SWITCH_CHANNEL } from "./channels.ts";
 import { type Cluster, findMaster } from "./masters.ts";
 
-/** A lost link can change a master without a new topology. */
+/** How often the masters are polled. A lost peer link can change a master without a new topology. */
 const CHECK_MS = 500;
 const CHANNEL = Buffer.from(SWITCH_CHANNEL);
 
@@ -36,7 +37,7 @@ interface Listener {
   readonly audience: Audience;
 }
 
-/** `host port`, for the connections of each side. */
+/** A master's `host port`, as announced to internal and to external connections. */
 interface Addresses {
   readonly internal: string;
   readonly external: string;
@@ -51,7 +52,7 @@ export class MasterSwitches {
 
   constructor(deps: MasterSwitchesDeps) {
     this.#deps = deps;
-    // The routes take a topology after the tables.
+    // Defer the check, because it reads the routes, and they receive a new topology after the tables do.
     deps.calls.tables.onUpdate(() => queueMicrotask(this.#check));
   }
 
@@ -75,7 +76,7 @@ export class MasterSwitches {
     for (const table of calls.tables.all().filter(({ isStandalone }) => isStandalone)) {
       const master = findMaster(calls, table);
       const from = before.get(table);
-      // While no leader is up, clients gain nothing by going to another dead one.
+      // While no leader is up, keep the previous master. Clients would gain nothing by switching to another dead node.
       const to = master === undefined || (master.isDown && from !== undefined) ? from : addressesOf(master.node, calls);
       if (to !== undefined) this.#addresses.set(table, to);
       if (from === undefined || to === undefined || isSameData(from, to)) continue;

@@ -1,7 +1,7 @@
 /**
- * Which node Sentinel clients are sent to (docs/develop/standalone.md). Any node serves any key, so every choice is correct, and
- * the best one is stable and saves the forwarding. The master is the leader of the table's first slot. If that node is down,
- * it is the first other leader that is up, so a spread table stays reachable while some of its slots are not.
+ * Chooses the master that is reported to Sentinel clients (docs/develop/standalone.md). Any node serves any key, so the aim is
+ * only a stable choice that avoids forwarding. The master is the leader of the table's first slot. If that node is down, it is
+ * the next leader that is up. A `Spread` table thus stays reachable while some of its slots are down.
  */
 
 import type { Calls } from "../../calls/calls.ts";
@@ -26,7 +26,7 @@ function leaderOf({ replicas, leader }: SlotAssignment): NodeId | undefined {
   return replicas[leader]?.node;
 }
 
-/** Undefined while no slot of the table has a leader. */
+/** Returns the table's master for Sentinel clients, or undefined while none of its slots has a leader. */
 export function findMaster(cluster: Cluster, table: TableView): Master | undefined {
   const { assignments, nodes } = cluster.routes.topology;
   const slots = assignments.get(table.id) ?? [];

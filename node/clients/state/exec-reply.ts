@@ -1,6 +1,6 @@
 /**
- * The reply of an EXEC that has commands of the connection among those over data. The data commands have run as one;
- * the others run here, afterwards, and their replies are put in their places.
+ * Completes an EXEC that mixes session commands with data commands. The data commands have already run as one unit.
+ * The session commands run here afterwards, and all replies are merged in the queued order.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -12,11 +12,11 @@ import type { CommandPlan } from "../dispatch/command-plan.ts";
 
 export interface QueuedCommand {
   readonly plan: CommandPlan;
-  /** Owns its memory. */
+  /** A copy of the arguments that is independent of the input buffer. */
   readonly argv: Argv;
 }
 
-/** @param data the reply of the data commands: their array, or why nothing was executed. */
+/** @param data The array of the data commands' replies, or an error or nil if the transaction did not run. */
 export async function completeExec(
   session: Session,
   commands: readonly QueuedCommand[],

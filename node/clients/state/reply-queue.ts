@@ -1,7 +1,6 @@
 /**
- * The order of replies of one connection while some are not known yet. A command whose reply comes later takes a
- * place; what is replied after it waits behind it. While nothing is waited for, the queue is empty and replies
- * go straight to the turn's buffer.
+ * Keeps one connection's replies in order while some are pending. A command that replies later reserves a place in the queue, and
+ * subsequent replies wait behind it. While no reply is pending, the queue is empty and replies go straight to the turn's buffer.
  */
 
 import type { DependentBytes } from "../../calls/replies/dependencies.ts";
@@ -12,15 +11,18 @@ import { OUTPUT_LIMIT_TEXT } from "../../resp/reply.ts";
 import { sizeOfPieces } from "../../wire/pieces.ts";
 import { OVER_HARD_LIMIT } from "../connection/output-limits.ts";
 
-/** Places of replies that have left are given back once there are so many. */
+/** `#places` is compacted once this many entries at its front have been sent. */
 const COMPACT_AT = 4096;
 const NO_BYTES = Buffer.alloc(0);
 const OVER_LIMIT = errorReply(OUTPUT_LIMIT_TEXT);
 
-/** Notified when the reply at the head is there. */
+/** The connection that owns a reply queue. It is notified when the first reply in the queue is ready. */
 export interface ReplyQueueOwner {
   onHeadReady(): void;
-  /** Takes the head's reply `buf[start, end)` in this call; false, with nothing done, where it cannot now. */
+  /**
+   * Copies the first reply, `buf[start, end)`, to the output during this call.
+   * Returns false and does nothing if that is not possible now.
+   */
   takeHead(buf: Buffer, start: number, end: number): boolean;
   /** A reply that was already counted has been replaced by this error. */
   onRevoked(error: string): void;
@@ -29,13 +31,13 @@ export interface ReplyQueueOwner {
 
 /** Notified of the replies to commands when they are known. */
 export interface ReplyWatcher<Command> {
-  /** `buf[start, end)` is the reply, or the beginning of a long one. It is to be read in this call. */
+  /** `buf[start, end)` is the reply, or the first piece of a long reply. It is valid only during the call. */
   onReply(command: Command, buf: Buffer, start: number, end: number): void;
 }
 
-/** The place of one reply. */
+/** One reply's reserved place in a ReplyQueue. */
 export class PendingReply implements ReplyTaker {
-  /** Once it is known and safe to send. */
+  /** The reply. Undefined until it is known and safe to send. */
   reply: Reply | undefined;
   /** Whether the client asked not to be answered (CLIENT REPLY). */
   isMuted = false;
@@ -60,7 +62,7 @@ export class PendingReply implements ReplyTaker {
     this.#queue.onAnswered(this);
   }
 
-  /** As `answer`, with a reply that lies in memory of others: copied only where it has to wait. */
+  /** Like `answer`, for a reply in a borrowed buffer. It gets a buffer of its own only if it has to wait in the queue. */
   answerRange(buf: Buffer, start: number, end: number): void {
     this.#notify(buf, start, end);
     if (!this.#queue.handOver(this, buf, start, end)) this.answer([Buffer.from(buf.subarray(start, end))]);
@@ -75,7 +77,7 @@ export class PendingReply implements ReplyTaker {
     const watcher = this.#watcher;
     if (watcher === undefined) return;
     const command = this.#command;
-    // A reply may wait here for long: the command's arguments need not.
+    // Release the command's arguments now, because the reply may stay queued for a long time.
     this.#watcher = undefined;
     this.#command = undefined;
     watcher.onReply(command, buf, start, end);
@@ -83,14 +85,14 @@ export class PendingReply implements ReplyTaker {
 }
 
 export class ReplyQueue {
-  /** How many places have left so far. */
+  /** The total number of replies that have left the queue. */
   leftCount = 0;
   onLeft: (() => void) | undefined;
   readonly #owner: ReplyQueueOwner;
   #places: (PendingReply | undefined)[] = [];
   #first = 0;
   #heldBytes = 0;
-  /** Replies that were made in this turn behind one that is not known yet. */
+  /** Replies of this turn that are queued behind a pending reply. `settle` releases them once the turn is logged. */
   #unlogged: (DependentBytes & { readonly place: PendingReply })[] = [];
 
   constructor(owner: ReplyQueueOwner) {
@@ -120,7 +122,7 @@ export class ReplyQueue {
     return this.#places.at(-1);
   }
 
-  /** Takes the next place. */
+  /** Reserves a place at the end of the queue. */
   add(): PendingReply {
     const place = new PendingReply(this);
     this.#places.push(place);
@@ -131,13 +133,13 @@ export class ReplyQueue {
     return this.#unlogged.length > 0;
   }
 
-  /** Takes the next place for a reply that is known, and is safe once this turn is in the log. */
+  /** Queues a known reply that may be sent only once this turn is logged. */
   addUnlogged({ bytes, dependency }: DependentBytes): void {
     this.#unlogged.push({ place: this.add(), bytes, dependency });
     this.#heldBytes += bytes.length;
   }
 
-  /** As `addUnlogged`, for replies that were about to leave and so come before all others. */
+  /** Like `addUnlogged`, but inserts at the front. For replies that were taken back from the output just before sending. */
   putBack(replies: readonly DependentBytes[]): void {
     const unlogged = replies.map((one) => ({ ...one, place: new PendingReply(this) }));
     for (const { bytes } of replies) this.#heldBytes += bytes.length;
@@ -147,7 +149,7 @@ export class ReplyQueue {
     this.leftCount -= unlogged.length;
   }
 
-  /** The turn is in the log, or was undone with this error. */
+  /** Releases this turn's replies once the turn is logged. If `error` is set, the turn was undone and the error replaces them. */
   settle(error: string | undefined, lapse?: Lapse): void {
     const unlogged = this.#unlogged;
     this.#unlogged = [];
@@ -190,7 +192,7 @@ export class ReplyQueue {
   }
 
   #dropHead(): void {
-    // A client that always has a command on its way never empties the queue, which must not keep what was sent.
+    // Clear the entry to free the reply now. The queue of a client that always has a command in flight never becomes empty.
     this.#places[this.#first++] = undefined;
     this.leftCount++;
     this.onLeft?.();

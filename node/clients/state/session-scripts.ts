@@ -42,7 +42,10 @@ export function createSessionScripts(scripting: Scripting, clock: Clock, viewOf:
   };
 }
 
-/** For INFO memory, over all tables. Libraries count where they were last read or changed. */
+/**
+ * Returns the script fields of INFO memory, summed over all tables.
+ * A library counts on the nodes where it was last read or changed.
+ */
 export function describeScripts({ evals, functions, runner }: Scripting): Readonly<Record<string, number>> {
   const [evalBytes, functionBytes] = [runner.sandboxes.usedBytes("eval"), runner.sandboxes.usedBytes("function")];
   const libraries = [...functions.store.catalogs].flatMap((catalog) => [...catalog.libraries.values()]);

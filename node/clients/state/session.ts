@@ -1,7 +1,7 @@
 /**
- * ClientSession: the state of one connection beside its socket, and the port Session over it.
- * The parts that are the same for all connections (configuration, catalog, …) are handed in; those that depend on
- * the connection's table and rights are made for it.
+ * ClientSession holds a connection's state apart from its socket, and implements the port Session. Shared parts, such as the
+ * configuration and the command catalog, are passed in. Parts that depend on the connection's table and rights are created per
+ * session.
  */
 
 import type { Lane } from "../../calls/lane.ts";
@@ -32,7 +32,7 @@ import { Transaction } from "./transactions.ts";
 import { Visitor, type Visitors } from "./visits.ts";
 import { WrittenSlots } from "./written-slots.ts";
 
-/** What is the same for all connections, or made for each by a function of the session. */
+/** The services that all sessions share, and the factories for each session's own views. */
 export interface SessionServices {
   readonly tables: Tables;
   readonly visitors: Visitors;
@@ -53,12 +53,12 @@ export interface SessionServices {
   readonly nodeOf: (session: ClientSession) => NodeControl;
 }
 
-/** A connection, for those who send it what it has not asked for. */
+/** A connection as a target of push messages, such as pub/sub messages and invalidations. */
 export interface PushReceiver {
   /**
-   * Sends whole RESP values, which nobody changes any more and which other connections may get too. They leave with the
-   * end of a turn, behind the replies to all commands so far but one that blocks, and count against the output limits.
-   * What must wait for the log is pushed from `Turn.whenSafe`.
+   * Sends complete RESP values at the end of a turn. `bytes` must not change afterwards, and may be shared with other
+   * connections. A push follows the replies to all earlier commands, except that it overtakes a blocked command.
+   * It counts towards the output limits. If a push must wait for the log, call this from `Turn.whenSafe`.
    */
   push(bytes: Buffer): void;
   close(why?: string): void;
@@ -69,10 +69,10 @@ export class ClientSession implements Session {
   readonly access: Access;
   readonly lane: Lane;
   readonly transaction: Transaction;
-  /** For WAIT. */
+  /** The slots that the connection has written to, for WAIT. */
   readonly written = new WrittenSlots();
   readonly identity: ClientIdentity = { name: "", libraryName: "", libraryVersion: "" };
-  /** Set by its connection. */
+  /** The session's Connection, which sets this field itself. */
   receiver: PushReceiver | undefined;
   protocol: Protocol = 2;
   replyMode: ReplyMode = "on";
@@ -81,14 +81,14 @@ export class ClientSession implements Session {
   refusal: string | undefined = undefined;
   isExternal = false;
   isReadOnly = false;
-  /** How often its present read has missed on a follower. */
+  /** How many cache misses the current follower read has had. */
   missCount = 0;
-  /** It has sent WAIT or WAITAOF. */
+  /** Whether the client has ever sent WAIT or WAITAOF. */
   hasWaited = false;
   isSubscribed = false;
   isNoEvict = false;
   isNoTouch = false;
-  /** The table that PKRESTORE BEGIN has let it into. */
+  /** The table that this connection may use during a restore, after its PKRESTORE BEGIN. */
   restoredTable: TableView | undefined;
   readonly #services: SessionServices;
   #subscriber: Subscriber | undefined;
@@ -178,7 +178,10 @@ export class ClientSession implements Session {
     return this.#node;
   }
 
-  /** The connection's table is not there: another may have come by its name. What is open or watched stays in the old one. */
+  /**
+   * Called when the connection's table does not exist. Switches to a new table of the same name, unless a MULTI or WATCH is open
+   * on the old table.
+   */
   findTable(): void {
     if (!this.transaction.isOpen && !this.transaction.isWatching) this.access.refresh();
   }
@@ -189,13 +192,13 @@ export class ClientSession implements Session {
     return this.#leaving.signal;
   }
 
-  /** What waits for followers is answered now. */
+  /** Makes a pending WAIT or WAITAOF reply now, by aborting the `leaving` signal. */
   endWaits(): void {
     this.#leaving?.abort();
     this.#leaving = undefined;
   }
 
-  /** What the connection may send now. */
+  /** The decoder's limits for this connection. They are stricter before authentication. */
   get limits(): DecoderLimits {
     if (!this.access.table.exists) this.findTable();
     return this.access.isAuthenticated ? FULL_LIMITS : UNAUTHENTICATED_LIMITS;
@@ -218,12 +221,12 @@ export class ClientSession implements Session {
   }
 
   setReplyMode(mode: ReplyMode): void {
-    // A command whose own reply is skipped says what becomes of the next ones.
+    // This CLIENT REPLY is itself the skipped command, so its mode takes effect when the skip ends.
     if (this.replyMode === "skip" && mode !== "on") this.#modeAfterSkip = mode;
     else this.replyMode = mode;
   }
 
-  /** The command whose reply was skipped is done. */
+  /** Ends CLIENT REPLY SKIP. Called after the command whose reply was skipped. */
   endSkip(): void {
     this.replyMode = this.#modeAfterSkip;
     this.#modeAfterSkip = "on";
@@ -253,7 +256,7 @@ export class ClientSession implements Session {
     this.restoredTable = undefined;
   }
 
-  /** Lets go of what others hold for the connection. */
+  /** Releases the closed connection's transaction, calls, tracking, MONITOR and subscriptions. */
   release(): void {
     this.transaction.discard();
     this.endWaits();

@@ -1,9 +1,12 @@
 /**
- * MULTI, WATCH and what was queued, of one connection. They become calls in calls/exec.ts.
- * Invariants: unless the table's slots lead together, all keys of a transaction and of its watches lie in one slot, else
- * CROSSSLOT; after a command that
- * could not be queued EXEC answers EXECABORT; EXEC and DISCARD end the watches too; all runs in one table, so what
- * would enter another is refused.
+ * One connection's MULTI queue and WATCH state. calls/exec.ts turns them into calls.
+ *
+ * Invariants
+ * - All keys of a transaction and its watches must be in one slot, or the reply is CROSSSLOT.
+ *   This does not apply while the table's slots lead together.
+ * - If a command could not be queued, EXEC replies EXECABORT.
+ * - EXEC and DISCARD also end the watches.
+ * - A transaction runs in one table. A command that would switch tables is refused.
  */
 
 import { getHeapStatistics } from "node:v8";
@@ -26,13 +29,16 @@ import type { CommandPlan } from "../dispatch/command-plan.ts";
 import { completeExec, type QueuedCommand } from "./exec-reply.ts";
 import type { WrittenSlots } from "./written-slots.ts";
 
-/** A queued command and its write take about 1.1 kB of V8's heap, at whose limit the process would end. */
+/**
+ * The limit on queued commands. Each takes about 1.1 kB of V8's heap together with its write, and exhausting the heap would crash
+ * the process.
+ */
 const MAX_COMMANDS = Math.floor(getHeapStatistics().heap_size_limit / 1536);
-/** Counted for each queued command beside its arguments. */
+/** The overhead counted for each queued command, in addition to its arguments. */
 const COMMAND_BYTES = 128;
 const NO_REPLIES = Buffer.from("*0\r\n");
 
-/** The connection, as its transactions see it. */
+/** The part of a session that Transaction uses. */
 interface TransactionSession extends Session {
   readonly access: Access;
   readonly lane: Lane;
@@ -46,7 +52,10 @@ export class Transaction implements SessionTransaction {
   readonly #calls: ExecCalls;
   #commands: QueuedCommand[] = [];
   #slot = NO_KEYS;
-  /** The database of the next command that is queued. A SELECT is executed behind the data commands, so it takes effect here first. */
+  /**
+   * The database for the next queued command. A queued SELECT updates it immediately, because EXEC runs the SELECT itself only
+   * after the data commands.
+   */
   #database = 0;
   #isSpoilt = false;
   #queuedBytes = 0;
@@ -83,7 +92,10 @@ export class Transaction implements SessionTransaction {
     this.#database = this.#session.access.database;
   }
 
-  /** A command was refused: EXEC will answer EXECABORT, so what was queued is let go and no more is kept. */
+  /**
+   * Marks the open transaction as failed after a refused command. EXEC will reply EXECABORT, so queued and further commands are
+   * dropped.
+   */
   spoil(): void {
     if (!this.isOpen) return;
     this.#isSpoilt = true;
@@ -91,7 +103,7 @@ export class Transaction implements SessionTransaction {
     this.#queuedBytes = 0;
   }
 
-  /** Queues a command; answers undefined or the error text, which spoils the transaction. */
+  /** Queues a command. Returns an error text if the command is refused, which also makes EXEC fail. */
   queue(plan: CommandPlan, argv: Argv): string | undefined {
     const error = this.#refusal(plan, argv);
     if (error !== undefined) {
@@ -130,7 +142,7 @@ export class Transaction implements SessionTransaction {
     const steps: BatchStep[] = [];
     for (const { plan, argv } of commands)
       if (plan.command.scope === "data") steps.push({ command: plan.command, argv });
-    // Commands whose keys make no sense have no slot, and give their errors on any.
+    // If no command has valid keys, there is no slot, so use slot 0. Such commands give the same errors on any slot.
     const target = this.#targetOf(this.isWatching ? this.#calls.watchedSlot : Math.max(0, this.#slot));
     this.#close();
     if (steps.length > 0 && target.table.isTogether) this.#session.written.noteAll(target.table.id);
@@ -172,7 +184,8 @@ export class Transaction implements SessionTransaction {
 
   #refusal(plan: CommandPlan, argv: Argv): string | undefined {
     if (plan.command.flags.includes("nomulti")) return ERRORS.notInTransaction;
-    // Up to two thirds of a command's limit, a further command of any size is accepted, as in earlier releases.
+    // While the queue holds at most two thirds of `commandLimit`, accept a further command of any size, for compatibility with
+    // earlier releases.
     const isNearlyFull = this.#queuedBytes > (2 * commandLimit.bytes) / 3;
     if (isNearlyFull && this.#queuedBytes + argv.sizeBytes() > transactionLimitBytes())
       return tooLargeText(`${transactionLimitBytes()} bytes`);
@@ -188,7 +201,10 @@ export class Transaction implements SessionTransaction {
     return undefined;
   }
 
-  /** Whether a command of the connection may enter another table: what is queued behind it would still run in this one. */
+  /**
+   * Whether a session command could switch to another table. MULTI refuses it, because the commands queued after it would still
+   * run in the current table.
+   */
   #leavesTable(name: string, argv: Argv): boolean {
     if (name === "auth") return true;
     if (name === "select") {

@@ -1,27 +1,33 @@
 /**
- * How a connection listens to tables other than its own, for keyspace notifications and tracking. Each of its
- * subscriptions (a `VisitRequest`) has a visit to each table that it matches.
+ * Lets a connection receive keyspace notifications and tracking invalidations from tables other than its own.
+ * Such a subscription is a `VisitRequest`. Its registration in one matching table is called a visit.
  *
- * Invariant: a connection visits only tables that it could enter. That is looked at again after each login, and whenever
- * a table comes, goes, or gets or loses its password.
+ * Invariant: a connection visits only tables that it could enter. This is rechecked after each login, when a table is created or
+ * deleted, and when a table gains or loses its password.
  */
 
 import type { Tables, TableView } from "../../calls/tables.ts";
 
-/** What the visits of one table's clients may take at one node: about 40,000 with short names. */
+/**
+ * The memory limit for the visits (cross-table subscriptions) of one table's clients on one node.
+ * It allows about 40,000 with short names.
+ */
 export const MAX_VISIT_BYTES = 16 * 1024 * 1024;
-/** Counted for a visit beside the names that it listens to. */
+/** The overhead counted for each visit, in addition to its channel names or prefixes. */
 const VISIT_BYTES = 400;
 export const TOO_MANY_VISITS =
   "ERR the clients of this table have too many subscriptions or tracking prefixes in other tables on this node";
 
 export interface VisitRequest {
-  /** The table in which the connection has said it. Its clients share one limit. */
+  /** The table that the connection was in when it subscribed. All clients of that table share MAX_VISIT_BYTES. */
   readonly home: TableView;
-  /** A table's name, or `*`. A request that names none is the administrator's for all other tables, and means nothing for anybody else. */
+  /**
+   * The table to listen to, or `*` for all that the connection could enter.
+   * Undefined means all other tables for the administrator, and no table for anyone else.
+   */
   readonly tableName: string | undefined;
   readonly nameBytes: number;
-  /** Begins to listen to a table. Returns what ends that. */
+  /** Starts listening to a table. Returns a function that stops listening. */
   visit(table: TableView): () => void;
 }
 
@@ -30,10 +36,10 @@ export interface VisitorSession {
   readonly receiver: { close(why?: string): void } | undefined;
 }
 
-/** What the visitors of one node share. */
+/** The state shared by all of a node's connections that listen to other tables. */
 export class Visitors {
   readonly tables: Tables;
-  /** The visitors that have interests. */
+  /** The visitors that have at least one VisitRequest. */
   readonly active = new Set<Visitor>();
   readonly usedBytes = new WeakMap<TableView, number>();
 
@@ -55,17 +61,17 @@ export class Visitor {
     this.#all = all;
   }
 
-  /** Whether these requests of one home may be added. */
+  /** Whether these requests fit within MAX_VISIT_BYTES. They must all have the same `home`. */
   hasRoomFor(requests: readonly VisitRequest[]): boolean {
     return requests[0] === undefined || this.usedBytesOf(requests[0].home) + this.sizeOf(requests) <= MAX_VISIT_BYTES;
   }
 
-  /** What the visits of all clients of a table are counted as at this node, in bytes. */
+  /** Returns the estimated memory of the visits that the clients of `home` have on this node. */
   usedBytesOf(home: TableView): number {
     return this.#all.usedBytes.get(home) ?? 0;
   }
 
-  /** What the visits of these requests would be counted as, in bytes. */
+  /** Returns the estimated memory, in bytes, that the visits of these requests would take. */
   sizeOf(requests: readonly VisitRequest[]): number {
     const tablesOf = this.#lookUp();
     return requests.reduce((sum, request) => sum + tablesOf(request).length * (request.nameBytes + VISIT_BYTES), 0);
@@ -84,7 +90,7 @@ export class Visitor {
     if (this.#requests.size === 0) this.#all.active.delete(this);
   }
 
-  /** The tables that the connection could enter may be others now. */
+  /** Starts and ends visits to match the tables that the connection could enter now. */
   follow(): void {
     this.#fulfil([...this.#requests.keys()]);
   }
@@ -120,7 +126,7 @@ export class Visitor {
     }
   }
 
-  /** Gives the tables that a request is about. All requests for `*` share one look through the tables. */
+  /** Returns a function that lists the tables matching a request. It computes the list for `*` only once. */
   #lookUp(): (request: VisitRequest) => readonly TableView[] {
     const { tables } = this.#all;
     const { access } = this.#session;

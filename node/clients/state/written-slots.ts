@@ -1,11 +1,11 @@
 /**
- * The slots that a connection has written to, for WAIT: what followers must have. A switch of table resets them.
- * Beyond a few it is the whole table: WAIT then waits for more than it must, never for less.
+ * The slots that a connection has written to, whose followers WAIT must check. A switch of table resets the set.
+ * Beyond MAX_SLOTS, the whole table counts as written. WAIT may then wait for more than necessary, but never for less.
  */
 
 import type { TableId } from "../../meta/ids.ts";
 
-/** Bounds a connection's memory, and what WAIT asks peers one by one. */
+/** Bounds a connection's memory, and the number of individual slots that WAIT asks peers about. */
 const MAX_SLOTS = 64;
 
 export class WrittenSlots {
@@ -17,7 +17,7 @@ export class WrittenSlots {
   #highBits = 0;
   #isWhole = false;
 
-  /** A command that may write is sent to a slot. Called for each of them: cheap. */
+  /** Records a possible write to a slot. It is called for every write command, so it must be cheap. */
   note(table: TableId, slot: number): void {
     if (table === this.#table && (slot === this.#last || this.#isWhole)) return;
     if (table !== this.#table) this.#begin(table);
@@ -27,14 +27,14 @@ export class WrittenSlots {
     if (this.#slots.size > MAX_SLOTS) this.noteAll(table);
   }
 
-  /** A command that may write is sent to many slots. */
+  /** Records a possible write to many slots, by marking the whole table as written. */
   noteAll(table: TableId): void {
     if (table !== this.#table) this.#begin(table);
     this.#isWhole = true;
     this.#slots.clear();
   }
 
-  /** The slots of `table`; undefined: any of them, or nothing was written yet. */
+  /** Returns the written slots of `table`. Returns undefined if the whole table counts as written, or if nothing was written yet. */
   of(table: TableId): ReadonlySet<number> | undefined {
     return table === this.#table && !this.#isWhole && this.#slots.size > 0 ? this.#slots : undefined;
   }

@@ -1,4 +1,7 @@
-/** A connection with BCAST as another table than its own sees it. It hears of that table's keys as `__table@orders__:key`. */
+/**
+ * A Guest registers a BCAST tracking connection in a table other than its own.
+ * The client receives that table's keys as `__table@orders__:key`.
+ */
 
 import type { TableView } from "../../calls/tables.ts";
 import type { Invalidation } from "./invalidation.ts";
@@ -21,7 +24,10 @@ export class Guest {
   }
 }
 
-/** The prefixes that are about other tables, by the table that they name and without that name. The empty one names none. */
+/**
+ * Groups prefixes of the form `__table@<name>__:<rest>` by table name, keeping only `<rest>`.
+ * The empty prefix is grouped under undefined. Other prefixes are left out.
+ */
 export function groupByTable(prefixes: readonly string[]): Map<string | undefined, string[]> {
   const groups = new Map<string | undefined, string[]>();
   for (const prefix of prefixes) {

@@ -2,16 +2,16 @@
 
 import type { Client } from "../client.ts";
 
-/** The keys to forget, one character a byte, or all. */
+/** The keys to invalidate, as latin1 strings, or "all". */
 export type Invalidation = readonly string[] | "all";
 
-/** What is remembered of a key takes about so much memory beside its bytes. */
+/** The estimated memory of a tracked key, in addition to its name. */
 export const KEY_BYTES = 96;
 
 const RESP3_HEAD = ">2\r\n$10\r\ninvalidate\r\n";
 const RESP2_HEAD = "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n";
 
-/** A connection in RESP2 can be notified only as the target of a redirection, and only while it is subscribed to something. */
+/** Sends an invalidation to a client. A RESP2 client gets it only if it is a REDIRECT target and has a subscription. */
 export function pushInvalidation(client: Client, keys: Invalidation, isRedirected: boolean): void {
   const { protocol, isSubscribed } = client.session;
   if (protocol === 2 && !(isRedirected && isSubscribed)) return;

@@ -1,16 +1,16 @@
 /**
- * Gathers what there is to report while commands run, and reports it as soon as they have stopped. That is before their
- * replies leave, and when each reply has its place. What follows each other and is alike is reported as one.
+ * Collects tracking notices while commands run, and delivers them in a microtask afterwards. By then each reply has its place in
+ * the output, but has not been sent. Consecutive notices of the same kind and origin are merged.
  */
 
 import type { TrackingKind } from "../../wire/bus/tracking.ts";
 
-/** A notice takes no more names once it has so many bytes of them. */
+/** Once a notice's key names reach this size, a new notice is started. */
 const NOTICE_BYTES = 64 * 1024;
 
 export interface Notice<By> {
   readonly kind: TrackingKind;
-  /** Whose command it is about. */
+  /** Identifies the client whose command caused the notice. */
   readonly by: By;
   readonly names: string[];
   sizeBytes: number;

@@ -1,4 +1,7 @@
-/** Values by prefix. A look-up costs as much as there are different lengths of prefixes, however many there are. */
+/**
+ * A map from prefixes to values. The cost of a lookup grows with the number of distinct prefix lengths, not with the number of
+ * prefixes.
+ */
 
 export class PrefixIndex<T> {
   readonly #values = new Map<string, T>();

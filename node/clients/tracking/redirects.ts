@@ -1,11 +1,13 @@
 /**
- * REDIRECT: the way of invalidations to another connection of the same table, which a load balancer may have put at
- * another node. Ids of clients are unique in a cluster (client-list.ts), so the other nodes are asked for one.
+ * CLIENT TRACKING REDIRECT: delivers invalidations to another connection of the same table. A load balancer may have put that
+ * target on another node. Client ids are unique in the cluster (client-list.ts), so an id that is not local is looked up on the
+ * other nodes.
  *
  * Invariants
  * 1. A target that may have missed an invalidation is closed, so that its client empties its cache.
  * 2. A target that has moved to another table gets no invalidation, and is not closed.
- * 3. An administrator's connection is a target only once an administrator has named it. A table's clients could flood it otherwise.
+ * 3. An administrator's connection becomes a target only if an administrator names it.
+ *    Otherwise a table's clients could flood it.
  */
 
 import type { Topic } from "../../calls/bus.ts";
@@ -17,7 +19,10 @@ import type { RedirectTarget } from "../commands/connection/tracking-port.ts";
 import { type Invalidation, pushInvalidation } from "./invalidation.ts";
 
 const FOUND = Buffer.of(1);
-/** The name in a `find` of a client that is not the administrator. Nodes before 0.4.0 neither send nor read it. */
+/**
+ * Sent in `names` of a `find` message if the requesting client is not the administrator.
+ * Nodes before 0.4.0 neither send nor read it.
+ */
 const BY_TABLE = "table";
 
 export interface RedirectsDeps {
@@ -34,7 +39,7 @@ interface Attachment {
 
 export class Redirects {
   readonly #deps: RedirectsDeps;
-  /** For each peer, by table and client. */
+  /** The local redirect targets of each peer, keyed by table id and client id. */
   readonly #attached = new Map<NodeId, Map<string, Attachment>>();
   readonly #namedByAdmin = new WeakSet<Client>();
 
@@ -58,7 +63,7 @@ export class Redirects {
       });
   }
 
-  /** A tracker begins to redirect to a client of a peer. False where the peer has not confirmed that. */
+  /** Registers a redirect to client `id` with the peer that holds that client. Resolves to false if the peer does not confirm. */
   async attach(table: TableId, peer: NodeId, id: number): Promise<boolean> {
     return (await this.#deps.topic.ask(peer, { kind: "attach", table, id, names: [] })) !== undefined;
   }
@@ -68,7 +73,7 @@ export class Redirects {
     this.#deps.topic.send(target.peer, { kind: "detach", table, id: target.id, names: [] });
   }
 
-  /** False where the target is known to be gone. */
+  /** Sends an invalidation to the target. Returns false if the target is known to be gone. */
   send(table: TableId, { id, peer }: RedirectTarget, keys: Invalidation): boolean {
     if (peer === undefined) return this.#push(table, id, keys);
     const [kind, names]: [TrackingKind, readonly string[]] = keys === "all" ? ["redirectAll", []] : ["redirect", keys];
@@ -89,7 +94,7 @@ export class Redirects {
     return undefined;
   }
 
-  /** Messages of the peer may be lost. */
+  /** Closes the local redirect targets of a peer whose messages may have been lost. */
   forget(peer: NodeId): void {
     const attachments = this.#attached.get(peer)?.values() ?? [];
     this.#attached.delete(peer);

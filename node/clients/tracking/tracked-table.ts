@@ -1,6 +1,6 @@
 /**
- * What the clients of this node may have cached of one table: who has read each key, and who listens to each prefix.
- * As in Redis, a key is known by its name alone, in whichever database it is.
+ * Tracks what this node's clients may have cached of one table: the readers of each key, and the listeners of each BCAST prefix.
+ * As in Redis, a key is identified by its name alone, regardless of its database.
  */
 
 import type { RouteTable } from "../../calls/core/route.ts";
@@ -10,10 +10,13 @@ import { KEY_BYTES } from "./invalidation.ts";
 import { PrefixIndex } from "./prefix-index.ts";
 import type { Tracker } from "./tracker.ts";
 
-/** A second reader of a key takes a set, and each further one a place in it. */
+/** The memory counted for each reader of a key after the first. Such readers need a Set. */
 const READER_BYTES = 96;
 
-/** Most keys have one reader. Trackers that have ended stay until the key leaves. */
+/**
+ * The readers of a key. Most keys have only one, which needs no Set.
+ * A tracker that has ended stays listed until the key is invalidated.
+ */
 type Readers = Tracker | Set<Tracker>;
 
 export type Listener = Tracker | Guest;
@@ -22,14 +25,14 @@ export class TrackedTable {
   readonly view: TableView;
   readonly trackers = new Set<Listener>();
   readonly prefixes = new PrefixIndex<Set<Listener>>();
-  /** The routes by which the leaders were notified of the keys. */
+  /** The routes that were used to register the tracked keys with their leaders. */
   routes: RouteTable | undefined;
   /** Resolves when the peers know the prefixes. */
   announced: Promise<unknown> = Promise.resolve();
   readerCount = 0;
   sizeBytes = 0;
   prefixBytes = 0;
-  /** The key that was first read longest ago comes first. */
+  /** The readers of each tracked key, ordered by the key's first read. */
   readonly #keys = new Map<string, Readers>();
 
   constructor(view: TableView, routes: RouteTable | undefined) {
@@ -45,7 +48,7 @@ export class TrackedTable {
     return this.#keys.has(name) || this.prefixes.covers(name);
   }
 
-  /** True where nobody had the key, so that its leader has to be notified. */
+  /** Adds a reader of a key. Returns true if the key was not tracked yet, in which case its leader must be notified. */
   add(name: string, tracker: Tracker): boolean {
     const readers = this.#keys.get(name);
     if (readers === tracker || (readers instanceof Set && readers.has(tracker))) return false;
@@ -56,7 +59,7 @@ export class TrackedTable {
     return readers === undefined;
   }
 
-  /** True where the prefix is new to the table. */
+  /** Adds a listener of a prefix. Returns true if the prefix is new to the table. */
   listen(prefix: string, tracker: Listener): boolean {
     const listeners = this.prefixes.get(prefix);
     this.prefixes.set(prefix, (listeners ?? new Set<Listener>()).add(tracker));
@@ -64,7 +67,7 @@ export class TrackedTable {
     return listeners === undefined;
   }
 
-  /** True where a prefix has lost its last listener. */
+  /** Removes a listener. Returns true if any prefix has lost its last listener. */
   remove(tracker: Listener): boolean {
     const countBefore = this.prefixes.size;
     this.trackers.delete(tracker);
@@ -95,7 +98,11 @@ export class TrackedTable {
     }
   }
 
-  /** Sends the readers of a key an invalidation. @param spared keeps the key: it may have read it again behind its write. */
+  /**
+   * Sends an invalidation to the readers of a key.
+   * @param spared The writer, if it uses NOLOOP. It gets no invalidation and stays a reader, because it may have read the key
+   * again after its write.
+   */
   invalidate(name: string, spared?: Tracker): void {
     const found = this.#keys.get(name);
     if (found === undefined) return;
@@ -113,13 +120,16 @@ export class TrackedTable {
     for (const name of this.#keys.keys().take(count).toArray()) this.invalidate(name);
   }
 
-  /** Invalidates all keys for every client that may have cached some. As in Redis, a flush is reported to the others, too. */
+  /**
+   * Invalidates all keys for every client that may have cached any. As in Redis, a flush is also reported to tracking clients
+   * that have cached nothing.
+   */
   invalidateAll(why: "flushed" | "lost"): void {
     this.#keys.clear();
     this.readerCount = 0;
     this.sizeBytes = 0;
     for (const tracker of this.trackers) {
-      // A flush comes from each slot, and one word of it is enough for a client that has read nothing in between.
+      // Each slot reports a flush separately. Skip the repeats for a client that has sent no command since the first report.
       if (
         tracker instanceof Guest ||
         tracker.isBroadcast ||

@@ -1,8 +1,8 @@
 /**
- * One connection that has tracking on: its options, and the way of its invalidations.
+ * One connection with CLIENT TRACKING on: its options, and the delivery of its invalidations.
  *
- * Invariant: an invalidation leaves behind the reply to every earlier command that may have read its keys. Otherwise the
- * client would forget a key first, and then cache the old value for good.
+ * Invariant: an invalidation is sent after the replies of all earlier commands that may have read its keys.
+ * Otherwise the client would drop the key first, and then cache the old value forever.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -14,11 +14,17 @@ import type { RedirectTarget, TrackingOptions, TrackingState } from "../commands
 import type { VisitRequest } from "../state/visits.ts";
 import { type Invalidation, KEY_BYTES, pushBrokenRedirect, pushInvalidation } from "./invalidation.ts";
 
-/** What may wait for the replies of one connection. A connection whose replies never leave is closed beyond it. */
+/** The limit on invalidations that wait for one connection's pending replies. Beyond it, the connection is closed. */
 const MAX_HELD_BYTES = 8 * 1024 * 1024;
-/** A command that is still blocked after so long was not served by the change, and the invalidation passes it. */
+/**
+ * How long an invalidation waits for a command that is blocked on its key.
+ * After this time, the change evidently did not unblock the command, so the invalidation is sent first.
+ */
 const PASS_BLOCKED_MS = 100;
-/** The lanes by which a leader's word still finds the client. A command over many slots has one for each. */
+/**
+ * How many recent lane numbers a tracker keeps. Leaders identify the client by lane number in their notices.
+ * A command over many slots uses one lane per slot.
+ */
 const MAX_LANES = 256;
 
 export interface TrackerDeps {
@@ -26,13 +32,13 @@ export interface TrackerDeps {
   /** The trackers by the numbers of their lanes. */
   readonly lanes: Map<number, Tracker>;
   readonly newLaneNumber: () => number;
-  /** False where the target is gone. */
+  /** Sends an invalidation to a REDIRECT target. Returns false if the target is gone. */
   readonly redirect: (table: TableView, target: RedirectTarget, keys: Invalidation) => boolean;
 }
 
 interface Held {
   readonly keys: Invalidation;
-  /** It may leave when so many replies have left the connection's queue. */
+  /** The invalidation may be sent once the reply queue's `leftCount` reaches this value. */
   readonly leftCount: number;
   readonly sizeBytes: number;
   hasPassed: boolean;
@@ -45,20 +51,23 @@ export class Tracker implements TrackingState {
   isOptOut = false;
   isNoLoop = false;
   prefixes: readonly string[] = [];
-  /** For those of its prefixes that are about other tables. */
+  /** The subscriptions for those BCAST prefixes that refer to other tables. */
   readonly visitRequests: VisitRequest[] = [];
   target: RedirectTarget | undefined;
   isRedirectBroken = false;
   isCachingSaid = false;
-  /** It has read something that it may cache since all its keys were last invalidated. */
+  /** Whether the client has made a tracked read since all its keys were last invalidated. */
   mayCache = false;
-  /** It has sent a command since then. */
+  /** Whether the client has sent any command since all its keys were last invalidated. */
   hasSpoken = true;
-  /** A script of it is on its way whose reads are to be tracked. */
+  /** Whether the client has a script in flight whose reads must be tracked. */
   awaitsScript = false;
-  /** The keys of its last command that may block. */
+  /** The keys of the client's last blocking command. */
   blockedOn: { readonly keys: ReadonlySet<string>; readonly isWrite: boolean } | undefined;
-  /** Undefined once tracking is off. Tables may still name the tracker then, and must not keep the connection. */
+  /**
+   * The connection. It is cleared when tracking ends, because a TrackedTable may still list this tracker and must not keep the
+   * connection alive.
+   */
   client: Client | undefined;
   readonly #deps: TrackerDeps;
   readonly #laneNumbers: number[] = [];
@@ -99,15 +108,16 @@ export class Tracker implements TrackingState {
     return number;
   }
 
-  /** None of its commands is on its way. */
+  /** Forgets the lane numbers and any awaited script. Called when the client has no command in flight. */
   noteIdle(): void {
     this.awaitsScript = false;
     while (this.#laneNumbers.length > 0) this.#deps.lanes.delete(this.#laneNumbers.pop() as number);
   }
 
   /**
-   * Never to be called within the dispatch of a command, whose reply has no place yet.
-   * @param prefix is put before each key.
+   * Sends an invalidation, or holds it until earlier replies are sent.
+   * Must not be called while a command is being dispatched, because that command's reply has no place in the output yet.
+   * @param prefix Prepended to each key.
    */
   invalidate(changed: Invalidation, prefix = ""): void {
     const { client } = this;
@@ -119,7 +129,8 @@ export class Tracker implements TrackingState {
       this.hasSpoken = false;
     }
     const { queue, blocking } = client;
-    // A push keeps its place behind the connection's own replies, except that it passes a blocked command.
+    // An ordinary push already follows the connection's pending replies. Hold the invalidation only where it could overtake one:
+    // if a command is blocked on these keys, or if it goes to a REDIRECT target.
     if (blocking?.isBlocked ? this.#isBlockedOn(keys) : this.target !== undefined && !queue.isEmpty)
       this.#hold(client, keys);
     else this.#send(client, keys);
@@ -133,7 +144,10 @@ export class Tracker implements TrackingState {
     this.noteIdle();
   }
 
-  /** A user hears only of keys that its rules let it read. Without BCAST any access will do, as it does for EXISTS. */
+  /**
+   * Filters the keys by the user's ACL rules, and adds `prefix`. BCAST requires read access.
+   * Without BCAST, any access is enough, as for EXISTS.
+   */
   #shown({ session }: Client, keys: readonly string[], prefix: string): readonly string[] {
     const { user } = session.access;
     const access = this.isBroadcast ? READ : 0;
@@ -151,7 +165,7 @@ export class Tracker implements TrackingState {
     else if (!this.#deps.redirect(this.table, this.target, keys)) this.breakRedirect();
   }
 
-  /** An invalidation has not reached the target. */
+  /** Marks the redirect as broken and notifies the client. Called when an invalidation has not reached the target. */
   breakRedirect(): void {
     this.isRedirectBroken = true;
     if (this.client !== undefined) pushBrokenRedirect(this.client, this.redirectId);
@@ -160,11 +174,11 @@ export class Tracker implements TrackingState {
   #hold(client: Client, keys: Invalidation): void {
     const { queue } = client;
     const sizeBytes = keys === "all" ? KEY_BYTES : keys.reduce((sum, key) => sum + key.length + KEY_BYTES, 0);
-    // Nothing but pushes stands behind a blocked command.
+    // Only pushes can be queued behind a blocked command, so it is enough to wait for that one reply.
     const leftCount = queue.leftCount + (client.blocking?.isBlocked ? 1 : queue.length);
     this.#held.push({ keys, leftCount, sizeBytes, hasPassed: false });
     this.#heldBytes += sizeBytes;
-    // The queue reports a reply just before the connection takes it.
+    // Defer the release, because `onLeft` fires just before the connection adds the reply to its output.
     queue.onLeft ??= () => queueMicrotask(() => this.#release(queue.leftCount));
     if (client.blocking?.isBlocked)
       this.#passTimer ??= this.#deps.clock.after(PASS_BLOCKED_MS, () => this.#pass(client));
@@ -192,7 +206,7 @@ export class Tracker implements TrackingState {
       this.#release(Number.POSITIVE_INFINITY);
       return;
     }
-    // The reply of a read may be on its way after all, so these are sent again behind it.
+    // The blocked read's reply may already be in flight. So send the invalidations now, and again after that reply.
     const { leftCount } = this.#held.at(-1) as Held;
     const due = this.#held.filter(({ hasPassed }) => !hasPassed);
     const isAll = this.#held.some(({ keys }) => keys === "all");

@@ -73,7 +73,7 @@ export class Trackers {
     if (!transaction.isOpen) this.#noteReads(tracker, plan, argv);
     else if (plan.command.isExec) {
       for (const queued of transaction.queued) {
-        // The commands of the connection run behind those over data, too late for this one.
+        // Apply a queued CLIENT CACHING now. EXEC runs session commands after the data commands, which would be too late.
         const word = queued.plan.command.name === "client|caching" ? queued.argv.text(2).toLowerCase() : "";
         if (word === (tracker.isOptIn ? "yes" : "no") && (tracker.isOptIn || tracker.isOptOut))
           tracker.isCachingSaid = true;
@@ -82,7 +82,10 @@ export class Trackers {
     }
   }
 
-  /** The connection may have entered another table, in which the same names are other keys. */
+  /**
+   * Moves tracking to the connection's current table, if that has changed.
+   * The client's whole cache is invalidated, because the same names now mean other keys.
+   */
   followTable(session: ClientSession): void {
     const former = this.#bySession.get(session);
     if (former === undefined || former.table === session.access.table) return;
@@ -97,7 +100,7 @@ export class Trackers {
     void this.#listen(session, tracker, prefixes);
   }
 
-  /** Resolves when the peers know of the prefixes, in whichever tables they are. */
+  /** Registers the tracker and its prefixes, including those for other tables. Resolves once the peers know of them. */
   #listen(session: ClientSession, tracker: Tracker, prefixes: readonly string[]): Promise<unknown> {
     const visits = this.#visitsOf(session, prefixes);
     const announced = this.#add(tracker, prefixes);
@@ -107,7 +110,7 @@ export class Trackers {
     return this.#tracking.announced();
   }
 
-  /** A table that has no room for the prefixes reports all its keys. */
+  /** Registers a listener's prefixes. If they exceed the table's limit, the empty prefix is used instead, which matches all keys. */
   #add(listener: Tracker | Guest, prefixes: readonly string[]): Promise<unknown> {
     return this.#tracking.add(listener, this.#hasRoomFor(listener.table, prefixes) ? prefixes : [""]);
   }
@@ -123,7 +126,8 @@ export class Trackers {
         void this.#add(guest, within);
         return () => {
           this.#tracking.remove(guest);
-          // Changes of that table go unheard from now on. A login ends a visit before its reply has a place.
+          // The client gets no more changes of that table, so invalidate its whole cache.
+          // Defer that, because a login can get here during dispatch, when `invalidate` must not be called.
           queueMicrotask(() => guest.invalidate("all"));
         };
       },
@@ -156,7 +160,7 @@ export class Trackers {
     tracker.setOptions(options);
     tracker.target = target;
     const announced = this.#listen(session, tracker, prefixes);
-    // The reads of its transaction have run before it, also those that were queued behind it.
+    // Inside EXEC, all reads have already run untracked, even those queued after CLIENT TRACKING. So invalidate the whole cache.
     if (session.transaction.isExecuting && isNew) queueMicrotask(() => tracker.invalidate("all"));
     if (target?.peer === undefined) return options.isBroadcast ? announced.then(() => undefined) : undefined;
     return Promise.all([redirects.attach(table.id, target.peer, target.id), announced]).then(([isAttached]) => {
@@ -170,7 +174,7 @@ export class Trackers {
     return prefixes.reduce((sum, prefix) => sum + prefix.length + KEY_BYTES, usedBytes) <= MAX_PREFIX_BYTES;
   }
 
-  /** Undefined where the connection has ended while its command waited. */
+  /** Creates the session's tracker. Returns undefined if the connection closed while its command was waiting. */
   #begin(session: ClientSession, { isBroadcast }: TrackingOptions): Tracker | undefined {
     const client = this.#clients.find(session.id);
     if (client === undefined) return undefined;

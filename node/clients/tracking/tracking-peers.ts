@@ -1,8 +1,10 @@
 /**
- * A leader's half of tracking: which keys and prefixes each peer wants to hear of. It knows nodes, and none of their clients.
- * A peer reports a key ahead of the read on the same link, and hears of its next change ahead of that write's reply.
+ * The leader's side of tracking: the keys and prefixes that each peer tracks. It knows only nodes, not their clients. A peer
+ * registers a key before it sends the read, on the same link. The peer is notified of the key's next change before that write's
+ * reply.
  *
- * Invariant: whatever a peer has reported is kept until the peer is notified that it has changed or is forgotten, or its link ends.
+ * Invariant: a peer's key stays registered until the peer is notified that the key has changed or was dropped, or until the link
+ * closes.
  */
 
 import type { CallOrigin } from "../../calls/call-origin.ts";
@@ -12,7 +14,7 @@ import { KEY_BYTES } from "./invalidation.ts";
 import type { Notices } from "./notices.ts";
 import { PrefixIndex } from "./prefix-index.ts";
 
-/** When there are too many keys, the peer and table that have the most lose this share. */
+/** When the keys exceed the memory limit, the largest (peer, table) entry drops this fraction of its keys. */
 const DROPPED_SHARE = 1 / 64;
 
 export interface PeerTable {
@@ -61,7 +63,7 @@ export class TrackingPeers {
     }
   }
 
-  /** The peer's link has ended, which the peer takes for the loss of all. */
+  /** Drops all registrations of a peer whose link has closed. The peer itself treats a closed link as the loss of all of them. */
   forget(peer: NodeId): void {
     for (const table of [...this.#tables.keys()]) this.#remove(peer, table);
   }
@@ -71,13 +73,14 @@ export class TrackingPeers {
       const isRead = interest.keys.has(name);
       if (!isRead && !interest.prefixes.covers(name)) continue;
       const lane = origin?.peer === interest.peer ? origin.lane : 0;
-      // The writer may have asked for NOLOOP, and then its node goes on tracking the key without reporting again.
+      // Keep the key if the write came from a tracking client of this peer.
+      // With NOLOOP, the peer goes on tracking the key without registering it again.
       if (isRead && lane === 0) this.#delete(interest, name);
       this.#notices.add(interest, { kind: "changed", by: lane }, name);
     }
   }
 
-  /** A script has read keys that the node of its client cannot know of. */
+  /** Registers a key that a script has read, and reports it to the client's node, which cannot know what a script reads. */
   noteScriptRead(table: TableId, name: string, { peer, lane }: { peer: NodeId; lane: number }): void {
     const interest = this.#tables.get(table)?.get(peer);
     if (interest === undefined) return;
@@ -85,7 +88,7 @@ export class TrackingPeers {
     this.#add(interest, [name]);
   }
 
-  /** All keys of the table, or of all tables, may have changed. */
+  /** Notifies the peers that any key of `table` may have changed, and drops their keys. Without `table`, it applies to all tables. */
   noteAll(kind: TrackingKind, table?: TableId): void {
     for (const interest of this.#all()) {
       if (table !== undefined && interest.table !== table) continue;

@@ -1,11 +1,13 @@
 /**
- * Client-side caching in two levels: a node remembers which of its clients have read a key (tracked-table.ts), and the
- * key's leader remembers which nodes have (tracking-peers.ts). This file joins the levels and watches the chain.
+ * Client-side caching, tracked on two levels. A node remembers which of its clients have read a key (tracked-table.ts). The key's
+ * leader remembers which nodes have read it (tracking-peers.ts). This file connects the levels, and detects when invalidations
+ * may have been lost.
  *
  * Invariants
- * 1. A key is noted, and its leader notified, before its read is made. So every change behind the read is heard of.
- * 2. Wherever a change may go unheard, the clients get an invalidation of all keys: a link to a leader ends or has a gap, a slot
- *    has another leader or term, or a leader steps down, loses its lease or undoes a turn.
+ * 1. A key is recorded, and its leader notified, before the key is read. Every change after the read is therefore reported.
+ * 2. Whenever a change may go unreported, the clients get an invalidation of all keys. That happens when the link to a leader
+ *    closes or loses messages, and when a slot gets a new leader or term.
+ *    It also happens when a leader steps down, loses its lease or undoes a turn.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -27,7 +29,7 @@ import { UncommittedChanges } from "./uncommitted-changes.ts";
 
 /** Redis's default of `tracking-table-max-keys`. */
 export const DEFAULT_MAX_KEYS = 1_000_000;
-/** The table that has the most keys loses this share beyond the excess, so that eviction is rare. */
+/** When a limit is exceeded, the largest table evicts the excess plus this fraction of its keys, so that eviction is rare. */
 const EVICTED_SHARE = 1 / 256;
 /** While a leader cannot be reached, listeners of prefixes get an invalidation of all keys at this interval. */
 const UNLINKED_REPEAT_MS = 1000;
@@ -36,14 +38,14 @@ export interface TrackingDeps {
   readonly clock: Clock;
   readonly calls: Calls;
   readonly clients: ClientList;
-  /** What the keys of each of the two levels may take. */
+  /** The memory limit for tracked keys. It applies separately to the keys of local clients and to the keys of peers. */
   readonly limitBytes: number;
 }
 
 export class Tracking implements KeyListener {
   readonly redirects: Redirects;
   readonly trackerDeps: TrackerDeps;
-  /** 0: no limit but that of memory. */
+  /** The value of `tracking-table-max-keys`. With 0, only the memory limit applies. */
   maxKeys = DEFAULT_MAX_KEYS;
   readonly #deps: TrackingDeps;
   readonly #topic: Topic<TrackingMessage>;
@@ -102,7 +104,7 @@ export class Tracking implements KeyListener {
     return this.#tables.get(table.id)?.prefixBytes ?? 0;
   }
 
-  /** Takes a tracker, or more prefixes of one. Resolves when the peers know of them. */
+  /** Registers a tracker, or adds prefixes to a registered one. Resolves once the peers know of them. */
   add(tracker: Listener, prefixes: readonly string[]): Promise<unknown> {
     const { id } = tracker.table;
     const known = this.#tables.get(id);
@@ -132,7 +134,7 @@ export class Tracking implements KeyListener {
     this.#noteUse();
   }
 
-  /** The tracker's client is about to read these keys. */
+  /** Records keys that the tracker's client is about to read, and registers new ones with their leaders. */
   noteReads(tracker: Tracker, keys: readonly Buffer[]): void {
     const { id } = tracker.table;
     const table = this.#tables.get(id) as TrackedTable;
@@ -150,7 +152,7 @@ export class Tracking implements KeyListener {
     this.checkLimits();
   }
 
-  /** A script that runs here has read a key. */
+  /** Tracks a key that a script on this node has read, on behalf of the script's client. */
   noteScriptRead(id: TableId, name: string, origin: CallOrigin): void {
     if (origin.peer !== undefined) this.#peers.noteScriptRead(id, name, origin);
     else this.#addScriptReads(origin as Tracker, [name]);
@@ -257,7 +259,7 @@ export class Tracking implements KeyListener {
     for (const [id, table] of this.#tables) if (table.routes?.leaders(id).includes(node)) this.#lose(table);
   }
 
-  /** Listens to the slots, and watches the routes, exactly while somebody tracks. */
+  /** Listens for key changes and polls the routes while any client or peer uses tracking, and stops when none does. */
   #noteUse(): void {
     const { changes, routes } = this.#deps.calls;
     changes.listener = this.#tables.size > 0 || !this.#peers.isEmpty ? this : undefined;
@@ -277,7 +279,8 @@ export class Tracking implements KeyListener {
       if (table.routes !== routes && !routes?.hasSameLeaders(id, table.routes)) this.#lose(table);
       table.routes = routes;
     }
-    // Without its lease this node may have been replaced, and neither it nor its peers need have heard of that.
+    // Without its lease, this node may have been replaced as leader, unnoticed by itself and its peers.
+    // Changes could then be missed, so invalidate all keys.
     const isLeased = calls.lease.isHeld;
     if (this.#wasLeased && !isLeased) {
       this.#loseLedBy(self);

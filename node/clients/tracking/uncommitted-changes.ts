@@ -1,6 +1,6 @@
 /**
- * Keeps the invalidations of a consistent table until their changes are committed. One that left earlier could overtake the
- * held reply to a read of the old value, which the client would then keep.
+ * Delays the invalidations of a consistent table until their changes are committed. An earlier invalidation could overtake a held
+ * reply that contains the old value, and the client would then keep that value cached.
  */
 
 import type { Calls } from "../../calls/calls.ts";
@@ -25,7 +25,10 @@ export class UncommittedChanges {
     return this.#calls.tables.get(table)?.isConsistent === true;
   }
 
-  /** `notify` is called also if the commit fails, since the next leader may have the change. */
+  /**
+   * Calls `notify` once this turn's changes are committed. It is also called if the commit fails, because the next leader may
+   * still have the change.
+   */
   add(table: TableId, notify: () => void): void {
     const { turn } = this.#calls;
     const known = this.#batches.get(table);
@@ -41,7 +44,8 @@ export class UncommittedChanges {
     turn.join({
       onTurnEnd: (_reply, _error, lapse) => {
         if (this.#batches.get(table) === batch) this.#batches.delete(table);
-        // Behind all replies of the turn, but with the same commit: a writer must not be answered a turn earlier.
+        // Notify after all replies of this turn, but on the same commit.
+        // The writer must not get its reply a turn before the invalidations are sent.
         turn.atEnd(() => (lapse === undefined ? notifyAll() : lapse.gate.holdForTable(table, notifyAll)));
       },
     });

@@ -5,7 +5,7 @@ import type { Caller } from "../../../commands/table/permit.ts";
 /** A login as ACL describes it: the administrator, a table, or a user of a table. */
 export interface UserDescription {
   readonly name: string;
-  /** Any password is taken. */
+  /** Whether any password is accepted. */
   readonly isOpen: boolean;
   /** SHA-256 in hex, as in ACL LIST of Redis. Empty where the connection may not see them. */
   readonly passwordHashes: readonly string[];
@@ -17,21 +17,21 @@ export interface UserDescription {
 
 export type AclContext = "toplevel" | "multi" | "lua";
 
-/** Refusals that differ in nothing but their time, within a minute of each other. */
+/** An entry of ACL LOG. Identical refusals within a minute of each other share one entry. */
 export interface AclLogEntry {
   /** Unique on this node. */
   readonly id: number;
   readonly count: number;
   readonly reason: "auth" | "command" | "key" | "channel";
   readonly context: AclContext;
-  /** The command, key or channel, one character a byte. */
+  /** The denied command, key or channel, decoded as latin1. */
   readonly object: string;
   readonly userName: string;
   /** The line of CLIENT LIST of the connection that was refused last. */
   readonly client: string;
-  /** Since the last one. */
+  /** The time since the entry's latest refusal. */
   readonly ageMs: number;
-  /** The times of the first and the last one, ms since 1970. */
+  /** The times of the entry's first and latest refusal, in ms since 1970. */
   readonly createdMs: number;
   readonly updatedMs: number;
 }
@@ -41,11 +41,14 @@ export interface SessionAcl {
   readonly isRedis74: boolean;
   /** The logins that the connection may see: its own, and those of the tables whose clients it governs. */
   users(): readonly UserDescription[];
-  /** ACL SETUSER: undefined, or the error. `words` may have passwords in clear. The promise does not reject. */
+  /**
+   * Runs ACL SETUSER. Returns undefined on success, or an error text. `words` may contain plaintext passwords.
+   * The promise never rejects.
+   */
   setUser(login: string, words: readonly Buffer[]): string | Promise<string | undefined>;
-  /** ACL DELUSER: how many existed, or the error. The promise does not reject. */
+  /** Runs ACL DELUSER. Returns the number of deleted users, or an error text. The promise never rejects. */
   deleteUsers(logins: readonly string[]): number | string | Promise<number | string>;
-  /** What this node has refused, as far as the connection may see it. The newest first. */
+  /** Returns this node's ACL LOG entries that the connection may see, newest first. */
   listLog(limit: number): readonly AclLogEntry[];
   resetLog(): void;
 }

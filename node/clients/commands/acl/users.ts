@@ -16,10 +16,13 @@ import type { Session } from "../session.ts";
 import type { Execute } from "../session-rows.ts";
 import type { UserDescription } from "./acl-port.ts";
 
-/** The first argument of the command that ACL DRYRUN tries. */
+/** The index in ACL DRYRUN's arguments at which the tested command begins. */
 const TRIED = 3;
 
-/** The rules of a table or the administrator: all, without the commands that only administrators have. */
+/**
+ * Returns the rules shown for a table's own login or for the administrator.
+ * They allow everything, except that admin commands require `mayAdminister`.
+ */
 function ownRules(session: Session, { isOpen, mayAdminister }: UserDescription): UserRules {
   const refused = mayAdminister ? [] : session.commands.list().filter(({ isAdmin }) => isAdmin);
   const root: Selector = {

@@ -1,13 +1,13 @@
 /**
- * The address of a node that a connection is given. A connection on the external port gets external addresses.
- * A node that has none yet is represented by the node that answers, which forwards its commands.
+ * Chooses the node addresses that are announced to a connection. A connection on the external port gets external addresses.
+ * If a node has no external address yet, the answering node announces its own address instead and forwards the commands.
  */
 
 import type { NodeId } from "../../../meta/ids.ts";
 import { type ClientAddress, findExternalAddress } from "../../../meta/topology/external-access.ts";
 import type { Topology, TopologyNode } from "../../../meta/topology/topology.ts";
 
-/** What of a connection decides. */
+/** The properties of a connection that decide which addresses it is given. */
 export interface Addressee {
   readonly isExternal: boolean;
   readonly cluster: { readonly self: NodeId; current(): Topology };
@@ -22,7 +22,7 @@ export function addressFor({ isExternal, cluster }: Addressee, node: TopologyNod
   return (
     findExternalAddress(external, node.name) ??
     findExternalAddress(external, nodes.get(cluster.self)?.name ?? "") ??
-    // Addresses may be given to nodes that have not joined yet.
+    // Fall back to any member's external address. Search `nodes`, because `external` may list nodes that have not joined yet.
     [...nodes.values()].flatMap(({ name }) => findExternalAddress(external, name) ?? [])[0] ??
     internal
   );
@@ -35,7 +35,7 @@ export function redirectionFor(to: Addressee, node: TopologyNode): ClientAddress
     : { host: node.announceHost, port: node.announcePort };
 }
 
-/** The lines of INFO replication, with the connection's addresses in `slaveN`. */
+/** Rewrites the `slaveN` lines of INFO replication to use external addresses, if the connection is external. */
 export function readdressFollowers(to: Addressee, lines: Lines): Lines {
   if (!to.isExternal) return lines;
   const nodes = [...to.cluster.current().nodes.values()];

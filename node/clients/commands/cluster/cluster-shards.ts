@@ -1,14 +1,17 @@
 /**
- * A table as Redis Cluster's clients know one: masters with their ranges of Redis slots, each with its replicas.
- * Here every slot has replicas of its own, so a node may lead some slots and follow in others. Clients take a node for a
- * master or for a replica of one master, and what CLUSTER SLOTS, SHARDS, NODES and REPLICAS say must agree. So a node that
- * leads a slot is a master and nothing else, and one that only follows is a replica of the node that it follows in most slots.
- * A learner has only a part of the data, and a retired node is gone, so neither counts as following.
+ * Describes a table in Redis Cluster's terms: masters, each with its ranges of Redis slots and its replicas.
  *
- * Any node answers DBSIZE, SCAN and KEYS for the whole table, and clients add up what the masters answer. So a table whose
- * slots lead together shows one master, also while its slots change their leader one by one, and no node that holds nothing of it.
+ * Our nodes can lead some slots and follow in others. Clients, however, expect a node to be either a master or a replica of one
+ * master. CLUSTER SLOTS, SHARDS, NODES and REPLICAS must agree, so they all use these rules:
+ * - A node that leads any slot is shown only as a master.
+ * - A node that only follows is shown as a replica of the node that it follows in the most slots.
+ * - Learners, which have only part of the data, and retired nodes do not count as followers.
  *
- * The slots of a Range table have nothing to do with Redis slots. It shows one master with all of these, which forwards.
+ * A `Together` table shows a single master, even while its slots change leader one by one. It omits nodes that hold none of its
+ * data. The reason is that clients add up DBSIZE, SCAN and KEYS over all masters, while each node answers for the whole table.
+ *
+ * The slots of a Range table are unrelated to Redis slots. Such a table shows one master for all Redis slots, and that master
+ * forwards commands.
  */
 
 import type { NodeId } from "../../../meta/ids.ts";
@@ -16,17 +19,17 @@ import { REDIS_SLOT_COUNT, redisSlotRange } from "../../../meta/slot.ts";
 import type { SlotAssignment, Topology, TopologyNode } from "../../../meta/topology/topology.ts";
 import type { Session } from "../session.ts";
 
-/** Redis's node names have 40 hex digits, ours 32: padded, as clients check the length. */
+/** Pads a node id from 32 to Redis's 40 hex digits, because clients check the length. */
 export function nodeName(id: NodeId): string {
   return id.padEnd(40, "0");
 }
 
-/** A master with what it leads; without ranges where it holds nothing of the table. */
+/** A master with its replicas and Redis slots. `ranges` is empty for a node that holds none of the table's data. */
 export interface ClusterShard {
   readonly master: TopologyNode;
-  /** By id. */
+  /** Sorted by node id. */
   readonly replicas: readonly TopologyNode[];
-  /** In order; neighbours are one. */
+  /** Sorted, with adjacent ranges merged. */
   readonly ranges: readonly SlotRange[];
 }
 
@@ -40,7 +43,10 @@ export interface SlotMembers {
   readonly followers: readonly TopologyNode[];
 }
 
-/** The shards of the connection's table, by their first slots. In a spread table the nodes that hold nothing come last. */
+/**
+ * Returns the shards of the connection's table, ordered by first slot.
+ * In a `Spread` table, nodes without any of its data come last.
+ */
 export function shardsOf(session: Session): readonly ClusterShard[] {
   const topology = session.cluster.current();
   const table = topology.tables.get(session.access.table.id);
@@ -49,7 +55,7 @@ export function shardsOf(session: Session): readonly ClusterShard[] {
   if (table?.leaders !== "Together") return shards;
   const led = shards.filter(({ ranges }) => ranges.length > 0);
   const master = masterOfTogether(session);
-  // MOVED names the true leader of a slot, and clients must know that node.
+  // With `Redirect` routing, show every leader: MOVED names a slot's real leader, and clients must know that node.
   if (master === undefined || (table.clientRouting === "Redirect" && led.length > 1)) return led;
   const ranges = new Map<TopologyNode, SlotRange[]>();
   for (const range of led.flatMap((one) => one.ranges).sort((a, b) => a.first - b.first))
@@ -59,8 +65,9 @@ export function shardsOf(session: Session): readonly ClusterShard[] {
 }
 
 /**
- * One shard, or none while no range has a leader. Nodes that see the same leaders name the same master, and it changes only
- * with the leader of one slot. A client whose master has died learns the next one from the replicas.
+ * Returns the single shard of a Range table, or no shard while no range has a leader. Nodes that see the same leaders choose the
+ * same master, and the choice follows the leader of one slot. The replicas are listed so that a client can ask them for the new
+ * master if its master dies.
  */
 function shardsOfRanges(session: Session): readonly ClusterShard[] {
   const { cluster } = session;
@@ -72,7 +79,7 @@ function shardsOfRanges(session: Session): readonly ClusterShard[] {
   return [{ master, replicas, ranges: [{ first: 0, last: REDIS_SLOT_COUNT - 1 }] }];
 }
 
-/** By id, the nodes that lead or follow in every slot of the connection's table, or in some. */
+/** Returns the nodes that lead or follow in `every` slot, or in `some` slot, of the connection's table. Sorted by id. */
 function findHolders(session: Session, among: "every" | "some"): TopologyNode[] {
   const members = membersBySlot(session);
   return [...session.cluster.current().nodes.values()]
@@ -86,7 +93,7 @@ export function membersBySlot(session: Session): readonly SlotMembers[] {
   return (topology.assignments.get(session.access.table.id) ?? []).map((slot) => membersOf(topology, slot));
 }
 
-/** The node that leads most slots of the connection's table, if those are to lead together. */
+/** Returns the node that leads the most slots of the connection's table. Returns undefined unless the table is `Together`. */
 export function masterOfTogether(session: Session): TopologyNode | undefined {
   const topology = session.cluster.current();
   const { id } = session.access.table;

@@ -1,10 +1,12 @@
 /**
- * CLUSTER and its kin, for clients that know Redis Cluster: the truth about the connection's table, seen from the
- * topology. A slot of the table is one contiguous range of Redis slots, so every range here is contiguous and all
- * 16,384 Redis slots are covered. A Range table shows one master that has them all (cluster-shards.ts).
- * Nothing changes the cluster here: that is the manager's.
- * A Standalone table refuses all of it, as a Redis without cluster support does. PKCLUSTER still describes such a table to our tools.
- * Source: redis.io/docs/latest/commands, group cluster; the line format of CLUSTER NODES is described there.
+ * CLUSTER and related commands, for Redis Cluster clients. They describe the connection's table from the topology.
+ * - Each slot of the table is one contiguous range of Redis slots, and together they cover all 16,384.
+ *   A Range table shows one master for all Redis slots (cluster-shards.ts).
+ * - Subcommands that would change the cluster are refused. Only the manager changes it.
+ * - A Standalone table refuses these commands, like a Redis without cluster support.
+ *   Our tools use PKCLUSTER, which still works there.
+ *
+ * Source: redis.io/docs/latest/commands, group cluster, which also describes the line format of CLUSTER NODES.
  */
 
 import { createHash } from "node:crypto";
@@ -53,7 +55,10 @@ function slots(session: Session, _argv: Argv, reply: ReplyWriter): void {
   }
 }
 
-/** PKCLUSTER RANGES: in key order, each range's first key, its slot, and its true leader and followers if it has a leader. */
+/**
+ * PKCLUSTER RANGES lists the ranges in key order, each with its first key and slot.
+ * If the slot has a leader, the real leader and the followers are appended.
+ */
 function keyRanges(session: Session, _argv: Argv, reply: ReplyWriter): void {
   const all = session.access.table.ranges?.all ?? [];
   const members = all.length > 0 ? membersBySlot(session) : [];
@@ -130,7 +135,8 @@ function linesOf(session: Session): ReadonlyMap<TopologyNode, string> {
   };
   const all = shardsOf(session);
   for (const shard of all) for (const node of [shard.master, ...shard.replicas]) add(node, shard);
-  // Clients want a line for the node that they ask. One that no shard has passes all commands on, as a replica without data.
+  // Clients expect a line for the node that they ask. If this node is in no shard, it forwards all commands, so show it as a
+  // replica.
   const self = members.get(session.cluster.self);
   if (self !== undefined && self.state !== "retired" && !lines.has(self)) {
     add(self, all[0] ?? { master: self, replicas: [], ranges: [] });
@@ -144,7 +150,7 @@ function nodes(session: Session, _argv: Argv, reply: ReplyWriter): void {
   reply.verbatim("txt", `${shown.join("\n")}\n`);
 }
 
-/** The shard that the node of argument 2 belongs to, or undefined with the error written. */
+/** Returns the shard of the node that argument 2 names. For an unknown node, writes an error reply and returns undefined. */
 function readShard(session: Session, argv: Argv, reply: ReplyWriter): ClusterShard | undefined {
   const name = argv.text(2).toLowerCase();
   const isNamed = ({ id }: TopologyNode) => nodeName(id) === name;
@@ -195,7 +201,7 @@ function info(session: Session, _argv: Argv, reply: ReplyWriter): void {
   reply.verbatim("txt", text.join(""));
 }
 
-/** COUNTKEYSINSLOT slot: of the keys that this node leads. */
+/** CLUSTER COUNTKEYSINSLOT slot. Counts only keys that this node leads. */
 function countKeysInSlot(session: Session, argv: Argv, reply: ReplyWriter): void | Promise<LaterReply> {
   const slot = readWhole(argv, 2);
   if (slot === undefined || slot < 0 || slot >= REDIS_SLOT_COUNT) {
@@ -421,7 +427,7 @@ const ownSubcommands = defineSessionCommands("cluster", [
   },
 ]);
 
-/** A subcommand that would change the cluster. */
+/** Returns the row of a subcommand that is refused because it would change the cluster. */
 function refusedRow(name: string, arity: number, traits: SessionRow["traits"] = ["inScriptsWithTable"]): SessionRow {
   const docs = "3.0.0 | O(N) for N slots | Refused: the manager does this.";
   return {

@@ -1,7 +1,7 @@
 /**
- * The role that INFO, ROLE and HELLO report to a connection. Plain clients refuse a server that calls itself a replica, and any
- * node takes their writes. So a node is a replica only to a connection that has asked for one with READONLY, in a table whose
- * slots lead together on another node. A Standalone table is a master on every node.
+ * The role that INFO, ROLE and HELLO report. A node normally reports `master`, because any node accepts writes and non-cluster
+ * clients refuse a replica. It reports a replica only if the connection has sent READONLY and another node leads the connection's
+ * `Together` table. A Standalone table reports `master` on every node.
  */
 
 import type { TopologyNode } from "../../../meta/topology/topology.ts";
@@ -10,14 +10,14 @@ import type { Session } from "../session.ts";
 import { addressFor } from "./announced-addresses.ts";
 import { masterOfTogether } from "./cluster-shards.ts";
 
-/** The master that this node is a replica of for the connection; undefined where it is a master. */
+/** Returns the master to report if this node appears to the connection as a replica. Otherwise returns undefined. */
 export function masterFollowed(session: Session): TopologyNode | undefined {
   if (!session.isReadOnly || session.access.table.isStandalone) return undefined;
   const master = masterOfTogether(session);
   return master?.id === session.cluster.self ? undefined : master;
 }
 
-/** The lines of INFO replication that a replica has, or has otherwise than a master. */
+/** Returns the lines to add or override in INFO replication if this node appears to the connection as a replica. */
 export function replicaLines(session: Session): Readonly<Record<string, string | number>> {
   const master = masterFollowed(session);
   if (master === undefined) return {};
@@ -38,7 +38,7 @@ export function replicaLines(session: Session): Readonly<Record<string, string |
   };
 }
 
-/** Writes the reply of ROLE for a replica. False, with nothing written, for a master. */
+/** Writes the ROLE reply of a replica. If this node appears as a master, writes nothing and returns false. */
 export function replyReplicaRole(session: Session, reply: ReplyWriter): boolean {
   const master = masterFollowed(session);
   if (master === undefined) return false;

@@ -5,16 +5,16 @@ import type { TopologyNode } from "../../../meta/topology/topology.ts";
 /** A node as this node sees it. */
 export interface Instance {
   readonly node: TopologyNode;
-  /** This node has no link to it, or it is stopping or being replaced. */
+  /** Whether `node` has no link to the local node, is stopping, or is being replaced. */
   readonly isDown: boolean;
 }
 
 export interface Master extends Instance {
   /** The table's name. */
   readonly name: string;
-  /** The term of the slot that the master was chosen by. */
+  /** The term of the slot whose leader is reported as the master. */
   readonly term: number;
-  /** The other nodes that hold that slot. */
+  /** The other replicas of the slot whose leader is reported as the master. */
   readonly replicas: readonly Instance[];
 }
 
@@ -23,7 +23,10 @@ export interface SentinelView {
   readonly isAvailable: boolean;
   /** The masters of the Standalone tables that the connection could enter, by name. */
   masters(): readonly Master[];
-  /** Undefined alike for a table that does not exist, is not Standalone, or is closed to the connection. */
+  /**
+   * Returns the named table's master. Returns undefined if the table does not exist, is not Standalone, or is closed to the
+   * connection.
+   */
   find(name: string): Master | undefined;
   /** All nodes but this one. */
   otherSentinels(): readonly Instance[];

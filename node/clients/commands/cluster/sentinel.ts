@@ -17,7 +17,7 @@ import type { Instance, Master } from "./sentinel-port.ts";
 
 const NO_MASTER = "ERR No such master with that name";
 const REFUSED = "ERR SENTINEL commands cannot change this cluster: edit its manifest instead";
-/** Reported where the cluster has no failover. */
+/** The value of `down-after-milliseconds` in a cluster without failover. */
 const DEFAULT_DOWN_AFTER_MS = 30_000;
 const FAILOVER_TIMEOUT_MS = 180_000;
 
@@ -38,7 +38,7 @@ function replyList(reply: ReplyWriter, list: readonly Fields[]): void {
   for (const fields of list) replyFields(reply, fields);
 }
 
-/** The fields that all roles have. Clients parse the times, which are not measured here and read 0. */
+/** Returns the fields that all roles share. The times are not measured, but clients parse them, so they are reported as 0. */
 function describeInstance(session: Session, { node, isDown }: Instance, role: Role): Fields {
   const { host, port } = addressFor(session, node);
   return {
@@ -134,7 +134,10 @@ const checkQuorum = aboutMaster((session, _master, reply) => {
   } else reply.error(`NOQUORUM ${usableCount} usable Sentinels. This node reaches no majority of the nodes`);
 });
 
-/** A connection without a Standalone table gets the reply of a Redis that is no Sentinel. */
+/**
+ * Wraps a subcommand so that it replies "unknown command", as a plain Redis does, if the connection can enter no Standalone
+ * table.
+ */
 function ifAvailable(execute: Execute): Execute {
   return (session, argv, reply) =>
     session.node.sentinel.isAvailable
@@ -145,8 +148,9 @@ function ifAvailable(execute: Execute): Execute {
 type Subcommand = readonly [name: string, arity: number, execute: Execute, summary: string];
 
 /**
- * They are in the category `admin`, as in Redis. StackExchange.Redis takes a server for a Sentinel if SENTINEL MASTERS succeeds,
- * until INFO says otherwise. So a user that `-@dangerous` denies INFO must be denied this, too.
+ * Defines SENTINEL subcommands in the ACL category `admin`, as in Redis. A user that loses INFO through `-@dangerous` must lose
+ * SENTINEL too. Otherwise StackExchange.Redis would mistake the node for a Sentinel, which it does when SENTINEL MASTERS succeeds
+ * and INFO does not correct it.
  */
 function define(subcommands: readonly Subcommand[]): SessionCommands {
   return defineSessionCommands(

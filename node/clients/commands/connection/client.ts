@@ -1,5 +1,5 @@
 /**
- * CLIENT and its subcommands, but for those of tracking.ts. Whom a connection sees is decided in client-list.ts.
+ * CLIENT and its subcommands, except those in tracking.ts. client-list.ts decides which clients a connection sees.
  * Source: redis.io/docs/latest/commands/client.
  */
 
@@ -14,7 +14,7 @@ import { trackingCommands } from "./tracking.ts";
 
 const CLIENT_TYPES = ["normal", "master", "replica", "slave", "pubsub"];
 
-/** CLIENT LIST [TYPE type] [ID id …], or the error. */
+/** Parses CLIENT LIST [TYPE type] [ID id …]. Returns the filter or an error text. */
 function readListFilter(argv: Argv): ClientFilter | string {
   if (argv.count === 2) return {};
   const word = argv.text(2).toLowerCase();
@@ -39,7 +39,7 @@ function list(session: Session, argv: Argv, reply: ReplyWriter): void {
   else reply.verbatim("txt", session.clients.list(filter));
 }
 
-/** The new form of CLIENT KILL: pairs of filter and value, or the error. */
+/** Parses CLIENT KILL <filter> <value> …. Returns the filter or an error text. */
 function readKillFilter(session: Session, argv: Argv): ClientFilter | string {
   let filter: ClientFilter = { isSelfSkipped: true };
   for (let i = 2; i + 1 < argv.count; i += 2) {

@@ -23,13 +23,13 @@ function ping(session: Session, argv: Argv, reply: ReplyWriter): void {
   else reply.simple("PONG");
 }
 
-/** What AUTH or HELLO gives of a login. */
+/** The credentials in an AUTH or HELLO command. */
 export interface Login {
   readonly user: string | undefined;
   readonly password: Buffer;
 }
 
-/** The login of a command line; undefined where it has none, or makes no sense. */
+/** Returns the credentials in a command, or undefined if it has none or is malformed. */
 export function readLogin(argv: Argv): Login | undefined {
   const name = argv.text(0).toLowerCase();
   if (name === "auth") return argv.count === 2 || argv.count === 3 ? readAuth(argv) : undefined;
@@ -61,10 +61,10 @@ interface HelloOptions {
   name: string | undefined;
 }
 
-/** What the check of a name needs to know of its connection. */
+/** The part of SessionAccess that `refuseClientName` needs. */
 type NameScope = Pick<SessionAccess, "hasSeveralTables">;
 
-/** HELLO's arguments, or the error. */
+/** Parses HELLO's arguments. Returns the options or an error text. */
 function readHello(argv: Argv, { protocol, access }: { protocol: Protocol; access: NameScope }): HelloOptions | string {
   const options: HelloOptions = { protocol, user: undefined, password: undefined, name: undefined };
   if (argv.count === 1) return options;
@@ -133,10 +133,16 @@ function hello(session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.bulkText(zone);
 }
 
-/** In a cluster with several tables. Names do not count as client memory, so one table could fill the node's memory with them. */
+/**
+ * The limit on a client name in a cluster with several tables. Names do not count as client memory, so without a limit one table
+ * could fill the node's memory with them.
+ */
 export const MAX_CLIENT_NAME_BYTES = 4096;
 
-/** The error for a name of a client or its library, unless it is printable ASCII without blanks. @param what begins the sentence. */
+/**
+ * Validates the name of a client or library. Returns an error text if it is too long, or is not printable ASCII without spaces.
+ * @param what The subject of the error's sentence.
+ */
 export function refuseClientName(name: string, scope: NameScope, what = "Client names"): string | undefined {
   if (!/^[!-~]*$/.test(name)) return `ERR ${what} cannot contain spaces, newlines or special characters.`;
   return scope.hasSeveralTables && name.length > MAX_CLIENT_NAME_BYTES

@@ -8,17 +8,17 @@ import type { SubscriptionKind } from "../../../wire/bus/pubsub.ts";
 export interface SessionPubSub {
   /** Writes the whole reply. */
   subscribe(kind: SubscriptionKind, names: readonly Buffer[], reply: ReplyWriter): void | Promise<LaterReply>;
-  /** Writes the whole reply. No names: all of that kind. */
+  /** Unsubscribes and writes the whole reply. Empty `names` means all subscriptions of that kind. */
   unsubscribe(kind: SubscriptionKind, names: readonly Buffer[], reply: ReplyWriter): void | Promise<LaterReply>;
-  /** The number of listeners, or the error. */
+  /** Publishes a message. Returns the number of subscribers, or an error text. */
   publish(publication: Publication): number | string | Promise<number | string>;
   /** The classes of `notify-keyspace-events` (meta/event-classes.ts). */
   readonly eventClasses: number;
-  /** Resolves when they are in force at every living node: with undefined, or the error. */
+  /** Sets `notify-keyspace-events`. Resolves to undefined once every live node has applied it, or to an error text. */
   setEventClasses(classes: number): Promise<string | undefined>;
   countListeners(kind: SubscriptionKind, name: Buffer): number;
-  /** How many names have a listener. */
+  /** Returns the number of channels or patterns that have a subscriber. */
   countNames(kind: SubscriptionKind): number;
-  /** The names that have a listener and match, one character a byte; or the error. */
+  /** Returns the subscribed names that match `pattern`, as latin1 strings, or an error text. */
   listNames(kind: SubscriptionKind, pattern: Buffer | undefined): Promise<readonly string[] | string>;
 }

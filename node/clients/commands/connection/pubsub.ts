@@ -132,7 +132,7 @@ const help = answerHelp(
   }),
 );
 
-/** Cluster clients choose a node for a shard channel as they do for a key. Any node serves any of them. */
+/** Shard channels are declared as keys, because cluster clients route them like keys. Any node serves any channel. */
 export const pubsubCommands = [
   ...subcommands,
   ...defineSessionCommands(

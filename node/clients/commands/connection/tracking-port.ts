@@ -1,4 +1,4 @@
-/** The parts of the port Session by which a connection follows what others do: CLIENT TRACKING and MONITOR. */
+/** The parts of the port Session for CLIENT TRACKING and MONITOR. */
 
 import type { NodeId } from "../../../meta/ids.ts";
 
@@ -7,26 +7,29 @@ export interface TrackingOptions {
   readonly isOptIn: boolean;
   readonly isOptOut: boolean;
   readonly isNoLoop: boolean;
-  /** One character a byte. */
+  /** The key prefixes of BCAST mode, as latin1 strings. */
   readonly prefixes: readonly string[];
 }
 
 export interface TrackingState extends TrackingOptions {
-  /** 0 where invalidations go to the connection itself. */
+  /** The id of the client that receives the invalidations, or 0 for the connection itself. */
   readonly redirectId: number;
   readonly isRedirectBroken: boolean;
-  /** CLIENT CACHING was said for the next command. */
+  /** Whether the client has sent CLIENT CACHING, which applies to its next command. */
   isCachingSaid: boolean;
 }
 
 /** A connection that invalidations are redirected to. */
 export interface RedirectTarget {
   readonly id: number;
-  /** Undefined for this node. */
+  /** The node that the target is connected to, or undefined for this node. */
   readonly peer: NodeId | undefined;
 }
 
-/** Undefined or the error. It is a promise where other nodes have to know before the reply. */
+/**
+ * The result of turning on tracking or MONITOR: undefined on success, or an error text.
+ * It is a promise if the reply must wait until other nodes know of the change.
+ */
 export type Switched = string | undefined | Promise<string | undefined>;
 
 export const NO_TARGET = "ERR The client ID you want redirect to does not exist";
@@ -43,7 +46,7 @@ export interface SessionTracking {
 
 export interface SessionMonitor {
   readonly isOn: boolean;
-  /** Its lines follow the reply. */
+  /** Turns MONITOR on. The first monitor line comes after the command's reply. */
   begin(): Switched;
   end(): void;
 }

@@ -1,6 +1,6 @@
 /**
- * The commands by which a connection follows what others do: MONITOR, and CLIENT TRACKING, CACHING, GETREDIR and
- * TRACKINGINFO for client-side caching. Syntax and error texts are those of Redis 7.0.
+ * MONITOR, and the commands for client-side caching: CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO.
+ * Syntax and error texts are those of Redis 7.0.
  */
 
 import type { Argv } from "../../../base/argv.ts";
@@ -16,13 +16,16 @@ import {
   type TrackingState,
 } from "./tracking-port.ts";
 
-/** The limit for one connection. Each is compared with each other one. */
+/** The limit on BCAST prefixes per connection. The overlap check compares every pair of prefixes. */
 const MAX_PREFIXES = 1024;
 
 const AFTER_DISABLING = "before disabling tracking for this client, and then re-enabling it with a different mode.";
 const NO_OVERLAP = "Prefixes for a single client must not overlap.";
 
-/** The options as far as they could be read. The client to redirect to is looked for before a later error counts. */
+/**
+ * The arguments of CLIENT TRACKING, parsed up to the first error. If the REDIRECT target does not exist, that is reported instead
+ * of `error`.
+ */
 interface Request {
   readonly options: TrackingOptions;
   readonly redirectId: number | undefined;
@@ -60,7 +63,7 @@ function isInt64(text: string): boolean {
   return /^(0|-?[1-9]\d{0,18})$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text);
 }
 
-/** Why tracking cannot be turned on with these options. */
+/** Returns an error text if tracking cannot be turned on with these options. `before` holds the options in force. */
 function refusalOf(options: TrackingOptions, before: TrackingOptions | undefined): string | undefined {
   const { isBroadcast, isOptIn, isOptOut, prefixes } = options;
   if (!isBroadcast && prefixes.length > 0) return "ERR PREFIX option requires BCAST mode to be enabled";
@@ -109,7 +112,7 @@ function answer(reply: ReplyWriter, outcome: Switched): ReturnType<Execute> {
   else reply.error(outcome);
 }
 
-/** As in Redis, a connection that monitors already gets no reply. */
+/** MONITOR. As in Redis, a repeated MONITOR gets no reply. */
 function monitor(session: Session, _argv: Argv, reply: ReplyWriter): ReturnType<Execute> {
   if (session.transaction.isExecuting) reply.error("ERR MONITOR isn't allowed for DENY BLOCKING client");
   else if (!session.monitor.isOn) return answer(reply, session.monitor.begin());
@@ -124,7 +127,8 @@ function caching(session: Session, argv: Argv, reply: ReplyWriter): void {
     );
   } else if (word !== "yes" && word !== "no") reply.error(ERRORS.syntax);
   else if (word === "yes" ? state.isOptIn : state.isOptOut) {
-    // In a transaction it has counted for the reads behind it already, and must not be left over for the next command.
+    // Inside EXEC, CLIENT CACHING has already been applied to the reads queued after it.
+    // It must not also affect the command after EXEC.
     state.isCachingSaid = !session.transaction.isExecuting;
     reply.ok();
   } else {

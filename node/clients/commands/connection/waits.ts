@@ -9,7 +9,7 @@ import type { ReplyWriter } from "../../../resp/reply.ts";
 import type { Session, SyncCounts } from "../session.ts";
 import { ANY_TIME, defineSessionCommands, type Execute } from "../session-rows.ts";
 
-/** An older leader would not understand a forwarded WAITAOF. */
+/** The feature level that WAITAOF requires. An older leader would not understand a forwarded WAITAOF. */
 const WAITAOF_LEVEL = 3;
 const NOBODY: SyncCounts = { leaders: 0, followers: 0 };
 
@@ -22,14 +22,14 @@ function readTimeout(text: string, notInteger: string): number | string {
   return Number(text) < 0 ? ERRORS.timeoutNegative : Number(text);
 }
 
-/** WAIT numreplicas timeout, or the error. */
+/** Parses `WAIT numreplicas timeout`. Returns an error text for invalid arguments. */
 function readWait(argv: Argv): Wait | string {
   if (!/^-?\d{1,9}$/.test(argv.text(1))) return ERRORS.notInteger;
   const timeoutMs = readTimeout(argv.text(2), ERRORS.notInteger);
   return typeof timeoutMs === "string" ? timeoutMs : { leaders: 0, followers: Number(argv.text(1)), timeoutMs };
 }
 
-/** WAITAOF numlocal numreplicas timeout, or the error. */
+/** Parses `WAITAOF numlocal numreplicas timeout`. Returns an error text for invalid arguments. */
 function readWaitAof(argv: Argv): Wait | string {
   const [local, replicas] = [argv.text(1), argv.text(2)];
   if (!/^(0|-?[1-9]\d{0,17})$/.test(local)) return ERRORS.notInteger;
@@ -59,7 +59,7 @@ function replyCounts(reply: ReplyWriter, { leaders, followers }: SyncCounts): vo
   reply.integer(followers);
 }
 
-/** WAIT or WAITAOF in a script. Its writes are logged only when it ends, so nobody has them yet. */
+/** Answers WAIT or WAITAOF inside a script with counts of 0, because a script's writes are logged only when it ends. */
 export function answerWaitInScript(argv: Argv, reply: ReplyWriter): void {
   const isAof = argv.count === 4;
   const wanted = isAof ? readWaitAof(argv) : readWait(argv);

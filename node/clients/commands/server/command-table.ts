@@ -16,7 +16,7 @@ import type { Session } from "../session.ts";
 import { ANY_TIME, defineSessionCommands } from "../session-rows.ts";
 import { replyKeyGroup } from "./key-specs.ts";
 
-/** Our flags that clients know by another name; those without an entry have the same, undefined is not shown. */
+/** Maps our flags to the names that COMMAND shows. A flag mapped to undefined is hidden. Flags without an entry keep their name. */
 const SHOWN_FLAGS: Readonly<Record<string, string | undefined>> = {
   noauth: "no_auth",
   nomulti: "no_multi",
@@ -24,12 +24,12 @@ const SHOWN_FLAGS: Readonly<Record<string, string | undefined>> = {
   allowBusy: "allow_busy",
 };
 
-/** The names that COMMAND shows: containers in place of their subcommands. */
+/** Returns the sorted top-level command names. A subcommand such as `client|list` is represented by `client`. */
 function topNames(session: Session): string[] {
   return [...new Set(session.commands.list().map(({ name }) => name.split("|")[0] as string))].sort();
 }
 
-/** The subcommands of each catalog by container, so that a request with many names does not search all commands for each. */
+/** Caches each catalog's subcommands by container name, so that a lookup does not scan all commands. */
 const containers = new WeakMap<Session["commands"], Map<string, Command<Session>[]>>();
 
 function subcommandsOf({ commands }: Session, name: string): readonly Command<Session>[] {
@@ -50,12 +50,15 @@ function flagsOf(command: Command<Session>): string[] {
   return flags;
 }
 
-/** As COMMAND shows them. */
+/** Returns the command's ACL categories with the `@` prefix that COMMAND shows. */
 function shownCategories(command: Command<Session>): string[] {
   return command.categories.map((category) => `@${category}`);
 }
 
-/** The first and last key and the step; of keys that have to be searched for those at a fixed place. */
+/**
+ * Returns the first key position, the last key position and the step, for COMMAND INFO.
+ * For a command with movable keys, these cover only the keys at fixed positions.
+ */
 function range({ keys }: Command<Session>): readonly [number, number, number] {
   if (keys.kind === "range") return [keys.first, keys.last, keys.step];
   const [group] = keys.groups;
@@ -157,7 +160,7 @@ function commandOf(session: Session, argv: Argv): Command<Session> | undefined {
   return session.commands.named(container) ?? session.commands.named(name);
 }
 
-/** The positions of the keys of a whole command line, or why it has none. */
+/** Returns the positions of a command's keys in `argv`, or an error text. */
 function keysOf(command: Command<Session> | undefined, argv: Argv): readonly number[] | string {
   if (command === undefined) return "ERR Invalid command specified";
   const { arity, keys } = command;

@@ -1,4 +1,4 @@
-/** Pika's COMPACT. All tables, databases and types share the node's files, so its arguments are checked and select nothing. */
+/** Pika's COMPACT. Its arguments are validated but ignored, because all tables, databases and types share the node's files. */
 
 import type { Argv } from "../../../base/argv.ts";
 import { DATABASE_COUNT } from "../../../meta/tables/databases.ts";

@@ -1,6 +1,6 @@
 /**
- * DEBUG: the few subcommands that clients' own tests and Redis's suite need. Those that in Redis write the data set
- * out and read it again answer OK: data are on disk before they are answered for. Nothing here touches data.
+ * The few DEBUG subcommands that the test suites of Redis and its clients need. None of them touches data.
+ * RELOAD and LOADAOF just answer OK, because acknowledged writes are already on disk.
  */
 
 import type { Argv } from "../../../base/argv.ts";

@@ -1,6 +1,7 @@
 /**
- * What clients ask any Redis for out of habit: saving and replication. It is answered truly, or refused with a
- * reason. Source: redis.io/docs/latest/commands, group server.
+ * The persistence and replication commands that clients routinely send to any Redis.
+ * Each either gives a truthful answer or is refused with a reason.
+ * Source: redis.io/docs/latest/commands, group server.
  */
 
 import type { Argv } from "../../../base/argv.ts";
@@ -11,7 +12,7 @@ import { replyReplicaRole } from "../cluster/role.ts";
 import type { Session } from "../session.ts";
 import { ANY_TIME, defineSessionCommands, type Execute } from "../session-rows.ts";
 
-/** What INFO replication reports, as ROLE has it. */
+/** ROLE. The reply is derived from the lines of INFO replication. */
 function role(session: Session, _argv: Argv, reply: ReplyWriter): void {
   if (replyReplicaRole(session, reply)) return;
   const lines = Object.entries(session.node.infoLines("replication"));
@@ -27,7 +28,7 @@ function role(session: Session, _argv: Argv, reply: ReplyWriter): void {
   for (const fields of followers) replyTexts(reply, fields);
 }
 
-/** Some clients take the words "cluster mode" in an error for the sign of a cluster. */
+/** REPLICAOF. A Standalone table's error avoids the words "cluster mode", because some clients use them to detect a cluster. */
 function replicaOf(session: Session, argv: Argv, reply: ReplyWriter): void {
   if (!session.access.table.isStandalone) reply.error("ERR REPLICAOF not allowed in cluster mode.");
   else if (readNames(argv, 1).join(" ") === "no one") reply.ok();

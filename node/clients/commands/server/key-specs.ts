@@ -14,7 +14,7 @@ export function replyKeyGroup(reply: ReplyWriter, { access, first, last, step, s
   }
   if (typeof search === "string") replyPart(reply, ["begin_search", "index"], { index: first });
   else replyPart(reply, ["begin_search", "keyword"], { keyword: search.keyword, startfrom: first });
-  // Where the arguments behind a keyword reach to the end, only the first half are keys.
+  // If the range after a keyword runs to the last argument, as in XREAD STREAMS, only its first half are keys.
   const limit = typeof search === "object" && last < 0 ? 2 : 0;
   if (search === "count") replyPart(reply, ["find_keys", "keynum"], { keynumidx: 0, firstkey: 1, keystep: step });
   else replyPart(reply, ["find_keys", "range"], { lastkey: last, keystep: step, limit });

@@ -1,7 +1,7 @@
 /**
- * LATENCY. How long calls took is always counted (HISTOGRAM, as in INFO latencystats). Single events are kept from
- * `latency-monitor-threshold` on (latency-events.ts).
- * Source: redis.io/docs/latest/commands/latency-histogram and its neighbours.
+ * LATENCY. The histograms of command durations are always collected, and INFO latencystats uses them too.
+ * Single events are recorded only if they reach `latency-monitor-threshold` (latency-events.ts).
+ * Source: redis.io/docs/latest/commands/latency-histogram and the related pages.
  */
 
 import type { Argv } from "../../../base/argv.ts";
@@ -63,7 +63,7 @@ function reset({ latencyEvents }: Session, argv: Argv, reply: ReplyWriter): void
   reply.integer(events.filter((event) => latencyEvents.reset(event)).length);
 }
 
-/** One column a sample, with its age written downwards below it. */
+/** LATENCY GRAPH. Draws one column per sample, with the sample's age written vertically below it. */
 function graph(session: Session, argv: Argv, reply: ReplyWriter): void {
   const event = argv.text(2);
   const series = session.latencyEvents.list().get(event);

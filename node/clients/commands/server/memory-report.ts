@@ -1,6 +1,6 @@
 /**
- * What MEMORY reports about the node: the figures of INFO memory by the names that MEMORY STATS has for them. V8 stands for Redis's
- * allocator. MEMORY USAGE is in memory.ts.
+ * The MEMORY subcommands that describe the node. MEMORY STATS reports the figures of INFO memory under its own names.
+ * The allocator figures describe V8. MEMORY USAGE is in memory.ts.
  * Source: redis.io/docs/latest/commands/memory-stats.
  */
 
@@ -13,13 +13,13 @@ import { ANY_TIME, answerOk, defineSessionCommands } from "../session-rows.ts";
 
 type Figure = readonly [name: string, value: number, kind: "whole" | "fraction"];
 
-/** With how many keys the connection's table has. */
+/** Returns the fields of MEMORY STATS that follow `db.0`. `keyCount` is the number of keys in the connection's table. */
 function figuresOf(session: Session, keyCount: number): readonly Figure[] {
   const lines = session.node.infoLines("memory");
   const of = (name: string) => Number.parseFloat(String(lines[name] ?? 0));
   const whole = (name: string, field: string): Figure => [name, of(field), "whole"];
   const fraction = (name: string, field: string): Figure => [name, of(field), "fraction"];
-  // These measure parts of Redis that have no counterpart here.
+  // The extra fields of Redis 7.4 are always 0, because they measure structures that do not exist here.
   const since74 = (names: readonly string[]) =>
     session.access.table.isRedis74 ? names.map((name): Figure => [name, 0, "whole"]) : [];
   const dataBytes = of("used_memory_dataset");
@@ -46,7 +46,7 @@ function figuresOf(session: Session, keyCount: number): readonly Figure[] {
   ];
 }
 
-/** What comes before the figures of data, in Redis's order. */
+/** The first fields of MEMORY STATS, in Redis's order, each mapped to its field in INFO memory. */
 const PARTS: Readonly<Record<string, string>> = {
   "peak.allocated": "used_memory_peak",
   "total.allocated": "used_memory",
@@ -69,7 +69,7 @@ async function stats(session: Session): Promise<LaterReply> {
   return (reply) => {
     reply.map(Object.keys(PARTS).length + 1 + figures.length);
     for (const [name, field] of Object.entries(PARTS)) replyFigure(reply, [name, Number(lines[field] ?? 0), "whole"]);
-    // Keys are found by a byte index that belongs to the cache: no table has one of its own.
+    // The hash table overheads are 0. Keys are looked up in the cache's shared index, so no table has an index of its own.
     reply.bulkText("db.0");
     reply.map(TABLE_PARTS.length);
     for (const name of TABLE_PARTS) replyFigure(reply, [name, 0, "whole"]);
@@ -83,7 +83,7 @@ function replyFigure(reply: ReplyWriter, [name, value, kind]: Figure): void {
   else reply.double(value);
 }
 
-/** Memory beyond what is in use, from which on it is worth a word. */
+/** The `mem_fragmentation_ratio` above which MEMORY DOCTOR reports a problem. */
 const LARGE_GAP = 1.5;
 
 function doctor(session: Session, _argv: Argv, reply: ReplyWriter): void {

@@ -15,7 +15,7 @@ import { ANY_TIME, defineSessionCommands, refuse } from "../session-rows.ts";
 const NO_MODULES =
   'ERR MODULE command not allowed. If the enable-module-command option is set to "local", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.';
 
-/** LOLWUT [VERSION n …]: the last line of what Redis draws. */
+/** LOLWUT [VERSION n …]. Replies only with the version line that Redis prints below its drawing. */
 function lolwut(session: Session, argv: Argv, reply: ReplyWriter): void {
   const isAsked = argv.count > 2 && argv.text(1).toLowerCase() === "version";
   if (isAsked && !/^-?\d{1,18}$/.test(argv.text(2))) reply.error(ERRORS.notInteger);

@@ -1,6 +1,6 @@
 /**
- * Commands about the node: INFO, CONFIG, TIME, SLOWLOG, SHUTDOWN. COMMAND is in command-table.ts, DEBUG in debug.ts, what
- * clients ask for out of habit in habits.ts.
+ * Commands about the node: INFO, CONFIG, TIME, SLOWLOG, SHUTDOWN. COMMAND is in command-table.ts, DEBUG is in debug.ts, and SAVE,
+ * ROLE and REPLICAOF are in habits.ts.
  * Source: redis.io/docs/latest/commands, group server.
  */
 
@@ -83,7 +83,7 @@ const NO_REWRITE = "ERR The server is running without a config file";
 
 const SHUTDOWN_OPTIONS = new Set(["NOSAVE", "SAVE", "NOW", "FORCE", "ABORT"]);
 
-/** A stop always saves, and cannot be taken back. So the options change nothing, and ABORT finds nothing to cancel. */
+/** SHUTDOWN always saves and cannot be cancelled. Its options therefore have no effect, and ABORT always fails. */
 function shutdown(session: Session, argv: Argv, reply: ReplyWriter): void {
   const words = new Set(Array.from({ length: argv.count - 1 }, (_, i) => argv.text(i + 1).toUpperCase()));
   const isContradictory = (words.has("SAVE") && words.has("NOSAVE")) || (words.has("ABORT") && words.size > 1);
