@@ -1,12 +1,12 @@
 /**
- * The data plane of a node: database, log, slots, and what keeps them. It knows nothing of clients or peers.
+ * The data plane of a node: the database, the binlog, the slots and their maintenance. It knows nothing of clients or peers.
  *
  *   const plane = new DataPlane(options, deps)
  *   await plane.start()            recovered: every replica's role is still unknown
  *   plane.executors / plane.replicas
  *   await plane.stop()             flushed, synced, closed
  *
- * Refuses, by an OperatingError of start(): what recovery.ts and the store refuse.
+ * `start` throws an OperatingError if recovery.ts or the store refuses the data on disk.
  */
 
 import type { Activity } from "./base/activity.ts";
@@ -69,13 +69,16 @@ export interface DataPlaneOptions {
   readonly watermarkBytes?: number;
   /** See DiskRoomOptions; default 0. */
   readonly reserveLimitBytes?: number;
-  /** The hash key of a table of the topology that the node starts with, and of those that come. */
+  /** Returns a table's hash key. It must cover the tables known at startup and those created later. */
   readonly hashKeyOf: (table: TableId) => HashKey | undefined;
-  /** Whether a recovered slot has other replicas or is consistent: then its log is replayed once its role is known. */
+  /**
+   * Whether a recovered slot has other replicas or belongs to a consistent table.
+   * If so, its log is replayed only once its role is known.
+   */
   readonly hasPeers: (table: TableId, slot: number) => boolean;
   /** Whether an archiver reads the table's log. */
   readonly isArchived?: (table: TableId) => boolean;
-  /** Whether a table has an ordered index, as far as is known at startup. `replicas.switchIndexes` has the last word. */
+  /** Whether a table has an ordered index, as known at startup. `replicas.switchIndexes` overrides this later. */
   readonly hasOrderedKeys?: (table: TableId) => boolean;
   /** The feature level of new entries. */
   readonly level: () => number;
@@ -95,17 +98,17 @@ export interface DataPlaneDeps {
   readonly resolve: (argv: Argv) => Command<never> | string;
   readonly logger: Logger;
   /**
-   * Is notified of damage that the readers of the binlog or of records find. If it is given, damage that a command meets fails only that command,
-   * and a database that takes no writes because of damage makes the node refuse them.
+   * Called when damage is found in the binlog or in a record. If it is set, damage fails only the command that hits it.
+   * If the damage makes the database unwritable, the node then refuses writes.
    */
   readonly onDamage?: (error: unknown) => void;
   /** See RecordWriterDeps. Absent where no other release will open the data. */
   readonly raiseVersion?: () => void;
-  /** Ends the process at once: nothing that is not durable may be promised any more. */
+  /** Ends the process at once, so that it acknowledges nothing that may not be durable. */
   readonly fatal: (error: unknown) => void;
 }
 
-/** What the start found, for its log line. */
+/** The results of recovery, which are logged at startup. */
 export interface StartReport {
   readonly replicaCount: number;
   readonly replayedCount: number;
@@ -115,7 +118,7 @@ export interface StartReport {
 export class DataPlane implements Service {
   readonly engine: Engine;
   readonly time = new NodeTime();
-  /** Entries set aside since the start: what this node had taken and a new leader never had. */
+  /** The number of lost writes since startup: log entries that this node had accepted but a new leader never received. */
   lostEntryCount = 0;
   /** Set once the log is recovered, if there is a boot id. */
   syncMark: SyncMark | undefined;
@@ -132,7 +135,7 @@ export class DataPlane implements Service {
   #starting: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | undefined;
   readonly #stopSignal = new AbortController();
-  /** The last call of `save` that began, ended or not, and the one that waits for its end. */
+  /** `#saving` is the most recently started save, which may have finished. `#nextSave` is the save queued after it. */
   #saving: Promise<void> = Promise.resolve();
   #nextSave: Promise<void> | undefined;
   #report: StartReport = { replicaCount: 0, replayedCount: 0, cutBytes: 0 };
@@ -171,12 +174,12 @@ export class DataPlane implements Service {
     });
   }
 
-  /** Where commands go. */
+  /** The local replicas, as the code that executes commands sees them. */
   get executors(): Shards {
     return present(this.#shards, "a started data plane's slots");
   }
 
-  /** What replication works with. */
+  /** The local replicas, as replication sees them. */
   get replicas(): SlotHost {
     return present(this.#host, "a started data plane's replicas");
   }
@@ -189,7 +192,7 @@ export class DataPlane implements Service {
     return this.#room;
   }
 
-  /** What lets old log go. */
+  /** The component that deletes old binlog segments. */
   get keeper(): LogKeeper {
     return present(this.#keeper, "a started data plane's log keeper");
   }
@@ -203,25 +206,24 @@ export class DataPlane implements Service {
     return this.#slotsAhead.find(this.executors.all());
   }
 
-  /** How long a client's next write should be put off, in ms: the database is behind. */
+  /** Returns how long to delay a client's next write because flushing has fallen behind, in ms. */
   writeDelayMs(): number {
     return this.engine.flusher.writeDelayMs();
   }
 
   /**
-   * The moment up to which the database has everything, durably; wall clock, milliseconds since 1970. All that was
-   * executed here before it is in the database's files without the log. It moves on when a flush ends, at the latest
-   * a round (a quarter of a second) later, and not on an idle node; under steady writes it is some seconds behind. It never
-   * goes back. Before the first flush it is the time of the start, as in Redis. Cheap: a field.
+   * The wall-clock time up to which all executed writes are durable in the database itself, without the log.
+   * It advances at most 250 ms after a flush ends, and never goes back. It stands still on an idle node, and lags by a few
+   * seconds under steady writes. Before the first flush it is the start time, as in Redis. Reading it is cheap.
    */
   get lastSaveMs(): number {
     return this.engine.flusher.saveTime.lastMs;
   }
 
   /**
-   * Flushes all that was executed before the call: once it resolves, `lastSaveMs` is at least the time of the call, also
-   * where there was nothing to flush. Calls during a save share the next one. Rejects with the OperatingError `StoreFull`
-   * while the disk is full, `StoreFailed` where the node is about to end. Commands go on meanwhile.
+   * Flushes everything that was executed before the call, without blocking commands. Afterwards `lastSaveMs` is at least the time
+   * of the call, even if there was nothing to flush. Calls during a save share the next save.
+   * Rejects with the OperatingError `StoreFull` while the disk is full, or `StoreFailed` if the node is about to exit.
    */
   save(): Promise<void> {
     this.#nextSave ??= this.#saving.then(() => {
@@ -233,7 +235,7 @@ export class DataPlane implements Service {
     return this.#nextSave;
   }
 
-  /** The fsync policy from now on. What was written under a weaker one is synced soon. */
+  /** Changes the fsync policy. Entries that were written under a weaker policy are synced soon. */
   useFsync(policy: FsyncPolicy): void {
     const { syncer } = this.log;
     if (policy !== "always") this.syncMark?.setSynced(false);
@@ -241,7 +243,7 @@ export class DataPlane implements Service {
     const mark = () => {
       if (syncer.policy === "always" && !isBehind(syncer.written, syncer.durable)) this.syncMark?.setSynced(true);
     };
-    // A failure has gone to `fatal`.
+    // The syncer has already reported any failure to `fatal`, so it is ignored here.
     if (policy !== "no") syncer.sync().then(mark, () => undefined);
   }
 
@@ -260,7 +262,7 @@ export class DataPlane implements Service {
   async #start(): Promise<void> {
     const { clock } = this.#deps;
     this.#deps.files.makeDirectory(this.#options.paths.root);
-    // On a full disk the database may need the room of half-written entries to open.
+    // Remove half-written log entries first. On a full disk, the database may need their space to open.
     prepareLogDirectory(this.#deps.files, this.#options.paths.binlog);
     this.#room.prepareStart();
     await this.engine.open();
@@ -268,7 +270,7 @@ export class DataPlane implements Service {
     const { node, shards, host } = this.#assemble(log);
     host.openRecovered();
     const { hasPeers } = this.#options;
-    // Until a replica leads or follows, nobody knows which of its entries the others lack.
+    // Retain the whole log for now. Until a replica has a role, it is unknown which of its entries the other replicas lack.
     for (const shard of shards.all()) if (hasPeers(shard.table, shard.slot)) shard.followersNeedFrom = 1;
     log.start();
     this.#openSyncMark();
@@ -297,7 +299,7 @@ export class DataPlane implements Service {
     return count;
   }
 
-  /** Flushes all, syncs and closes; a start under way is given up. Whoever makes turns has stopped. */
+  /** Flushes everything, syncs and closes. A start in progress is aborted. The caller must have stopped executing commands. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
@@ -313,7 +315,7 @@ export class DataPlane implements Service {
     await this.#shards?.close();
     try {
       await this.engine.close();
-      // All is flushed: the next start has little to read.
+      // Everything is flushed, so trim the log now. The next start then has little to read.
       await this.#keeper?.keep();
     } finally {
       await this.#stopLog();
@@ -437,7 +439,8 @@ export class DataPlane implements Service {
         slots: () => host.retention(this.#options.isArchived),
         roomBytes: () => room.roomBytes,
         flush: async ({ table, slot }) => {
-          // What a follower has not executed keeps the log, too. Not waited for: more may come all the time.
+          // Entries that a follower has not executed also pin the log, so replay them.
+          // Do not wait for that, because more may keep arriving.
           const shard = shards.find(table, slot);
           if (shard?.role === "follower") shard.replayRest().catch(fatal);
           const space = engine.slot(table, slot);

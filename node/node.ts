@@ -1,9 +1,9 @@
 /**
- * `pika node`: puts the data plane, the links to peers and the client port together, and starts and stops them in
- * order.
- * Start: data directory → HTTP → recovery → managers → calls → peers → replicas → clients. A node that belongs to no cluster
- * yet asks the managers first. Stop: the other way round; slots are handed over, clients are answered what they have asked, then the log is
- * synced and the database closed.
+ * `pika node`: assembles the data plane, the peer links and the client port, and starts and stops them in order.
+ * Start: data directory → HTTP → recovery → managers → calls → peers → replicas → clients.
+ * A node that belongs to no cluster yet asks the managers first.
+ * Stop: in reverse order. The node hands its slots over and answers pending commands.
+ * Then it syncs the log and closes the database.
  */
 
 import { randomBytes } from "node:crypto";
@@ -71,27 +71,30 @@ import { NodeStorage } from "./storage/node-storage.ts";
 
 /** A standalone node has no followers. */
 const NO_FOLLOWERS: FollowerProgressSource = { countFollowersAt: () => 0, onProgress: () => () => {} };
-/** Kept on the disk for when it is full: room to open the database, to flush and to compact. */
+/** The minimum disk space that is reserved, so that a node with a full disk can still open its database, flush and compact. */
 const LEAST_RESERVE_BYTES = 64 * 1024 * 1024;
-/** Opening the database writes two memtables to the disk. */
+/** The disk reserve, in memtables. It must cover the two memtables that opening the database writes. */
 const RESERVE_MEMTABLES = 3;
-/** What tables with an eviction policy may take beside the cache, as a share of it. */
+/**
+ * The memory for the usage sketches of tables with an eviction policy, as a fraction of the cache size.
+ * It comes on top of the cache.
+ */
 const SKETCH_SHARE = 1 / 16;
 
 export interface NodeDeps {
   /** Reported to the managers; default "0.0.0". */
   readonly programVersion?: string;
-  /** SHUTDOWN was asked for (undefined), or the node cannot go on: whoever runs it stops it. */
+  /** Asks the node's owner to stop it. `error` is the fatal error, or undefined after SHUTDOWN. */
   readonly onStop: (error: unknown) => void;
-  /** Ends a start that is under way: it rejects with `Stopping` once all is stopped. */
+  /** Aborts a start in progress. `start` then rejects with `Stopping`, once everything has stopped. */
   readonly signal?: AbortSignal;
-  /** The managers have refused to replace this node's damaged data, so it does not stop when it meets them. */
+  /** Keeps the node running when it finds damaged data. Set after the managers have refused to replace the node. */
   readonly keepsDamaged?: boolean;
   /** The size of libuv's thread pool; default: libuv's. */
   readonly poolThreads?: number | undefined;
   readonly clock?: Clock;
   readonly log?: Logger;
-  /** Where it runs; default: what is measured. */
+  /** The system's limits on memory, CPU and open files. By default they are measured. */
   readonly place?: Place;
 }
 
@@ -116,7 +119,7 @@ class PikaNode implements RunningNode {
   readonly #metrics = new Metrics();
   readonly #series: TableSeries;
   readonly #limits: NodeLimits;
-  /** In the order of their start. */
+  /** The started services, in start order. */
   #parts: Service[] = [];
   #plane: DataPlane | undefined;
   #member: Member | undefined;
@@ -214,7 +217,7 @@ class PikaNode implements RunningNode {
     await this.#run(server);
   }
 
-  /** To read what a retired node left. */
+  /** Serves a quarantined data directory without managers, so that a retired node's data can be read. */
   async #startSetAside(directory: DataDirectory, known: Topology): Promise<void> {
     const source = new SetAsideTopology(known, this.#describe(directory.identity.node));
     const plane = await this.#startPlane(directory, known.clusterId, () => source.current());
@@ -288,7 +291,7 @@ class PikaNode implements RunningNode {
     });
     await this.#run(sweeper);
     const storage = this.#createStorage(directory, topology, sweeper);
-    // A conversion holds the directory until it has ended, so it is awaited even when the node is asked to stop.
+    // An engine conversion uses the data directory until it ends, so `stop` must wait for it.
     const prepared = storage.prepare();
     this.#parts.push({ start: async () => {}, stop: () => prepared.catch(() => undefined) });
     await this.#wait.until(() => storage.progress, prepared);
@@ -332,7 +335,7 @@ class PikaNode implements RunningNode {
     );
     plane.room.dataBytes = () => storage.diskBytes;
     const sockets = new SocketMemory(this.#limits.memoryLimit, this.#clock);
-    // A recovery replays large entries too, so the cache must give way from the start.
+    // Start the memory guard before recovery, because replaying large entries may also need the cache to shrink.
     await this.#run(new MemoryGuard(this.#limits.memory, { clock: this.#clock, plane, sockets, sweeper }));
     this.#wait.showReplay(() => plane.countUnreplayed());
     await this.#wait.until("its data to be recovered", this.#run(plane));
@@ -479,7 +482,7 @@ class PikaNode implements RunningNode {
   }
 
   readonly #fatal = (error: unknown): void => {
-    // The other slots are whole, and can be handed over.
+    // Damage does not mark the node as failed, because its undamaged slots can still be handed over.
     this.#hasFailed ||= !isDamage(error);
     this.#log.error({ error }, "the node cannot go on");
     this.#deps.onStop(error);

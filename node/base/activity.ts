@@ -19,7 +19,7 @@ export function activityCodeOf(name: string): number {
 }
 
 export const EXEC_CODE = activityCodeOf("exec");
-/** The call of a replica that executes an entry of its log. */
+/** The activity code for a replica that is replaying a log entry. */
 export const REPLAY_CODE = activityCodeOf("(replay)");
 
 export interface CurrentActivity {

@@ -1,13 +1,12 @@
 /**
- * The arguments of one command where they lie: byte ranges of one buffer, no strings, no slices.
- * The decoder, the log and the peer link all give commands in this form, so that execution is the same code.
- * Lifetime: an Argv that a decoder fills is valid until the decoder is asked for the next command;
- * whoever keeps it longer takes `own()`.
+ * The arguments of one command, as byte ranges of one buffer. No strings or slices are allocated.
+ * The decoder, the log and the peer link all produce this form, so the same code executes their commands.
+ * Lifetime: an Argv from a decoder is valid until the next command is decoded. Call `own()` to keep it longer.
  */
 
 import { copyRange } from "./bytes/bytes.ts";
 
-/** A typed array is dear to make, so the offsets of short-lived copies are cut from a common one, as Buffer's pool does for bytes. */
+/** Allocating a typed array is expensive, so short-lived copies store their offsets in a shared pool of this length. */
 const POOL_LENGTH = 2048;
 const MAX_POOLED_ARGUMENTS = 32;
 let pool = new Int32Array(POOL_LENGTH);
@@ -16,7 +15,7 @@ let pooledLength = 0;
 /** The user whose script a command runs. It carries the rules, so a node that runs the script needs no topology to apply them. */
 export interface ScriptCaller {
   readonly login: string;
-  /** In their stored form, as the client's node knew them when it accepted the command. */
+  /** The user's ACL rules in stored form, as the client's node knew them when it accepted the command. */
   readonly rules: string;
   readonly clientId: number;
 }
@@ -25,13 +24,13 @@ export class Argv {
   buf: Buffer;
   /** Number of arguments, the command's name included. */
   count: number;
-  /** Start and end of each argument, from `base` on. Longer than that: the room is reused. */
+  /** The start and end of each argument, beginning at index `base`. The array is reused, so it can be longer than needed. */
   offsets: Int32Array;
-  /** 0, except in one by `shared` or `unfilled`. */
+  /** The index in `offsets` of the first argument. It is 0 unless `shared` or `unfilled` created this Argv. */
   base = 0;
-  /** The numbered database that the command runs in. A command that is made from another must take it over. */
+  /** The numbered database that the command runs in. A derived command must copy this field. */
   database = 0;
-  /** Set on EVAL, FCALL and their like where a user of a table sent them. A copy must take it over. */
+  /** The table's user who sent this script command, such as EVAL or FCALL. A copy of the Argv must keep this field. */
   caller: ScriptCaller | undefined = undefined;
 
   constructor(buf: Buffer = Buffer.alloc(0), capacity: number | Int32Array = 16) {
@@ -40,7 +39,7 @@ export class Argv {
     this.offsets = typeof capacity === "number" ? new Int32Array(2 * capacity) : capacity;
   }
 
-  /** Forgets all arguments and takes `buf` as the buffer of those to come. */
+  /** Removes all arguments. Arguments that are pushed afterwards refer to `buf`. */
   reset(buf: Buffer): void {
     this.buf = buf;
     this.count = 0;
@@ -95,7 +94,7 @@ export class Argv {
     return total;
   }
 
-  /** A copy in memory of its own, packed. */
+  /** Returns a copy whose arguments are packed into a new buffer. */
   own(): Argv {
     const packed = Buffer.allocUnsafe(this.sizeBytes());
     const copy = new Argv(packed, Math.max(1, this.count));
@@ -111,8 +110,8 @@ export class Argv {
   }
 
   /**
-   * A copy of the ranges, which keeps the whole buffer alive: for what is kept for a short time, of arguments whose
-   * buffer nobody writes to again, as those of the decoder. Nothing may be pushed to the copy.
+   * Returns a copy that shares the buffer. It keeps the whole buffer alive, so hold it only briefly.
+   * The buffer must never be overwritten, which is true of the decoder's buffers. Do not call `push` on the copy.
    */
   shared(): Argv {
     const { count, offsets, base } = this;
@@ -130,7 +129,7 @@ export class Argv {
     return derived;
   }
 
-  /** A short-lived Argv of so many arguments, each of which is still to be `set`. Nothing may be pushed to it. */
+  /** Returns a short-lived Argv with `count` arguments. The caller must `set` each of them, and must not call `push`. */
   static unfilled(buf: Buffer, count: number): Argv {
     const isPooled = count <= MAX_POOLED_ARGUMENTS;
     if (isPooled && pooledLength + 2 * count > POOL_LENGTH) {
@@ -151,7 +150,7 @@ export class Argv {
     return Argv.join(parts.map((part) => (Buffer.isBuffer(part) ? part : Buffer.from(String(part)))));
   }
 
-  /** A short-lived Argv of texts as `text` gives them, one character a byte. It takes a fraction of the time of `of`. */
+  /** Builds a short-lived Argv from latin1 strings, such as `text()` returns. It is much faster than `of`. */
   static ofWords(words: readonly string[]): Argv {
     const argv = Argv.unfilled(Buffer.from(words.join(""), "latin1"), words.length);
     for (let i = 0, at = 0; i < words.length; i++) {
@@ -162,7 +161,7 @@ export class Argv {
     return argv;
   }
 
-  /** As `of`, for more parts than a call can have arguments. */
+  /** Like `of`, but takes an array, so JavaScript's limit on function arguments does not apply. */
   static join(buffers: readonly Buffer[]): Argv {
     const argv = new Argv(Buffer.concat(buffers), Math.max(1, buffers.length));
     let at = 0;

@@ -1,6 +1,6 @@
 /**
- * Assertions: a broken invariant of our own code, never a client's or an operator's mistake.
- * They stay on in production; a failed one ends the command or the process, never guesses on.
+ * Assertions check invariants of our own code. They are never used for a client's or an operator's mistake.
+ * They stay on in production. A failed assertion ends the command or the process.
  */
 
 /** Thrown when an invariant of the program does not hold. */
@@ -16,7 +16,10 @@ export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }
 
-/** Unwraps what the types cannot prove present (an array element in range). */
+/**
+ * Returns `value`, and asserts that it is neither null nor undefined.
+ * Use it where the types cannot prove that, as for an array element.
+ */
 export function present<T>(value: T | undefined | null, what: string): T {
   if (value === undefined || value === null) throw new AssertionError(`${what} must be present`);
   return value;

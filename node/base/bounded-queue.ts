@@ -1,6 +1,6 @@
 /**
- * A first-in-first-out queue with a limit in items and one in weight (bytes). What does not fit is refused,
- * and the caller decides what that means. O(1) amortised, and it keeps no reference to what was taken.
+ * A FIFO queue with limits on its item count and its total weight (bytes). It refuses an item that does not fit, and the caller
+ * handles that. Operations are amortised O(1). The queue keeps no reference to a removed item.
  */
 
 import { assert } from "./assert.ts";
@@ -15,7 +15,7 @@ interface Weighted<T> {
   readonly weight: number;
 }
 
-/** Slots of taken items are reclaimed once this many lie at the front. */
+/** The array is compacted only after at least this many items have been removed from its front. */
 const COMPACT_AT = 1024;
 
 export class BoundedQueue<T> {
@@ -37,7 +37,7 @@ export class BoundedQueue<T> {
     return this.#weight;
   }
 
-  /** Adds an item; false, and nothing changed, where it would pass a limit. An empty queue takes an item of any weight. */
+  /** Adds an item. Returns false and changes nothing if that would exceed a limit. An empty queue accepts an item of any weight. */
   push(item: T, weight: number): boolean {
     if (this.count >= this.#limits.maxCount) return false;
     if (this.count > 0 && this.#weight + weight > this.#limits.maxWeight) return false;

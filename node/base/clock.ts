@@ -3,7 +3,7 @@
  * Invariants: `monotonicMs` never goes back; a timer never fires early by the monotonic clock.
  */
 
-// The global of this name is a getter, and the clock is read for every command.
+// The global `performance` is a getter. Importing it is cheaper, which matters because every command reads the clock.
 import { performance } from "node:perf_hooks";
 
 export interface Timer {
@@ -23,20 +23,23 @@ export interface Clock {
 }
 
 /**
- * The CPU time of this thread, for limits that an overloaded machine must not use up. It may advance in steps of some
- * milliseconds. Where the clock has none, all time counts.
+ * Returns this thread's CPU time, or monotonic time if the clock has no `cpuMs`. It may advance in steps of a few milliseconds.
+ * Use it for time limits that must not expire just because the machine is overloaded.
  */
 export function cpuMsOf(clock: Clock): number {
   return clock.cpuMs?.() ?? clock.monotonicMs();
 }
 
-/** Node takes a longer timeout for one of 1 ms: it is waited for in steps. */
+/** Node treats a longer timeout as 1 ms, so longer delays are split into several timeouts. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 export class SystemClock implements Clock {
   readonly #keepsAlive: boolean;
 
-  /** @param options.keepsAlive the process lives while a timer is set: for commands that wait, not for servers. */
+  /**
+   * @param options.keepsAlive whether a pending timer keeps the process alive.
+   * Set it for CLI commands that wait, not for servers.
+   */
   constructor(options: { readonly keepsAlive?: boolean } = {}) {
     this.#keepsAlive = options.keepsAlive ?? false;
   }

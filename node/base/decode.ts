@@ -1,6 +1,4 @@
-/**
- * From the outside into types: a zod schema applied to unknown data, with one error that says where and what.
- */
+/** Validates external data against a zod schema. A failure is reported as one error with a path and a message. */
 
 import type { ZodType } from "zod";
 
@@ -20,7 +18,7 @@ export function decodeWith<T>(schema: ZodType<T>, data: unknown): Decoded<T> {
   return { ok: false, path: issue?.path.map(String).join(".") ?? "", message: issue?.message ?? "is not valid" };
 }
 
-/** Parses JSON and checks it. A text that is not JSON is a fault of the whole. */
+/** Parses JSON and checks it against `schema`. Invalid JSON is reported with an empty path. */
 export function decodeJson<T>(schema: ZodType<T>, text: string): Decoded<T> {
   let data: unknown;
   try {

@@ -1,6 +1,6 @@
 /** Histograms of durations. All share one set of buckets, so that those of tables and nodes can be added up. */
 
-/** The upper bound of each bucket, inclusive. One more bucket has what took longer. */
+/** The inclusive upper bound of each bucket. An extra last bucket counts all longer durations. */
 export const DURATION_BOUNDS_MS: readonly number[] = [
   0.01, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 1000, 5000,
 ];

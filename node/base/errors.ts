@@ -11,7 +11,7 @@ export interface OperatingErrorOptions {
   readonly cause?: unknown;
 }
 
-/** An error of the surroundings. `code` is CamelCase and part of the interface. */
+/** An error with a cause outside the program. `code` is CamelCase and part of the public interface. */
 export class OperatingError extends Error {
   override readonly name: string = "OperatingError";
   readonly code: string;
@@ -35,7 +35,10 @@ export function codeOf(thrown: unknown): string | undefined {
   return typeof thrown.code === "string" ? thrown.code : undefined;
 }
 
-/** Undefined if `run` fails with a code, as the file system does. Any other error is passed on. */
+/**
+ * Returns the result of `run`, or undefined if it throws an error with a `code`, as file system calls do.
+ * Other errors are rethrown.
+ */
 export function unlessDiskFails<T>(run: () => T): T | undefined {
   try {
     return run();

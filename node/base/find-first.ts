@@ -1,6 +1,9 @@
-/** Binary search. Loops that run for every command have their own, which calls no function. */
+/** Binary search. Hot paths inline their own search, to avoid the cost of the callback. */
 
-/** The first index from `low` on for which `holds`, which then holds for all later ones. `high` if there is none before it. */
+/**
+ * Returns the first index in [low, high) for which `holds` is true, or `high` if there is none.
+ * Once true, `holds` must be true for all later indexes.
+ */
 export function findFirst(low: number, high: number, holds: (index: number) => boolean): number {
   while (low < high) {
     const middle = (low + high) >>> 1;

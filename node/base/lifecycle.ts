@@ -1,6 +1,6 @@
 /**
- * Parts that run. A Service does nothing before `start`; `stop` may be called at any time and again, and resolves when
- * nothing of it runs any more.
+ * The lifecycle of background components. A Service does nothing before `start`.
+ * `stop` may be called at any time, and repeatedly. It resolves when all of the service's work has ended.
  */
 
 import { messageOf } from "./errors.ts";

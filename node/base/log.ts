@@ -19,12 +19,12 @@ export interface Logger {
 }
 
 export interface LogSettings {
-  /** Looked at for each line: whoever changes it changes the logger and all its children. */
+  /** The level is read for each line, so changing it affects the logger and all its children at once. */
   level: LogLevel;
   readonly fields?: LogFields;
 }
 
-/** Kept until it can be written; lines beyond it are dropped. */
+/** The limit on buffered log output that could not be written yet. Further lines are dropped. */
 const MAX_UNWRITTEN_BYTES = 1024 * 1024;
 const LEVELS: readonly LogLevel[] = ["debug", "info", "warn", "error", "silent"];
 
@@ -40,7 +40,7 @@ export function createLogger(options: Readonly<LogSettings>): Logger {
     hooks: { streamWrite: escapeOutput },
   };
   const destination = pino.destination({ dest: 2, sync: true, maxLength: MAX_UNWRITTEN_BYTES });
-  // Logs lie beside data: what a full disk refuses of them must not end what goes on without them.
+  // Ignore write errors. The log can share a disk with the data, and a full disk must not crash the process.
   destination.on("error", () => {});
   return wrapPino(pino(settings, destination), options);
 }

@@ -1,8 +1,9 @@
 /**
- * Metrics as Prometheus reads them (prom-client), names `pika_<process>_<part>_<what>_<unit>`.
- * Each process owns one registry and hands it down; there is no global one.
- * Hot paths keep plain numbers and give them with `observe` when the metrics are read.
- * Observed metrics with labels may have thousands of series. prom-client would format them in one go, so that is done here, in steps.
+ * Prometheus metrics, built on prom-client. Names have the form `pika_<process>_<part>_<what>_<unit>`.
+ * Each process owns one registry and passes it to its components. There is no global registry.
+ * Hot paths update plain numbers, which `observe` reads at scrape time.
+ * Observed metrics with labels can have thousands of series. This file formats them in steps, because prom-client would block the
+ * thread.
  */
 
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
@@ -12,7 +13,7 @@ import { SerialQueue } from "./serial-queue.ts";
 import { finishSteps, type Steps } from "./steps.ts";
 import type { Pace } from "./time/pace.ts";
 
-/** About 500 lines. */
+/** How much metrics text is formatted in one step: about 500 lines. */
 export const STEP_CHARACTERS = 32 * 1024;
 const BOUND_TEXTS = [...DURATION_BOUNDS_MS.map((boundMs) => String(Number((boundMs / 1000).toPrecision(6)))), "+Inf"];
 
@@ -25,15 +26,15 @@ export interface MetricOptions {
   readonly labels?: readonly string[];
 }
 
-/** A metric as the reference lists it. */
+/** A metric's description, for the generated reference documentation. */
 export interface DescribedMetric extends MetricOptions {
   readonly kind: "counter" | "gauge" | "histogram";
 }
 
 export class Metrics {
-  /** What was made here, in order; without the process's own (`observeProcess`). */
+  /** All registered metrics in order of creation, except those of `observeProcess`. */
   readonly described: DescribedMetric[] = [];
-  /** Without it, a reading is formatted in one go. */
+  /** Schedules the steps of formatting a scrape. If undefined, the text is formatted without pauses. */
   pace: Pace | undefined;
   readonly #registry = new Registry();
   readonly #families: (readonly [DescribedMetric, lines: () => Iterable<string>])[] = [];
@@ -44,7 +45,7 @@ export class Metrics {
     return new Counter(this.#common(options, "counter"));
   }
 
-  /** A value that is set when it changes; what can be asked for is better observed. */
+  /** Creates a gauge that the caller sets on each change. Prefer `observe` if the value can be read on demand. */
   gauge(options: MetricOptions): Gauge<string> {
     return new Gauge(this.#common(options, "gauge"));
   }
@@ -55,7 +56,7 @@ export class Metrics {
     return new Histogram({ ...this.#common(described, "histogram"), buckets: [...buckets] });
   }
 
-  /** A metric whose value is asked for at each reading: a counter where the name ends with `_total`, else a gauge. */
+  /** Registers a metric that calls `read` at each scrape. It is a counter if the name ends with `_total`, and otherwise a gauge. */
   observe(options: MetricOptions, read: () => number): void {
     if (options.name.endsWith("_total")) {
       new Counter({
@@ -101,7 +102,7 @@ export class Metrics {
     });
   }
 
-  /** Each reading waits for `prepare` first. It gathers what takes too long for one event-loop iteration. */
+  /** Runs and awaits `prepare` before each scrape. Use it to collect values that take too long for one event-loop iteration. */
   beforeReading(prepare: () => Promise<void>): void {
     this.#preparations.push(prepare);
   }
@@ -115,7 +116,7 @@ export class Metrics {
     return this.#registry.contentType;
   }
 
-  /** The text of all metrics. Readings do not overlap. */
+  /** Returns all metrics in Prometheus's text format. Concurrent calls run one after another. */
   text(): Promise<string> {
     return this.#readings.run(() => this.#read());
   }

@@ -65,16 +65,19 @@ export function environmentName(option: string): string {
   return `PIKA_${flagName(option).replaceAll("-", "_").toUpperCase()}`;
 }
 
-/** One layer of settings: option name → text, number or flag, and how to name its entries in an error. */
+/**
+ * One source of settings, such as the flags or the environment. `describe` returns an option's name in that source, for error
+ * messages.
+ */
 export interface OptionLayer {
   readonly describe: (option: string) => string;
   readonly values: Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
 }
 
 /**
- * Reads options from layers, the first that has a value wins.
- * @throws OperatingError `InvalidOption` that names the option as its layer calls it, its value and what is allowed;
- *   an unknown option in any layer is one too.
+ * Reads each option from the first layer that sets it.
+ * @throws OperatingError `InvalidOption` for an invalid value, or for an unknown option in any layer.
+ * The message names the option as its layer does, and says what is allowed.
  */
 export function readOptions<T extends OptionTable>(table: T, layers: readonly OptionLayer[]): OptionValues<T> {
   for (const layer of layers) {
@@ -97,8 +100,8 @@ function absentValue(spec: OptionSpec): unknown {
 }
 
 /**
- * Kubernetes informs a pod of the Services beside it by variables: one called `pika` sets PIKA_PORT=tcp://10.0.0.1:9221, one called
- * `pika-http` PIKA_HTTP_PORT. Nobody chose these, so they say nothing of this process.
+ * Whether the value is a Kubernetes service link, which must be ignored. Kubernetes sets these variables for the Services in a
+ * pod's namespace. A Service named `pika` sets PIKA_PORT=tcp://10.0.0.1:9221, and `pika-http` sets PIKA_HTTP_PORT.
  */
 function isServiceLink(layer: OptionLayer, name: string): boolean {
   const variable = environmentName(name);

@@ -1,6 +1,6 @@
-/** Operations on plain data: what JSON can hold. Pure parts may use them, unlike those of `node:util`. */
+/** Helpers for JSON-like data. Pure modules, which must not import `node:util`, can use these. */
 
-/** Whether two values say the same. The order of fields does not matter, and an undefined field counts as absent. */
+/** Deep equality. The order of fields does not matter, and an undefined field counts as absent. */
 export function isSameData<T>(a: T, b: T): boolean {
   if (a === b) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;

@@ -1,7 +1,7 @@
 /**
- * Sorts many things by keys that can be read four bytes at a time, in steps (steps.ts). It orders all of them by their first
- * word, then each run of equal words by the next one. Short runs, and runs that agree in MAX_DEPTH words, are sorted by
- * comparing. It takes 16 bytes of memory for each thing.
+ * A radix sort that runs in steps (steps.ts), for keys that can be read as 4-byte words. It sorts all items by their first word,
+ * and then each run of equal words by the next word. Short runs, and runs that agree in MAX_DEPTH words, use a comparison sort.
+ * It needs 16 bytes per item.
  */
 
 import { isPauseDue, isPauseDueAfterCopy, type Steps, sortIndexes } from "./steps.ts";
@@ -16,11 +16,11 @@ export interface WordOrder {
   readonly wordAt: (index: number, depth: number) => number;
 }
 
-/** Up to so many, comparing is faster. */
+/** Up to this many items, a comparison sort is faster. */
 const FEW = 64;
 const SHORT_RUN = 12;
 const MAX_DEPTH = 16;
-/** Things that a pass handles between two checks for a pause, and what each counts as, in bytes. */
+/** The number of items that a pass handles between two checks for a pause. Each item counts as WORD_BYTES of work. */
 const BATCH = 2048;
 const WORD_BYTES = 4;
 const DIGIT_BITS = 8;
@@ -34,7 +34,7 @@ export function* radixSortIndexes(count: number, order: WordOrder): Steps<Uint32
   return sort.indexes;
 }
 
-/** Indexes, each with its word of the depth at hand. */
+/** Parallel arrays of item indexes, and of each item's key word at the current depth. */
 interface Lane {
   readonly indexes: Uint32Array;
   readonly words: Int32Array;
@@ -45,12 +45,15 @@ class RadixSort implements Lane {
   readonly words: Int32Array;
   readonly #spare: Lane;
   readonly #order: WordOrder;
-  /** For each digit: how many have it, and then where the next of them goes. */
+  /**
+   * One entry per digit value. It first counts the items with that digit, and then holds the target position of the next such
+   * item.
+   */
   readonly #places = new Int32Array(DIGIT_MASK + 1);
-  /** Of the words that were loaded last: the bits in which any differ, and whether they ascend already. */
+  /** Results of `#loadWords`: the bits in which any loaded words differ, and whether the words are already in ascending order. */
   #differingBits = 0;
   #isAscending = true;
-  /** Where the long run ends that `#sortShortRuns` stopped at. */
+  /** If `#sortShortRuns` stopped at a long run, the end position of that run. Otherwise 0. */
   #longRunEnd = 0;
 
   constructor(count: number, order: WordOrder) {
@@ -68,7 +71,8 @@ class RadixSort implements Lane {
     this.#isAscending = true;
     yield* inBatches(from, to, (start, end) => this.#loadWords({ from, start, end }, depth));
     if (this.#differingBits === 0) {
-      // Keys that are all equal have no word that differs. They often come in the order that breaks their tie.
+      // All words at this depth are equal, so the whole keys may be. Equal keys are often already in order, so check that before
+      // going deeper.
       if (!(yield* this.#isSorted(from, to))) yield* this.sortRange(from, to, depth + 1);
       return;
     }
@@ -132,7 +136,10 @@ class RadixSort implements Lane {
     this.words.set(source.words.subarray(from, to), from);
   }
 
-  /** Sorts runs of equal words from `from` on, up to a long one or for about a batch. Returns where it stopped. */
+  /**
+   * Sorts the short runs of equal words, starting at `from`. Stops at a long run or after about BATCH items, and returns that
+   * position.
+   */
   #sortShortRuns(from: number, to: number): number {
     const { words } = this;
     let at = from;

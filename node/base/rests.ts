@@ -1,38 +1,41 @@
 /**
- * The throttling pauses between the steps of long commands. Each step also makes work for other threads, for the collector and
- * for followers, which may share this machine. Where that keeps this thread waiting for a core, short event-loop iterations do
- * not help small commands, and only less work does.
+ * Throttles long commands by pausing between their steps when the machine is short of CPU.
+ * Each step also creates work for other threads, for the garbage collector, and for followers that may share this machine.
+ * If that work keeps this thread waiting for a core, short steps alone do not help small commands. Only doing less work does.
  *
- * Invariant: there is no pause with cores to spare, or while the node answers nobody between the steps of a command.
+ * Invariant: there is no pause while cores are free, or while the node serves no other client between a command's steps.
  */
 
 import type { Clock } from "./clock.ts";
 
-/** Rest for each millisecond that this thread has waited for a core. */
+/** Milliseconds of pause for each millisecond that this thread has waited for a core. */
 const REST_FACTOR = 4;
-/** A rest is at most so many times its step, which bounds how much longer a command takes. */
+/** A pause lasts at most this many times as long as the step before it. That bounds the slowdown of a command. */
 const MAX_REST_STEPS = 8;
 /** Clients give up after 2 to 5 s, so one command pauses for at most this long in all. */
 const MAX_PAUSED_MS = 1000;
-/** Waits beyond this are forgotten. */
+/** The cap on pause time that is carried over to later steps. */
 const MAX_OWED_MS = 100;
-/** What the thread has waited in a longer time without a step was not for the steps' sake. */
+/** After this long without a step, the thread's wait for a core is not blamed on long commands, and causes no pause. */
 const UNRELATED_MS = 250;
-/** Replies between the steps of one command that show another client. On a follower, one may be for the command's own client. */
+/**
+ * This many replies during a long command prove that another client is active.
+ * One is not enough: on a follower, it may have gone to the command's own client.
+ */
 const SERVED_COUNT = 2;
-/** That client counts as waiting for so long after its last reply. */
+/** Another client counts as active for this long after its last reply. */
 const SERVED_MS = 50;
 
 /** The pauses of one long command. */
 export interface RunPauses {
   /** A step that began at `fromMs` has just ended. */
   noteStep(fromMs: number): void;
-  /** Calls `run` when the pause is over: at once where less is left than a timer can wait. */
+  /** Calls `run` when the pause is over. Calls it at once if less than 1 ms is left, which is too short for a timer. */
   after(run: () => void): void;
 }
 
 export interface RestGauges {
-  /** How long this thread has been ready to run without running, in all. */
+  /** Returns the total time that this thread has waited for a core. */
   readonly coreWaitMs: () => number;
   /** Grows whenever clients are answered. */
   readonly answeredCount: () => number;
@@ -51,7 +54,10 @@ export class Rests {
     this.#gauges = gauges;
   }
 
-  /** Replies before the command's first step do not count: they may be for its own client. */
+  /**
+   * Starts tracking the pauses of one long command. Replies before its first step are ignored, because they may be for its own
+   * client.
+   */
   begin(): RunPauses {
     let firstCount: number | undefined;
     let lastCount: number | undefined;

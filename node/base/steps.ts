@@ -10,7 +10,7 @@
 
 export type Steps<Result = void> = Generator<void, Result, void>;
 
-/** An element costs about as much as copying this many bytes does. */
+/** The fixed cost of handling one element, expressed as the number of bytes that could be copied in the same time. */
 const ELEMENT_BYTES = 256;
 const COPIED_ELEMENT_BYTES = 32;
 /** Work between two pauses: 64 small elements, or 16 KiB. */
@@ -25,7 +25,7 @@ export function isPauseDue(sizeBytes = 0): boolean {
   return isPauseDueAfter(ELEMENT_BYTES + sizeBytes);
 }
 
-/** The same for an element that is only copied, and takes no search in a tree. */
+/** Like `isPauseDue`, for a cheaper element that is only copied and needs no tree search. */
 export function isPauseDueAfterCopy(sizeBytes: number): boolean {
   return isPauseDueAfter(COPIED_ELEMENT_BYTES + sizeBytes);
 }

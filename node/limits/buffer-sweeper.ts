@@ -1,8 +1,8 @@
 /**
- * Frees the buffers of a stream of data soon after their use. A copy of a slot or a run of large values makes many megabytes of
- * buffers for each megabyte of heap, and V8 goes by the heap. Left to itself it frees them by full collections, each of which
- * costs the thread 50 ms or more. Collecting only the young objects after every few MiB takes about a millisecond.
- * Invariant: it never asks for that while a full collection is under way, because V8 would finish that one in a single pause.
+ * Frees the buffers of streamed data soon after their use. Slot copies and large values allocate many megabytes of buffers per
+ * megabyte of heap, but V8 schedules collections by heap size. So V8 frees them only in full collections, which block for 50 ms
+ * or more. The sweeper instead collects the young generation every few MiB, which takes about 1 ms.
+ * Invariant: it never does so during an incremental full collection, because V8 would then finish that in a single pause.
  */
 
 import type { Service } from "../base/lifecycle.ts";
@@ -10,9 +10,9 @@ import { largeReads } from "../base/network/large-reads.ts";
 import type { CollectionLog } from "./collection-log.ts";
 
 const SWEEP_EVERY_BYTES = 3 * 1024 * 1024;
-/** Freeing an entry's buffers takes as long as freeing so many bytes does. */
+/** Each database entry counts as this many extra bytes, for the fixed cost of freeing its buffers. */
 const ENTRY_BYTES = 1024;
-/** Memory outside the heap that may wait for a full collection. */
+/** A full collection is started once `noteAbandoned` has reported this much native memory. */
 const MAX_ABANDONED_BYTES = 32 * 1024 * 1024;
 
 export interface BufferSweeperDeps {
@@ -27,7 +27,7 @@ export class BufferSweeper implements Service {
   readonly #deps: BufferSweeperDeps;
   #isRunning = false;
   #isAsking = false;
-  /** The collections that it has seen or made. The log counts its own a turn later. */
+  /** The number of collections that the sweeper has seen or started. The CollectionLog counts those it started one turn later. */
   #knownCount = 0;
   #unsweptBytes = 0;
   #unreportedBytes = 0;
@@ -49,7 +49,7 @@ export class BufferSweeper implements Service {
     this.#deps.log.stop();
   }
 
-  /** A library holds so many bytes that V8 does not know of, and that only a full collection frees. */
+  /** Reports native memory that a library holds without V8's knowledge. Only a full collection frees it. */
   readonly noteAbandoned = (sizeBytes: number): void => {
     this.#abandonedBytes += sizeBytes;
     if (this.#abandonedBytes < MAX_ABANDONED_BYTES) return;
@@ -57,7 +57,7 @@ export class BufferSweeper implements Service {
     this.#deps.collectAll();
   };
 
-  /** The database has given out so many entries, with so many bytes together. Their buffers will be garbage soon. */
+  /** Reports that the database has returned `count` entries of `sizeBytes` in total. Their buffers will soon be garbage. */
   readonly noteEntries = (count: number, sizeBytes: number): void => this.#noteBytes(sizeBytes + count * ENTRY_BYTES);
 
   readonly #noteBytes = (sizeBytes: number): void => {
@@ -79,7 +79,7 @@ export class BufferSweeper implements Service {
     });
   };
 
-  /** Whether V8 has collected by itself since the last look, which counts as a sweep. */
+  /** Returns whether V8 has collected on its own since the last check. If so, that counts as a sweep. */
   #takeOthers(): boolean {
     const { endedCount } = this.#deps.log;
     if (endedCount <= this.#knownCount) return false;

@@ -1,14 +1,15 @@
 /**
- * What V8's collector has done on this thread. A PerformanceObserver is notified of it up to a turn late, and a GCProfiler at once.
- * Invariant: a profiler runs for one turn at most. A stopped one goes on recording until it is collected itself, and one that
- * has grown old would so add some 60 µs and 10 KiB to each young collection until the next full one.
+ * Tracks V8's garbage collections on this thread. A PerformanceObserver reports them up to one turn late, and a GCProfiler at
+ * once.
+ * Invariant: a profiler runs for at most one turn. A stopped profiler keeps recording until it is garbage-collected itself.
+ * In the old generation, it would add about 60 µs and 10 KiB to each young collection until the next full one.
  */
 
 import { constants, type PerformanceEntry, PerformanceObserver } from "node:perf_hooks";
 import { GCProfiler } from "node:v8";
 
 export class CollectionLog {
-  /** Collections of either kind that have ended, without those of the present turn. */
+  /** The number of finished young and full collections, not counting those of the current turn. */
   endedCount = 0;
   readonly #observer = new PerformanceObserver((list) => this.#take(list.getEntries()));
   #isMarking = false;
@@ -21,12 +22,12 @@ export class CollectionLog {
     this.#observer.disconnect();
   }
 
-  /** Reports at the end of the turn whether a full collection is under way in steps at that very moment. */
+  /** Calls `then` at the end of the turn, with whether an incremental full collection is in progress at that moment. */
   askIfMarking(then: (isMarking: boolean) => void): void {
     const profiler = new GCProfiler();
     profiler.start();
     setImmediate(() => {
-      // The observer has by now all that happened before the profiler began.
+      // By now, the observer has received all collections from before the profiler started.
       this.#take(this.#observer.takeRecords());
       let isMarking = this.#isMarking;
       for (const { gcType } of profiler.stop()?.statistics ?? []) {

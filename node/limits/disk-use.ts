@@ -1,4 +1,7 @@
-/** How many bytes the data in a node's directory take, the reserve for a full disk left out, measured now and then: a file at a time, so that nothing waits for it. */
+/**
+ * Periodically measures the size of a node's data directory, without the file that reserves space for a full disk.
+ * It examines one file at a time, so that it does not delay other disk work.
+ */
 
 import type { Dirent } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
@@ -9,10 +12,10 @@ import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { RESERVE_NAME } from "../shard/disk/reserve.ts";
 
-/** Ten gigabytes are some five thousand files: a fraction of a second of the thread pool's time, twice a minute. */
+/** Measuring 10 GB, or about 5,000 files, takes a fraction of a second in the thread pool. */
 const MEASURE_EVERY_MS = 30_000;
 
-/** How many tables of the database stay open, and who is notified when it has more. */
+/** How many SST files the database can keep open, and the logger for the warning when it has more. */
 export interface TableLimit {
   readonly openTables: number;
   readonly log: Pick<Logger, "warn">;
@@ -35,7 +38,7 @@ export class DiskUse implements Service {
     this.#clock = clock;
   }
 
-  /** Begins to measure; waits for nothing. */
+  /** Starts measuring in the background, without waiting for the first result. */
   async start(): Promise<void> {
     this.#firstMeasure = this.measure().then(() => {
       if (!this.#isStopped) this.#timer = every(this.#clock, MEASURE_EVERY_MS, () => this.measure());

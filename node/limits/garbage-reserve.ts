@@ -8,7 +8,7 @@
 
 import type { Clock } from "../base/clock.ts";
 
-/** Collections that take this long in all make the reserve as large as it gets. */
+/** The total time in forced collections at which the reserve reaches its maximum. */
 const FULL_AFTER_MS = 500;
 const HALF_LIFE_MS = 10_000;
 

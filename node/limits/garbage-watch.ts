@@ -1,8 +1,8 @@
 /**
- * Gives the memory of a burst back. Buffers that nobody refers to any more are freed when the heap is collected, and a
- * node that rests after a burst (a value of 100 MB, KEYS of a million keys) has no reason of its own to collect.
- * So once a second it is looked whether the buffers take much more than what is known to be in use; if they have for
- * two looks in a row, the heap is collected at most every ten seconds.
+ * Frees the buffers that a burst leaves behind, such as a 100 MB value or KEYS on a million keys.
+ * Only a garbage collection frees them, and V8 starts none on an idle node.
+ * Once a second, the total size of buffers is compared with the size known to be in use.
+ * A large excess in two consecutive checks starts a collection, at most every ten seconds.
  */
 
 import { measureMemory } from "node:vm";
@@ -11,9 +11,12 @@ import type { Service } from "../base/lifecycle.ts";
 import { quietly } from "../base/process/quietly.ts";
 
 const LOOK_MS = 1000;
-/** Buffers beyond what is known (sockets' input, replies, encoded pages) that are not worth a collection where there is memory. */
+/**
+ * The most buffer memory outside the cache that is tolerated without a collection.
+ * It covers socket input, replies and encoded pages.
+ */
 const MAX_GARBAGE_BYTES = 64 * 1024 * 1024;
-/** Looks after a collection before the next one: what it could not free is in use. */
+/** The number of checks to skip after a collection. Buffers that survived it are still in use. */
 const REST_LOOKS = 10;
 
 export interface GarbageWatchDeps {
@@ -23,7 +26,7 @@ export interface GarbageWatchDeps {
   /** Bytes of buffers that are in use for long: the record cache. */
   readonly knownBytes: () => number;
   readonly collect: () => void;
-  /** Buffers beyond what is known that are worth a collection; default and most 64 MiB. */
+  /** A collection starts when buffers exceed `knownBytes` by this much. The default and maximum is 64 MiB. */
   readonly garbageBytes?: number;
 }
 
@@ -61,8 +64,8 @@ export class GarbageWatch implements Service {
 }
 
 /**
- * Has the heap collected in steps of a few milliseconds. Asking for an eager measurement is the only way that Node offers
- * to start such a collection.
+ * Starts an incremental full collection, which runs in steps of a few milliseconds.
+ * An eager memory measurement is the only way that Node offers to start one.
  */
 export function collectInSteps(): Promise<unknown> {
   return quietly(() => measureMemory({ execution: "eager" })).catch(() => undefined);

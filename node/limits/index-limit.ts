@@ -7,8 +7,9 @@ const LEAST_ADVICE_BYTES = 256 * 1024 * 1024;
 const GROWTH_FACTOR = 2;
 
 /**
- * The parts of the record cache that indexes take before and after their part of the buffers. The last part keeps filters that
- * would otherwise be dropped. They save several disk reads for each cache miss.
+ * The shares of the record cache that RocksDB's indexes may borrow.
+ * They take `first`, then BUFFER_SHARE of the buffers, then `last`.
+ * The `last` share keeps filters that would otherwise be dropped. Those save several disk reads for each cache miss.
  */
 const CACHE_SHARES = { first: 1 / 2, last: 1 / 4 };
 /** The part of the buffers that indexes may take. The other half holds the largest command. */
@@ -20,7 +21,7 @@ export function indexLimitBytes({ rocks, cacheBytes, bufferBytes }: MemoryBudget
   return Math.floor(rocks.indexBytes + cacheShare * cacheBytes + BUFFER_SHARE * bufferBytes);
 }
 
-/** The size of the record cache beside indexes of `indexBytes`. */
+/** Returns the size left for the record cache when the indexes take `indexBytes`. */
 export function cacheBytesBeside(budget: MemoryBudget, indexBytes: number): number {
   const { rocks, cacheBytes } = budget;
   const firstBytes = Math.min(indexBytes - rocks.indexBytes, CACHE_SHARES.first * cacheBytes);

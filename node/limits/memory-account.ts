@@ -1,11 +1,12 @@
 /**
- * The one account of a node's memory. The record cache gets what the rest of the process leaves, down to a floor.
- * The process is measured, so memory that nobody asked for counts too. A buffer counts from the moment it is allocated.
+ * Accounts for all of a node's memory. The record cache gets what the rest of the process leaves, down to a floor.
+ * Usage is measured, so allocations that were not requested here count too. A buffer counts from the moment it is allocated.
  *
  * Invariants
- * 1. A request is refused only if it does not fit after garbage was collected, even with the memory that the cache can give up.
- * 2. The cache does not shrink for a request that would still not fit afterwards. For garbage, it gives up only the GarbageReserve.
- * 3. The cache grows back, but for a few seconds not into memory that was requested.
+ * 1. A request is refused only if it would not fit after collecting garbage and shrinking the cache.
+ * 2. The cache does not shrink for a request that would still not fit.
+ *    To make room for garbage, it gives up only the GarbageReserve.
+ * 3. The cache grows back afterwards, but leaves recently requested memory free for a few seconds.
  * 4. Collections that cannot help are at least `COLLECT_EVERY_MS` apart, so that other clients are served in between.
  */
 
@@ -14,9 +15,9 @@ import type { ElasticCache } from "../engine/cache/elastic-cache.ts";
 import { GarbageReserve } from "./garbage-reserve.ts";
 
 export interface MemoryAccountDeps {
-  /** Bytes of all buffers, with the cache and with garbage. */
+  /** Returns the size of all buffers, including the cache and uncollected garbage. */
   readonly bufferBytes: () => number;
-  /** Bytes of the whole process that the kernel cannot take back, with the socket buffers that count against its limit. */
+  /** Returns the process's unreclaimable memory, including the socket buffers that count against its limit. */
   readonly processBytes: () => number;
   /** Frees all garbage before it returns. */
   readonly collect: () => void;
@@ -32,13 +33,13 @@ export interface AccountLimits {
 }
 
 const COLLECT_EVERY_MS = 250;
-/** The cache gives up more than is missing, so that the next request needs no collection. */
+/** When the cache shrinks for a request, it frees this much extra, so that the next request needs no collection. */
 const SLACK = { shareOfBuffers: 1 / 12, mostBytes: 64 * 1024 * 1024 };
 /** The largest GarbageReserve, as a multiple of the slack. */
 const RESERVE_SLACKS = 3;
 /** A collection is worth its time if it may free this share of the slack. */
 const WORTHWHILE_SHARE = 1 / 4;
-/** The time after which the cache may use half of the memory that was requested. */
+/** The memory that is kept free after a request decays with this half-life, and the cache can then use it again. */
 const HALF_LIFE_MS = 2000;
 /** Freeing a part of the cache also frees the allocator's overhead for it. */
 const FREED_FACTOR = 1 + 1 / 32;
@@ -49,9 +50,12 @@ export class MemoryAccount {
   readonly #slackBytes: number;
   readonly #reserve: GarbageReserve;
   #collectedMs = Number.NEGATIVE_INFINITY;
-  /** The most that was free since the last collection. What was allocated since may be garbage by now. */
+  /**
+   * The peak of free memory since the last collection. Later allocations may be garbage by now, so a collection might get back to
+   * it.
+   */
   #mostFreeBytes = Number.POSITIVE_INFINITY;
-  /** The same, if the cache gave up all that it can, including its dirty and pinned entries. */
+  /** Like `#mostFreeBytes`, but assuming that the cache gives up all it can, including its dirty and pinned entries. */
   #reachableBytes = Number.POSITIVE_INFINITY;
   /** The most that the rest of the process has ever left for the cache and for requests. */
   #mostLeftBytes = 0;
@@ -66,12 +70,15 @@ export class MemoryAccount {
     this.#measureFree();
   }
 
-  /** A larger request can never fit: it would fail even with the smallest cache, at the lowest memory use since the start. */
+  /** The largest request that could ever fit. It assumes the smallest cache, and the lowest memory use seen since startup. */
   get capacityBytes(): number {
     return Math.max(0, Math.floor(this.#mostLeftBytes - this.#deps.cache.keptBytes));
   }
 
-  /** Whether `sizeBytes` more may be allocated now. It makes the room if it can, also in the middle of a command. */
+  /**
+   * Returns whether `sizeBytes` more may be allocated now. If needed, it collects garbage and shrinks the cache, even during a
+   * command.
+   */
   hasRoom(sizeBytes: number): boolean {
     if (sizeBytes > this.#limits.bufferBytes) return false;
     let freeBytes = this.#measureFree();
@@ -124,7 +131,10 @@ export class MemoryAccount {
     return evictableBytes >= worthwhileBytes || this.#mostFreeBytes >= Math.max(sizeBytes, worthwhileBytes);
   }
 
-  /** `freeBytes` was measured after a collection. Returns the bytes that are free afterwards. */
+  /**
+   * Shrinks the cache to make room for `sizeBytes`, and returns the free bytes afterwards.
+   * `freeBytes` must be measured after a collection.
+   */
   #shrinkCache(sizeBytes: number, freeBytes: number): number {
     const { cache, clock } = this.#deps;
     const spareBytes = this.#slackBytes + this.#reserve.sizeBytes;
@@ -134,7 +144,7 @@ export class MemoryAccount {
     const beforeBytes = cache.sizeBytes;
     const targetBytes = beforeBytes - missingBytes;
     cache.shrinkTo(targetBytes);
-    // The running command has pinned the rest, and is about to end or to begin again.
+    // The running command has pinned the remaining entries. It is about to end or restart, so shrink again after that.
     if (cache.sizeBytes > targetBytes && cache.evictableBytes > 0) clock.after(0, () => cache.shrinkTo(targetBytes));
     return cache.sizeBytes < beforeBytes ? this.#collect() : freeBytes;
   }

@@ -1,6 +1,6 @@
 /**
- * Keeps a running node within its memory limit. It connects the memory account to the process and the cache, and publishes
- * the limits of commands and replies. What a burst left behind is collected soon.
+ * Keeps a running node within its memory limit. It connects the memory account to the process and the cache, and sets the size
+ * limits of commands and replies. It also frees the garbage of a burst promptly.
  */
 
 import { type Clock, every, type Timer } from "../base/clock.ts";
@@ -16,7 +16,7 @@ import type { MemoryBudget } from "./memory.ts";
 import { MemoryAccount } from "./memory-account.ts";
 import type { SocketMemory } from "./socket-memory.ts";
 
-/** What a command in steps allocates in this time fits between the limit of the process and that of the node. */
+/** Short enough that a long command's allocations in one interval fit between `processBytes` and the node's memory limit. */
 const BALANCE_EVERY_MS = 100;
 
 export interface MemoryGuardDeps {

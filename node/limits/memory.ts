@@ -1,8 +1,8 @@
 /**
- * How a node shares out the memory that it may take: the cache, the storage engine, and what clients can fill. So that the node
- * stays within its limit whatever they send, and is not ended by the kernel.
- * The cache gives way to large commands and replies (memory-account.ts), so their limits count only its floor.
- * A cache that was chosen larger than the limit allows is kept: then clients get what a cache of the right size would leave.
+ * Divides a node's memory limit among the cache, the storage engine and client buffers, so that no client traffic gets the node
+ * OOM-killed.
+ * The cache shrinks for large commands and replies (memory-account.ts), so their limits assume the cache's minimum size.
+ * A configured cache that is too large for the limit is not reduced. The other budgets then assume the largest cache that fits.
  */
 
 import { IO_THREAD_BYTES } from "../base/process/io-threads.ts";
@@ -17,15 +17,15 @@ export interface MemoryBudget {
   /** LevelDB's write buffer, of which it has two, and its cache of blocks. */
   readonly writeBufferBytes: number;
   readonly blockCacheBytes: number;
-  /** Indexes of the database's open tables. */
+  /** The memory for the indexes of LevelDB's open SST files. */
   readonly indexBytes: number;
   /** RocksDB's counterparts of `writeBufferBytes` and `indexBytes`. Its indexes may also borrow from the cache. */
   readonly rocks: { readonly writeBufferBytes: number; readonly indexBytes: number };
-  /** What the process and its socket buffers may take when a client asks for more. The kernel needs the rest of the limit. */
+  /** The limit for the process and its socket buffers, checked when a client needs more memory. The rest is left to the kernel. */
   readonly processBytes: number;
-  /** What all buffers together may take beside a full cache: those of clients, and what is being executed, logged and flushed. */
+  /** The limit for all buffers outside a full cache: client buffers, and data that is being executed, logged or flushed. */
   readonly bufferBytes: number;
-  /** What all clients together may fill: input, output, queued commands. */
+  /** The limit for the input, output and queued commands of all clients together. */
   readonly clientBytes: number;
   /** The largest command that a client may send. Two SETs of this size have room, each with its value in the cache. */
   readonly commandBytes: number;
@@ -34,21 +34,22 @@ export interface MemoryBudget {
 }
 
 /**
- * Node itself and the program, young objects, and LevelDB without its buffers. The HTTP thread's 12 MiB are left out, so that
- * they do not lower the largest command. They count against `processBytes`, which is compared with what is measured.
+ * The fixed memory of Node.js, our code, V8's young generation, and LevelDB without its buffers.
+ * The HTTP thread's 12 MiB are left out, so that they do not lower the command size limit.
+ * They still count against `processBytes`, which is checked by measurement.
  */
 const RUNTIME_BYTES = 116 * MIB;
 const LEAST_WRITE_BUFFER_BYTES = 4 * MIB;
 const CACHE_BYTES_A_WRITE_BUFFER_BYTE = 16;
-/** Two write buffers, and what is written of one while a third begins. */
+/** LevelDB's peak memory, in write buffers: two buffers, plus the overlap while one is written out and a third starts. */
 const WRITE_BUFFERS = 2.5;
 /** Redis's client-query-buffer-limit. */
 const MAX_COMMAND_BYTES = GIB;
-/** Beyond it a client is closed by default, since so much waits for it (client-output-buffer-limit). */
+/** By default, a client with more pending output than this is disconnected (client-output-buffer-limit). */
 const MAX_REPLY_BYTES = GIB;
-/** What the log, the database and sockets have of the buffers at any time. */
+/** The buffer memory that the log, the database and sockets use at all times. */
 const OTHER_BUFFER_BYTES = 16 * MIB;
-/** This is enough for the 50,000 tables that LevelDB keeps open at most. */
+/** Enough for the indexes of 50,000 SST files, the most that LevelDB keeps open. */
 const MAX_INDEX_BYTES = 13 * GIB;
 const MAX_ROCKS_BUFFER_BYTES = 64 * MIB;
 /** RocksStore's own JavaScript thread. */
@@ -56,18 +57,19 @@ const STORE_THREAD_BYTES = 12 * MIB;
 const PROCESS_SHARE = 0.82;
 const LEAST_KERNEL_BYTES = 64 * MIB;
 /**
- * The buffers hold the largest command four times beside a full cache. A command that needs the cache's memory too must leave
- * room for its flush: an MSET in one slot is then in the log's buffer, the cache, two batches and the memtable at once.
+ * How many copies of the largest command must fit in memory. Beside a full cache, the buffers hold four.
+ * A command that also takes the cache's memory needs more, to leave room for its flush.
+ * An MSET in one slot is then in the log's buffer, the cache, two batches and the memtable at once.
  */
 const COMMAND_COPIES = { besideCache: 4, inPlaceOfCache: 5.6 };
 const LEAST_COMMAND_BYTES = 4 * MIB;
 
 /**
- * @param limitBytes what the node may take; Infinity where there is no limit.
- * @param chosenCacheBytes the option cacheBytes; 0 where nobody chose it.
+ * @param limitBytes the node's memory limit, or Infinity if there is none.
+ * @param chosenCacheBytes the option cacheBytes, or 0 if it is unset.
  */
 export function memoryBudget(limitBytes: number, chosenCacheBytes: number, ioThreads = 0): MemoryBudget {
-  // The threads do not lower these limits, so that a command that a node accepts without them is also accepted with them.
+  // Compute these limits without the I/O threads' memory, so that enabling the threads never makes a node refuse a command.
   const { processBytes, commandBytes, replyBytes } = shareOut(limitBytes, chosenCacheBytes);
   const shares = shareOut(limitBytes - ioThreads * IO_THREAD_BYTES, chosenCacheBytes);
   return { ...shares, processBytes, commandBytes, replyBytes };
@@ -77,7 +79,7 @@ function shareOut(limitBytes: number, chosenCacheBytes: number): MemoryBudget {
   const fittingBytes = cacheBytesFor(limitBytes);
   const cacheBytes = chosenCacheBytes === 0 ? Math.min(DEFAULT_CACHE_BYTES, fittingBytes) : chosenCacheBytes;
   const countedBytes = Math.min(cacheBytes, fittingBytes);
-  // By the cache that there is room for: one that was chosen smaller says nothing of how much is written.
+  // Size the write buffer by the largest cache that would fit. A smaller configured cache does not imply fewer writes.
   const writeBufferBytes = between(
     LEAST_WRITE_BUFFER_BYTES,
     fittingBytes / CACHE_BYTES_A_WRITE_BUFFER_BYTE,
@@ -105,8 +107,9 @@ function shareOut(limitBytes: number, chosenCacheBytes: number): MemoryBudget {
 }
 
 /**
- * Larger memtables mean fewer compactions. A small cache keeps them small, because whoever chooses it wants a small process.
- * @param spareBytes what the buffers leave.
+ * Sizes RocksDB's memtables and indexes. Larger memtables mean fewer compactions.
+ * They are kept small if the cache is small, because that setting asks for a small process.
+ * @param spareBytes the memory that is left after the budget for buffers.
  */
 function rocksBudget(spareBytes: number, countedBufferBytes: number, cacheBytes: number): MemoryBudget["rocks"] {
   const wantedBytes = Math.min(0.4 * spareBytes, cacheBytes / 2);

@@ -1,4 +1,4 @@
-/** The limits that a node lives within: what its place allows, what its options choose, and a warning where these differ. */
+/** Derives a node's resource limits from the system's limits and the node's options, and warns if they conflict. */
 
 import type { Logger } from "../base/log.ts";
 import { countIoThreads, IO_THREAD_BYTES } from "../base/process/io-threads.ts";
@@ -7,7 +7,7 @@ import type { Place } from "../base/process/place.ts";
 import { type MemoryBudget, memoryBudget } from "./memory.ts";
 import { type OpenFileBudget, openFileBudget } from "./open-files.ts";
 
-/** The options that choose. A size is 0 if nobody chose it. */
+/** The options that affect the limits. A size is 0 if its option is unset. */
 export interface ChosenLimits {
   readonly cacheBytes: number;
   readonly memoryBytes: number;
@@ -17,19 +17,23 @@ export interface ChosenLimits {
 export interface NodeLimits {
   readonly openFileLimit: number;
   readonly openFiles: OpenFileBudget;
-  /** What this node may take, in bytes. */
+  /** The node's memory limit, in bytes. */
   readonly memoryLimit: number;
   readonly memory: MemoryBudget;
   readonly ioThreads: number;
 }
 
-/** An option that is above the limit is kept, as nodes run so and may never fill their cache: the log says what it needs. */
+/**
+ * Computes and logs the node's limits. A cache that is too large for the memory limit only causes a warning, because existing
+ * nodes run that way and may never fill their cache.
+ */
 export function findLimits(chosen: ChosenLimits, place: Place, log: Logger): NodeLimits {
   const memoryLimit = chosen.memoryBytes === 0 ? place.memoryBytes : chosen.memoryBytes;
   const ioThreads = countIoThreads(chosen.ioThreads, { cores: place.cores, memoryBytes: memoryLimit });
   const memory = memoryBudget(memoryLimit, chosen.cacheBytes, ioThreads);
   const { cacheBytes } = memory;
-  // As in the limit that the operator derives, only threads that were asked for count. Others take their memory from the buffers.
+  // Count only explicitly configured I/O threads, as the operator does when it derives a limit.
+  // Automatic threads take their memory from the buffers.
   const neededBytes = memoryLimitFor(cacheBytes) + Math.max(0, chosen.ioThreads) * IO_THREAD_BYTES;
   if (neededBytes > memoryLimit) {
     log.warn(

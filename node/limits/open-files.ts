@@ -1,16 +1,17 @@
 /**
- * How a node shares out the files and sockets that it may have open (`ulimit -n`), so that connections of clients never
- * take what the database, the log and the peers need: without a descriptor for a new table or segment a node cannot go on.
- * Node raises its soft limit to the hard one when it starts, so the limit meant here is the hard one.
+ * Divides a node's file descriptors (`ulimit -n`), so that clients never use up those that the database, the log and the peers
+ * need. A node cannot continue without a descriptor for a new SST file or log segment.
+ * Node.js raises the soft limit to the hard limit at startup, so the hard limit applies.
  */
 
 export interface OpenFileBudget {
   /** Connections of clients: `maxclients` is at most this. */
   readonly clients: number;
   /**
-   * Files of the database. Its option `maxOpenFiles` is another number: LevelDB 1.20 maps its first thousand tables and closes
-   * their files, keeps a fifth of the limit open for others, and opens those beyond anew for each read. What it leaves of
-   * that fifth holds its newest files open (engine/leveldb/held-files.ts).
+   * Descriptors for the database. This is not LevelDB's option `maxOpenFiles`.
+   * LevelDB 1.20 maps its first 1,000 SST files and closes their descriptors. It keeps further files open, up to a fifth of the
+   * limit, and reopens the rest for each read. engine/leveldb/held-files.ts uses the remainder of that fifth to hold the newest
+   * files open.
    */
   readonly database: number;
   /** Files of the binlog: the one that is written, and those that recovery and followers read. */
@@ -23,25 +24,31 @@ export interface OpenFileBudget {
 
 /** Standard streams, two event loops, listening sockets, certificates that are read, the lock of the data directory. */
 const RUNTIME_FILES = 40;
-/** Connections beyond `maxclients`: 16 that get an error, 16 that may still log in as administrator, and 16 that have. */
+/**
+ * Connections beyond `maxclients`: 16 that get an error, 16 that may still log in as administrator, and 16 logged-in
+ * administrators.
+ */
 const REFUSED_SOCKETS = 48;
 /** The event loop of an I/O thread, and a socket that is being passed to it. */
 const IO_THREAD_FILES = 8;
 const LOG_FILES = 16;
-/** LevelDB's own log, manifest and lock, the tables that a compaction writes, and what its readers open for a moment. */
+/** Descriptors for LevelDB's log, manifest and lock, the SST files that a compaction writes, and files that reads open briefly. */
 export const DATABASE_FILES = 16;
-/** The share of the limit that LevelDB 1.20 takes for tables: it reads the limit itself. */
+/** The share of the open-file limit that LevelDB 1.20 takes for SST files. LevelDB reads the limit itself. */
 const DATABASE_SHARE = 1 / 5;
-/** A link to and one from each of the most nodes that a cluster has, and as many that have not proved themselves. */
+/**
+ * Enough for an outgoing and an incoming link to each node of the largest cluster, plus connections that have not authenticated
+ * yet.
+ */
 const MAX_PEER_SOCKETS = 2304;
 const PEER_SHARE = 1 / 8;
 const MAX_HTTP_SOCKETS = 256;
 const LEAST_HTTP_SOCKETS = 16;
 const HTTP_SHARE = 1 / 32;
-/** Clients that are served under any limit: with fewer a node is of no use. */
+/** The minimum number of client connections, however low the open-file limit is. */
 const LEAST_CLIENTS = 16;
 
-/** Stands for no limit: a number that can be reckoned with. */
+/** A finite replacement for an unlimited number of files, so that the arithmetic works. */
 const NO_LIMIT = 2 ** 30;
 
 /** @param limit the most files that the process may have open; Infinity where there is no limit. */

@@ -17,7 +17,10 @@ export class SocketMemory {
   readonly #clock: Clock;
   readonly #read: Read;
   readonly #path: string | undefined;
-  /** The nodes of `pika up` share one group. Each counts the same share of its sockets that it has of its limit. */
+  /**
+   * The fraction of the cgroup's socket memory that this node counts: its limit divided by the cgroup's.
+   * The nodes of `pika up` share one cgroup.
+   */
   readonly #share: number;
   #sizeBytes = 0;
   #measuredMs = Number.NEGATIVE_INFINITY;

@@ -2,7 +2,7 @@
 
 /** Each letter's bit is its position. These numbers are sent and stored. */
 const LETTERS = "g$lshzxetdnKEm";
-/** What `A` stands for: all before `n`. */
+/** The classes that `A` stands for: all letters before `n` in LETTERS. */
 const ALL = 2 ** LETTERS.indexOf("n") - 1;
 
 export const EVENTS_PARAMETER = "notify-keyspace-events";
@@ -14,7 +14,7 @@ export function hasClass(classes: number, letter: EventClass | "K" | "E"): boole
   return (classes & (1 << LETTERS.indexOf(letter))) !== 0;
 }
 
-/** Undefined where a letter is unknown. */
+/** Returns the classes as bits, or undefined if a letter is unknown. */
 export function parseEventClasses(text: string): number | undefined {
   let classes = 0;
   for (const letter of text) {
@@ -24,7 +24,10 @@ export function parseEventClasses(text: string): number | undefined {
   return classes;
 }
 
-/** As Redis 7.0 shows them, except that it leaves `n` out beside `A`: a client that adds a letter to this would lose it. */
+/**
+ * Formats the classes as Redis 7.0 does, but also shows `n` beside `A`.
+ * Redis omits it there, so a client that reads, extends and sets the value would lose `n`.
+ */
 export function showEventClasses(classes: number): string {
   const hasAll = (classes & ALL) === ALL;
   const shown = hasAll ? classes & ~ALL : classes;

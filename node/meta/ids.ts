@@ -1,4 +1,4 @@
-/** Identities. Names, ordinals and addresses are attributes, never identity. */
+/** The id types of clusters, nodes, tables and replicas. Only these identify things: names, ordinals and addresses never do. */
 
 declare const brand: unique symbol;
 type Branded<T, Name extends string> = T & { readonly [brand]: Name };
@@ -14,7 +14,7 @@ export type ReplicaId = Branded<number, "ReplicaId">;
 
 const HEX_128 = /^[0-9a-f]{32}$/;
 
-/** Checks the form of an id that comes from outside. Undefined where it is not one. */
+/** Validates a node id from external input. Returns undefined if it is malformed. */
 export function parseNodeId(text: string): NodeId | undefined {
   return HEX_128.test(text) ? (text as NodeId) : undefined;
 }

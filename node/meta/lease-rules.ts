@@ -1,21 +1,23 @@
 /**
- * The rule of grants, which nodes and managers share (docs/decisions/0031-leases-and-failover.md). Pure.
- * A node serves its slots while the manager or enough other nodes grant it. It is replaced only when the manager and so many
- * nodes have promised to grant it nothing that the rest are too few.
+ * The lease rules that nodes and managers share (docs/decisions/0031-leases-and-failover.md). A grant is a lease vote. Pure.
+ * A node serves its slots while it holds a grant from the manager, or grants from enough other nodes.
+ * It is replaced only after the manager and enough nodes have promised to stop granting.
+ * The remaining nodes must be too few to make a lease.
  */
 
 import type { NodeId } from "./ids.ts";
 
 export const GRANT_MS = 600;
-/** Grants are asked for so often that two requests in a row may be lost. */
+/** The interval between requests for lease votes. A lease survives the loss of two consecutive requests. */
 export const RENEW_MS = 150;
-/** A granter stays bound longer than its grant lasts, because two clocks may differ by 1 %. */
+/** How long a lease voter honours its vote. This is longer than GRANT_MS, because two clocks may drift apart by 1 %. */
 export const BOUND_MS = GRANT_MS * 1.01 + 1;
 export const DEFAULT_DETECTION_MS = 2000;
 
 /**
- * From `epoch` on the node gets no grant. Once the bar is lifted, the node gets grants again if it has carried out the
- * topology of `epoch`, which shows what it has lost.
+ * The revocation of a node's lease: from `epoch` on, the node gets no lease votes.
+ * Once `isLifted` is set, it gets votes again, provided that it has applied the topology of `epoch`.
+ * That topology shows the node which slots it has lost.
  */
 export interface Bar {
   readonly epoch: number;
@@ -23,24 +25,33 @@ export interface Bar {
 }
 
 export interface LeaseRules {
-  /** The nodes whose grants count. */
+  /** The nodes whose lease votes count. */
   readonly granters: NodeId[];
   /** The first epoch that has these granters. */
   readonly sinceEpoch: number;
-  /** The granters before that, while a leader may still go by them. Empty: before that no leader needed a grant. */
+  /**
+   * The previous list of granters, kept while a leader may still use it.
+   * An empty list means that leaders needed no lease votes before.
+   */
   readonly formerGranters?: NodeId[] | undefined;
-  /** By node id. */
+  /** The lease revocations, by node id. */
   readonly bars: Record<string, Bar>;
-  /** A node that has not answered for so long is missed. */
+  /** The failure detection time: a node that is silent for this long is reported as `isMissed`. */
   readonly detectionMs: number;
 }
 
-/** How many of the other granters a leader needs without the manager: floor(N / 2) of N nodes. */
+/**
+ * Returns how many lease votes from other nodes a leader needs if it lacks the manager's.
+ * With N nodes in all, that is floor(N / 2).
+ */
 export function countNeededGrants(otherCount: number): number {
   return Math.ceil(otherCount / 2);
 }
 
-/** How many of the other granters must promise before a leader is replaced. With no others it is more than there are. */
+/**
+ * Returns how many other lease voters must promise to withhold their votes before a leader can be replaced.
+ * With no other voters it returns 1, which can never be reached.
+ */
 export function countNeededPromises(otherCount: number): number {
   return otherCount - countNeededGrants(otherCount) + 1;
 }
@@ -49,7 +60,7 @@ export function isBarred(rules: LeaseRules | undefined, node: NodeId): boolean {
   return rules?.bars[node]?.isLifted === false;
 }
 
-/** Whether the rules allow a lease for a node that has carried out the topology of `epoch`. */
+/** Whether the rules allow a lease for a node that has applied the topology of `epoch`. */
 export function mayHoldLease(rules: LeaseRules | undefined, node: NodeId, epoch: number): boolean {
   const bar = rules?.bars[node];
   return bar === undefined || (bar.isLifted && epoch >= bar.epoch);

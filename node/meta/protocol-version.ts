@@ -1,8 +1,8 @@
-/** The feature level: what all processes of a cluster must know before any of them uses it. */
+/** Feature levels. A cluster uses a format or feature only once all of its processes support that level. */
 
 /**
- * The highest feature level that this program knows: forms of log entries, metadata and messages. The one place that says it.
- * The cluster's own level rises to it once every process knows it (operator/manager/level-raiser.ts).
+ * The highest feature level that this release supports. A level covers the formats of log entries, metadata and messages.
+ * The cluster's level rises to it once every process supports it (operator/manager/level-raiser.ts).
  */
 export const MAX_FEATURE_LEVEL = 6;
 
@@ -15,7 +15,7 @@ export const NEW_COMMANDS_LEVEL = 2;
 /** The level that brought stop records. */
 export const STOP_RECORD_LEVEL = 4;
 
-/** The level that brought collections of some kB in one record, and long records stored as a head and a body. */
+/** The level that introduced single-record collections of several kB, and long records that are stored as a head and a body. */
 export const LONG_RECORDS_LEVEL = 6;
 
 /** The level that brought PIKA LOGS. */
@@ -44,7 +44,10 @@ export function rollbackLimitText(level: number): string {
   return `no way back to a version before ${releaseOfLevel(level) ?? `the one that introduced level ${level}`}`;
 }
 
-/** A node of an older release may still be in the cluster, and would not know the command. */
+/**
+ * Returns the error for a command that needs a higher feature level.
+ * The cluster may still have older nodes that lack the command.
+ */
 export function levelTooLowText(command: string, level: number): string {
   return `ERR '${command}' needs feature level ${level}: wait until all nodes run ${RELEASE_OF_LEVEL[level]} and the level has risen, which 'pika status' shows`;
 }

@@ -59,7 +59,7 @@ export const tableNameSchema = z
   .max(63)
   .regex(/^[0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?$/, "must be letters, digits, '.', '_' and '-'")
   .refine((name) => name !== "admin", "'admin' is reserved for the administrator");
-/** The fault for the `slots` of a table with hash distribution. */
+/** The error message for an invalid slot count of a table with hash distribution. */
 export const HASH_SLOTS_FAULT = "must be a power of two from 1 to 16384";
 /** The slot count of any table. A Range table has as many slots as ranges. */
 export const anySlotCountSchema = z.int().min(1).max(REDIS_SLOT_COUNT);
@@ -81,7 +81,10 @@ export const minInSyncSchema = z
 const passwordHashSchema = z.string().regex(/^[0-9a-f]{64}$/, "must be 64 lower-case hex digits");
 /** SHA-256 of each accepted password: one, or two during a rotation; the limit leaves room for an overlap. */
 export const passwordHashesSchema = z.array(passwordHashSchema).max(4);
-/** Options of a node: more than there are, so that no fault makes a topology grow without end. */
+/**
+ * A bound on the entries of `nodeConfig`, so that a bug cannot grow the topology without limit.
+ * It exceeds the number of existing options.
+ */
 const MAX_NODE_OPTIONS = 64;
 /** Live options that all nodes of a cluster have, by name, as they were written (`256Mi`, `everysec`). */
 export const nodeConfigSchema = z

@@ -1,11 +1,12 @@
 /**
- * Which slot a key belongs to. In a Range table that is the slot whose range holds it (key-ranges.ts), and hash tags mean nothing.
- * In other tables it is the CRC16-XMODEM of the key's hash tag, 14 bits (Redis Cluster's rule), shifted right to
- * the table's slot count. So a table slot is one contiguous range of Redis Cluster's 16,384 slots, and a client that
- * computes Redis slots finds the right node.
- * The hash tag is what stands between the first `{` and the first `}` after it, where that is not empty; else the
- * whole key. Source: Redis Cluster specification, "Hash tags".
- * Their slot counts are powers of two, 1 … 16384: whoever takes one from outside checks it with `isSlotCount`.
+ * Maps keys to slots.
+ * In a Range table, a key belongs to the slot whose range contains it (key-ranges.ts). Hash tags have no effect there.
+ * Other tables use Redis Cluster's rule, which takes 14 bits of the CRC16-XMODEM of the key's hash tag. That is shifted right to
+ * fit the table's slot count. So each slot is a contiguous range of Redis Cluster's 16,384 slots, and cluster clients find the
+ * right node.
+ * The hash tag is the text between the first `{` and the next `}`. If that is missing or empty, the whole key is hashed.
+ * Source: Redis Cluster specification, "Hash tags".
+ * A hashed table's slot count is a power of two, 1 … 16384. Validate external input with `isSlotCount`.
  */
 
 import { KeyRanges } from "./tables/key-ranges.ts";
@@ -64,7 +65,7 @@ export function hashLayout(slots: number): SlotLayout {
   return { slots, ranges: undefined };
 }
 
-/** The layout of a table of the topology. It compiles the ranges, so keep it. */
+/** Returns the layout of a topology's table. Each call compiles the ranges, so cache the result. */
 export function layoutOf(table: {
   readonly slots: number;
   readonly firstKeys?: readonly string[] | undefined;
@@ -80,23 +81,24 @@ export function slotOf(buf: Uint8Array, start: number, end: number, layout: Slot
 }
 
 /**
- * The slots that may hold a key with `from <= key < to`. Without `to` there is no upper bound.
- * Those of a Range table come in key order. Of another table it answers all slots, by number.
+ * Returns the slots that may hold a key with `from <= key < to`. Without `to` there is no upper bound.
+ * For a Range table, they are in key order. For a hashed table, all slots are returned in numeric order.
  */
 export function slotsBetween(layout: SlotLayout, from: Uint8Array, to: Uint8Array | undefined): number[] {
   return layout.ranges?.slotsBetween(from, to) ?? Array.from({ length: layout.slots }, (_, slot) => slot);
 }
 
-/** The slot of all keys that begin with `prefix`, where they have the same. */
+/** Returns the slot that holds all keys that begin with `prefix`, or undefined if they can be in different slots. */
 export function slotOfPrefix(layout: SlotLayout, prefix: Uint8Array): number | undefined {
   const slot = slotOf(prefix, 0, prefix.length, layout);
   if (layout.ranges === undefined) return layout.slots === 1 || hasHashTag(prefix) ? slot : undefined;
-  // The range's end is above the prefix. So it is above every key with the prefix, unless it has the prefix itself.
+  // `endKey` is greater than the prefix. So it is greater than every key with that prefix, unless `endKey` itself begins with the
+  // prefix.
   const { endKey } = layout.ranges.rangeOf(slot);
   return endKey?.subarray(0, prefix.length).equals(prefix) ? undefined : slot;
 }
 
-/** Whether a whole hash tag stands in the bytes. Then every key that begins with them has that tag. */
+/** Whether the prefix contains a complete hash tag. If so, every key with this prefix has that tag. */
 function hasHashTag(prefix: Uint8Array): boolean {
   const open = prefix.indexOf(OPEN_BRACE);
   return open >= 0 && prefix.indexOf(CLOSE_BRACE, open) > open + 1;

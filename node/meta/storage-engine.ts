@@ -12,7 +12,7 @@ export type Compression = (typeof COMPRESSIONS)[number];
 /** What a node says about its database. */
 export interface StorageReport {
   readonly engine: StorageEngine;
-  /** Why the node does not use the engine that it was asked for, or RocksDB for a new database. It includes the remedy. */
+  /** Why the node does not use the desired engine, with the remedy. That is the requested engine, or RocksDB for a new database. */
   readonly blocker?: string | undefined;
   /** The first damage that the node has found since its start. */
   readonly damage?: string | undefined;

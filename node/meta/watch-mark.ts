@@ -6,9 +6,9 @@ import type { DatabaseKey } from "./tables/databases.ts";
 export interface WatchMark {
   /** The last entry of the slot's log. */
   readonly position: { readonly term: number; readonly index: number; readonly crc: number };
-  /** The latest expiry among the records that had expired and were not removed yet. */
+  /** The latest expiry among the watched keys that had expired but were not removed yet. */
   readonly lastExpiredMs: number;
-  /** The earliest expiry among the others. */
+  /** The earliest expiry among the watched keys that had not expired. */
   readonly nextExpiryMs: number;
 }
 

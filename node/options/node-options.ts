@@ -1,9 +1,10 @@
 /**
- * The options of `pika node`, one row each. A row gives the flag, the environment variable, the line of `--help`, the
- * reference and the limits. A `live` row is also a parameter of CONFIG with the same limits, and a cluster can change it
- * for all its running nodes (member/live-options.ts); it compiles once clients/admin/parameters.ts says what a change does.
- * The other options are chosen at the start: ports and names are announced to others, and the sizes of the cache's parts
- * follow from `cacheBytes`.
+ * The options of `pika node`, one row each. A row defines the flag, the environment variable, the `--help` line, the reference
+ * entry and the limits.
+ * A `live` option is also a CONFIG parameter with the same limits, and a cluster can change it on all running nodes
+ * (member/live-options.ts). A new live option compiles only once clients/admin/parameters.ts handles its changes.
+ * The other options are fixed at startup. Ports and names are announced to other processes, and `cacheBytes` sizes the cache's
+ * parts.
  */
 
 import { LOG_LEVEL, type OptionTable, type OptionValues } from "../base/options.ts";
@@ -15,7 +16,7 @@ import { TABLE_MODULES } from "../meta/tables/table-modules.ts";
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
 
-/** Our log levels by the names that Redis has for them. It has none for `error`. */
+/** Maps Redis's names of log levels to ours. Redis has no equivalent of `error`. */
 const REDIS_LEVELS = {
   debug: "debug",
   verbose: "debug",

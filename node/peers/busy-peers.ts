@@ -14,9 +14,9 @@ import type { TopologyNode } from "../meta/topology/topology.ts";
 
 /** A longer stall counts as a hang, as it does for the manager and for `/healthz`. */
 const MAX_STALL_MS = 30_000;
-/** Below the interval at which a silent link asks again. */
+/** Shorter than the interval at which a silent link repeats the probe. */
 const PROBE_TIMEOUT_MS = 900;
-/** How long an answer stays true: until the next probe has been answered, with room for one that fails. */
+/** How long a peer counts as busy after a probe said so. It lasts until the next answer, even if one probe fails. */
 const BUSY_FOR_MS = 3000;
 
 /** What blocks a node's thread at present. */
@@ -82,7 +82,7 @@ export class BusyPeers {
   }
 }
 
-/** Short stalls do not excuse a broken link. */
+/** Whether the stall covers at least half of the silence, and is not yet a hang. A short stall must not hide a broken link. */
 function explains({ durationMs }: Stall, silentMs: number): boolean {
   return 2 * durationMs >= silentMs && durationMs < MAX_STALL_MS;
 }

@@ -1,6 +1,6 @@
 /**
- * From a message's number to its codec and handler: built once for each side of the links, looked up for each frame.
- * The record of handlers is keyed by the protocol's table, so a message without one does not compile.
+ * Maps a message's type number to its codec and handler. Dialers share one such table, and acceptors another.
+ * The type of the handlers is derived from the protocol's message table, so a missing handler is a compile error.
  */
 
 import { ByteReader } from "../base/bytes/byte-reader.ts";
@@ -31,14 +31,14 @@ export class InboundTable<Source> {
     }
   }
 
-  /** Whether a cut message of this type is read without being joined. */
+  /** Whether this type's codec can read a multi-frame message in pieces, without joining them first. */
   takesPieces(type: number): boolean {
     return this.#entries[type]?.codec.readPieces !== undefined;
   }
 
   /**
-   * Reads a message and gives it to its handler. It is in pieces only where `takesPieces`.
-   * @throws OperatingError PeerProtocolError for what the other side does not send.
+   * Decodes a message and calls its handler. The message may be in pieces only if `takesPieces` is true for its type.
+   * @throws OperatingError PeerProtocolError for a malformed message, or a type that the other side must not send.
    */
   dispatch(source: Source, frame: ReceivedMessage): void {
     const entry = this.#entries[frame.type];
@@ -57,7 +57,7 @@ export class InboundTable<Source> {
   }
 }
 
-/** Whether an error is the fault of what a peer sent. */
+/** Whether the error was caused by invalid input from a peer. */
 export function isProtocolError(error: unknown): boolean {
   return error instanceof OperatingError && error.code === "PeerProtocolError";
 }

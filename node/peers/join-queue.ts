@@ -1,6 +1,6 @@
 /**
- * Messages of a link that have arrived but cannot be handled yet: cut ones, which are copied into one buffer a step at
- * a time, and those that must not overtake them. They leave in the order of their arrival.
+ * A FIFO queue of received messages that cannot be handled yet. It holds multi-frame messages, which are joined into one buffer
+ * in steps. It also holds later messages that must not overtake those.
  */
 
 import { noteValues } from "../base/network/large-reads.ts";
@@ -14,13 +14,13 @@ const MAX_WAITING_MESSAGES = 4096;
 interface Waiting {
   readonly type: number;
   readonly id: number;
-  /** The pieces that are not copied yet, the next one last. */
+  /** The pieces that remain to be copied, in reverse order. */
   readonly pieces: Buffer[];
   readonly sizeBytes: number;
 }
 
 export class JoinQueue {
-  /** Whether the peer sends a large Forward only where other forwards may pass it. */
+  /** Whether the peer's protocol has lanes. Such a peer sends a large Forward only if later Forwards may overtake it. */
   hasLanes = false;
   #waiting: Waiting[] = [];
   #sizeBytes = 0;
@@ -31,7 +31,7 @@ export class JoinQueue {
     return this.#waiting.length === 0;
   }
 
-  /** Whether the link may read on. Nothing is read behind a message that must not be overtaken. */
+  /** Whether the link may read more messages. Reading stops if the queue is full, or if its last message must not be overtaken. */
   get hasRoom(): boolean {
     const waiting = this.#waiting;
     if (waiting.length === 0) return true;
@@ -41,12 +41,15 @@ export class JoinQueue {
     return !isFull && (this.holds(type) || (this.hasLanes && type === MESSAGES.forward.type));
   }
 
-  /** Whether a message that is whole must wait here all the same: bulk keeps its order, and a Cancel follows its Forward. */
+  /**
+   * Whether a single-frame message must be queued too. Bulk messages must stay in order, and a Cancel must not overtake its
+   * Forward.
+   */
   holds(type: number): boolean {
     return this.#waiting.length > 0 && (isBulk(type) || type === MESSAGES.cancel.type);
   }
 
-  /** The size of what the next `step` works on. */
+  /** The number of bytes that the next `step` processes. */
   get stepBytes(): number {
     return FRAME_HEADER_BYTES + (this.#waiting[0]?.pieces.at(-1)?.length ?? 0);
   }
@@ -58,7 +61,7 @@ export class JoinQueue {
     this.#sizeBytes += sizeBytes;
   }
 
-  /** Copies one piece of the first message, and answers that message once it is whole. The queue must not be empty. */
+  /** Copies one piece of the first message. Returns that message once it is complete. The queue must not be empty. */
   step(): ReceivedMessage | undefined {
     const { type, id, pieces, sizeBytes } = this.#waiting[0] as Waiting;
     const piece = pieces.pop() as Buffer;

@@ -1,7 +1,7 @@
 /**
- * The receiving half of a link: from the socket's chunks to whole messages, a bounded amount in a turn of the event loop.
- * Messages are handed on in the order in which their last frames came. The exceptions are cut messages that others may
- * pass while they are being joined (join-queue.ts).
+ * The receiving half of a link. It turns the socket's chunks into messages, and limits the work per event-loop turn.
+ * Messages are delivered in the order in which their last frames arrived.
+ * Only a multi-frame message can be overtaken, while it is being joined (join-queue.ts).
  */
 
 import type { Socket } from "node:net";
@@ -14,20 +14,20 @@ import { LANES_VERSION } from "../wire/protocol-version.ts";
 import { isProtocolError } from "./inbound-table.ts";
 import { JoinQueue } from "./join-queue.ts";
 
-/** Bytes that a link reads, and bytes that it joins, before the event loop gets its turn. */
+/** The most bytes that a link reads in one event-loop turn. Joining has a separate budget of the same size. */
 export const TURN_READ_BYTES = 1024 * 1024;
-/** The same as a time, since small messages cost far more for each byte than large ones. */
+/** The time limit for reading in one turn. A byte limit is not enough, because small messages cost far more per byte. */
 const TURN_READ_MS = 3;
-/** A shorter chunk has emptied the socket, so it is not counted. This is the size of a TLS record. */
+/** The size of a TLS record. A shorter chunk means that the socket is drained, so it does not count against the turn's limits. */
 const FULL_CHUNK_BYTES = 16 * 1024;
 
 export interface MessageTaker {
-  /** Whether messages are taken now. After a no, `readOn` must be called when that may have changed. */
+  /** Whether the consumer accepts messages now. After returning false, it must call `readOn` when it may be ready again. */
   isTaking(): boolean;
-  /** Whether a cut message of this type is taken unjoined. */
+  /** Whether a multi-frame message of this type is delivered in pieces instead of being joined. */
   takesPieces(type: number): boolean;
   take(message: ReceivedMessage): void;
-  /** The peer has sent what does not fit the protocol. */
+  /** Called when the peer has violated the protocol. */
   onFault(reason: string): void;
 }
 
@@ -77,7 +77,7 @@ export class LinkReader {
     if (this.#isTurnSpent()) this.#setPaused(true);
   }
 
-  /** Hands on the messages that have come, and lets the socket go on if all were taken. */
+  /** Delivers the received messages, and resumes the socket if all were accepted. */
   readOn(): void {
     if (this.#isReading) return;
     this.#isReading = true;
@@ -91,11 +91,14 @@ export class LinkReader {
     }
   }
 
-  /** The socket has ended or failed. Hands on all that was read from it, in this turn: a few chunks and the waiting joins. */
+  /**
+   * Delivers all remaining messages at once, after the socket has ended or failed.
+   * That covers a few buffered chunks and the join queue.
+   */
   readRest(): void {
     if (this.#isReading) return;
     this.#isReading = true;
-    // `read` would also emit each chunk.
+    // Remove the listeners, because `socket.read()` also emits each chunk as a `data` event.
     this.#socket.removeAllListeners("data");
     try {
       while (this.#taker.isTaking()) {
@@ -114,7 +117,7 @@ export class LinkReader {
     }
   }
 
-  /** True where the chunk was read to its end. */
+  /** Processes the buffered frames. Returns true if the current chunk was consumed completely. */
   #readFrames(): boolean {
     const frames = this.#frames;
     const joins = this.#joins;

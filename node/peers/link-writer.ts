@@ -1,14 +1,14 @@
 /**
- * The sending half of a link: four queues in front of one socket. Each queue keeps its own order.
+ * The sending half of a link: four FIFO queues in front of one socket. Large and bulk messages are written in parts.
  *
  *   urgent   pings and heartbeats           go ahead of everything
- *   small    forwards, replies, the rest    overtake large and bulk, but yield one part for each part's size of their own
- *   large    payloads given in pieces       take turns with bulk, a bounded amount in a turn of the event loop
- *   bulk     logs and snapshots             take turns with large
+ *   small    forwards, replies, the rest    overtake large and bulk, but let one part through after each PART_BYTES
+ *   large    payloads given in pieces       alternate with bulk, up to a limit per event-loop turn
+ *   bulk     logs and snapshots             alternate with large
  *
  * A large or bulk message never overtakes a small one that was sent before it.
- * Nothing overtakes inside the system's buffers, which take tens of megabytes. So each part is followed by a Mark, which
- * the peer answers when it reads it, and only a window of parts is written ahead of those answers.
+ * The kernel's buffers can hold tens of megabytes, and nothing can overtake there. So each part is followed by a Mark, which the
+ * peer acknowledges when it reads it. Only a limited window of parts may be unacknowledged.
  */
 
 import type { Socket } from "node:net";
@@ -19,13 +19,13 @@ import type { MessageCodec } from "../wire/message-codec.ts";
 import { isBulk, MESSAGES } from "../wire/messages.ts";
 import { PieceQueue } from "./piece-queue.ts";
 
-/** Large and bulk bytes that a link writes before the event loop gets its turn: about a millisecond of work. */
+/** The most large and bulk bytes that a link writes in one event-loop turn: about a millisecond of work. */
 export const TURN_WRITE_BYTES = 1024 * 1024;
-/** While less than this waits, bulk goes with the small messages, which saves a write in each turn. */
+/** While the small queue is shorter than this, bulk messages may join it. That saves one socket write per turn. */
 const SHARED_WRITE_BYTES = 64 * 1024;
 /** A buffer that grew beyond this is not kept. */
 const MAX_KEPT_BUFFER_BYTES = MAX_FRAME_PAYLOAD_BYTES;
-/** Buffers that are kept for what is written next, where a write takes until the next turn. */
+/** The most buffers kept for reuse. Spares are needed when the socket holds on to a buffer until the next turn. */
 const MAX_SPARE_BUFFERS = 4;
 
 /** A row of the protocol's table. */
@@ -35,7 +35,7 @@ export interface MessageRow<T> {
 }
 
 export class LinkWriter {
-  /** Whether the peer knows Marks. Without them there is no window. */
+  /** Whether the peer's protocol has Mark messages. Without them, no flow-control window applies. */
   sendsMarks = false;
   readonly #socket: Socket;
   /** A write to a TLS socket is never done at once: the bytes are encrypted first. */
@@ -48,7 +48,7 @@ export class LinkWriter {
   #chunkBytes = 0;
   readonly #large = new PieceQueue();
   readonly #bulk = new PieceQueue();
-  /** Where the next frames of large or bulk are made. */
+  /** The buffer in which the next part of a large or bulk message is framed. */
   readonly #part = new MessageWriter(0);
   #smallBytesWritten = 0;
   #smallBytesAtLastPart = 0;
@@ -57,7 +57,7 @@ export class LinkWriter {
   /** Bytes of parts whose Marks are not answered yet. */
   #unreadBytes = 0;
 
-  /** @param pumpAgain is called in a later turn where `pump` left work although the socket had room. */
+  /** @param pumpAgain called in a later turn if `pump` has reached the turn's write limit. */
   constructor(socket: Socket, pumpAgain: () => void) {
     this.#socket = socket;
     this.#isTls = socket instanceof TLSSocket;
@@ -81,7 +81,8 @@ export class LinkWriter {
   add<T>(row: MessageRow<T>, id: number, message: T): void {
     if (isBulk(row.type)) this.#addBulk(row, id, message);
     else if (this.#large.sizeBytes > 0 && this.#large.has(row.type, id)) {
-      // Between the parts of a message of the same type and id, the peer would take this one for the last part.
+      // Queue it behind the large message with the same type and id. Sent between that message's parts, it would be mistaken for
+      // the last part.
       this.addLarge(row.type, id, encode(row.codec, message, false));
     } else this.#addSmall(row, id, message);
   }
@@ -107,7 +108,7 @@ export class LinkWriter {
     this.#unreadBytes = Math.max(0, this.#unreadBytes - sizeBytes);
   }
 
-  /** Writes what waits, as long as the socket takes it. No part is written while `windowBytes` are unread. */
+  /** Writes queued messages until the socket is full. Large and bulk parts wait while `windowBytes` or more are unacknowledged. */
   pump(windowBytes = Number.POSITIVE_INFINITY): void {
     while (!this.#socket.writableNeedDrain) {
       const hasSmall = this.#small.length + this.#chunkBytes > 0;
@@ -119,7 +120,7 @@ export class LinkWriter {
     }
   }
 
-  /** Drops what takes much memory. Nothing is pumped after it. */
+  /** Drops the queues that can hold much memory. Do not call `pump` afterwards. */
   clear(): void {
     this.#chunks = [];
     this.#chunkBytes = 0;
@@ -160,7 +161,7 @@ export class LinkWriter {
     }
   }
 
-  /** Writes one part of large or bulk, whichever is next. False where none may go now. */
+  /** Writes one part, alternating between the large and bulk queues. Returns false if no part may be written now. */
   #writePart(): boolean {
     const written = this.#smallBytesWritten;
     const hasLarge = this.#large.isReady(written);
@@ -190,12 +191,15 @@ export class LinkWriter {
       return;
     }
     this.#socket.write(out.written());
-    // Nothing waits in the socket: the system has taken all bytes, and the buffer is ours again.
+    // If the socket has nothing queued, the kernel has copied all bytes, and the buffer can be reused.
     if (this.#socket.writableLength === 0 && out.buf.length <= MAX_KEPT_BUFFER_BYTES) out.clear();
     else out.replace();
   }
 
-  /** Leaves the buffer with the socket until it is written, and goes on in a spare one: new buffers are expensive. */
+  /**
+   * Lends the buffer to the socket until the write completes, and continues in a spare buffer.
+   * Allocating new buffers is expensive.
+   */
   #lend(out: MessageWriter): void {
     const { buf, spares } = out;
     this.#socket.write(out.written(), () => {
@@ -217,7 +221,7 @@ class MessageWriter extends FrameWriter {
   }
 }
 
-/** Writes a payload as pieces, of which each long run of bytes is one: such a run is not copied. */
+/** Writes a payload as a list of pieces. Each long byte range becomes its own piece, without being copied. */
 class PieceWriter extends ByteWriter {
   readonly pieces: Buffer[] = [];
 
@@ -230,7 +234,7 @@ class PieceWriter extends ByteWriter {
   }
 }
 
-/** The payload of a message. Unless `keepsLongRuns`, all of it is in bytes of its own. */
+/** Encodes a message's payload as pieces. With `keepsLongRuns`, long byte ranges are referenced. Otherwise everything is copied. */
 function encode<T>(codec: MessageCodec<T>, message: T, keepsLongRuns: boolean): Buffer[] {
   const out = keepsLongRuns ? new PieceWriter() : new ByteWriter(256);
   codec.write(out, message);

@@ -1,18 +1,18 @@
 /**
  * One TCP connection between two nodes: its handshake, its liveness and its limits (docs/formats/peer-wire.md).
- * link-writer.ts decides what is written next, and link-reader.ts makes messages of what is read.
+ * link-writer.ts decides what is written next, and link-reader.ts turns the input into messages.
  *
  * Invariants
- * 1. No message is sent or handled before the handshake is done; what does not fit the protocol closes the link.
+ * 1. No message is sent or handled before the handshake is done. A protocol violation closes the link.
  * 2. Messages of one queue (urgent, small, large, bulk) arrive in the order of sending.
- * 3. `onClose` comes exactly once, after it nothing else does.
- * 4. While `maxQueuedBytes` of small messages wait, an acceptor reads nothing more, so a peer that takes no answers
- *    cannot ask for more. A dialer always reads, or both would wait for each other for ever.
- * 5. A link is alive while bytes come, while a full socket takes more, and while this side chooses not to read.
- *    An acceptor that does not read sends pongs unasked. A long message gives the peer more time to be silent in.
+ * 3. `onClose` is called exactly once, and is the last event.
+ * 4. An acceptor stops reading while `maxQueuedBytes` of small messages are queued. So a peer that reads no replies cannot send
+ *    more requests. A dialer keeps reading, because otherwise the two sides could deadlock.
+ * 5. A link counts as alive while bytes arrive, while a full socket drains, or while this side has chosen not to read.
+ *    An acceptor that is not reading sends unsolicited pongs. Sending a long message extends the peer's timeout.
  * 6. Silence does not count while the peer reports that its main thread is blocked (busy-peers.ts).
- * 7. When the connection breaks, a dialer first handles every whole message that has arrived: it may hold the only copy of
- *    acknowledged writes. An acceptor does not, since nobody waits for the answers any more.
+ * 7. When the connection breaks, a dialer first handles all complete messages that have arrived.
+ *    They may hold the only copy of acknowledged writes. An acceptor drops them, because nobody waits for its replies any more.
  */
 
 import { Socket } from "node:net";
@@ -29,23 +29,29 @@ import { LinkWriter, type MessageRow } from "./link-writer.ts";
 import { ignoreWriteErrors } from "./write-errors.ts";
 
 export interface PeerLinkLimits {
-  /** Waiting bytes of small messages above which this side takes no more work for the link. */
+  /** The limit on queued bytes of small messages. At the limit, this side accepts no more work for the link. */
   readonly maxQueuedBytes: number;
-  /** The same for `sendLarge`. */
+  /** The limit on queued bytes from `sendLarge`. */
   readonly maxLargeQueuedBytes: number;
-  /** The same for bulk (logs, snapshots). */
+  /** The limit on queued bytes of bulk messages (logs and snapshots). */
   readonly maxBulkQueuedBytes: number;
-  /** Large and bulk bytes that may be written and not yet read by the peer: what a small message may wait behind. */
+  /**
+   * The most large and bulk bytes that may be written but not yet read by the peer.
+   * It bounds the delay of a small message behind them.
+   */
   readonly windowBytes: number;
-  /** How often the dialer says something, ms. */
+  /** How often the dialer sends a ping. */
   readonly pingIntervalMs: number;
-  /** Intervals without a byte from the other side after which the link is given up. */
+  /** The link is closed after this many ping intervals without a byte from the peer. */
   readonly maxSilentIntervals: number;
   /** How long a handshake may take, ms. */
   readonly handshakeMs: number;
 }
 
-/** 64 MiB hold a second of a busy link, 2 MiB keep a fast one busy for a turn; five silent seconds are longer than any pause of a healthy node. */
+/**
+ * 64 MiB hold one second of a busy link's traffic. 2 MiB of bulk keep a fast link busy for one turn.
+ * Five seconds of silence are longer than any pause of a healthy node.
+ */
 export const DEFAULT_LINK_LIMITS: PeerLinkLimits = {
   maxQueuedBytes: 64 * 1024 * 1024,
   maxLargeQueuedBytes: 16 * 1024 * 1024,
@@ -59,7 +65,7 @@ export const DEFAULT_LINK_LIMITS: PeerLinkLimits = {
 export interface PeerLinkEvents {
   onOpen?(link: PeerLink): void;
   onClose(link: PeerLink, reason: string): void;
-  /** One of `hasRoom`, `hasLargeRoom` and `hasBulkRoom` has answered false and is true again. */
+  /** Called when `hasRoom`, `hasLargeRoom` or `hasBulkRoom` becomes true again after it has returned false. */
   onDrain?(link: PeerLink): void;
 }
 
@@ -71,7 +77,7 @@ export interface PeerLinkOptions {
   readonly limits: PeerLinkLimits;
   readonly events: PeerLinkEvents;
   readonly clock: Clock;
-  /** Calls `run` once, at the end of this turn and after its append: when answers may leave the node. */
+  /** Calls `run` once at the end of this turn, after the log write. Only then may replies leave the node. */
   readonly atTurnEnd: (run: () => void) => void;
   readonly explainsSilence?: ExplainsSilence | undefined;
 }
@@ -79,9 +85,12 @@ export interface PeerLinkOptions {
 /** Resolves to true if the peer is alive and only too busy to answer. Never rejects. */
 export type ExplainsSilence = (peer: NodeId, silentMs: number) => Promise<boolean>;
 
-/** How long a closed link may take to write its last words (why it refused), ms. */
+/** How long a closed link may take to flush its last output, such as the reason for a refusal. */
 const FAREWELL_MS = 1000;
-/** A message of this size gives the peer one more interval to be silent in: it may execute it in one turn. */
+/**
+ * Each this many bytes of a sent message extend the peer's timeout by one ping interval, because the peer may execute it in a
+ * single turn.
+ */
 const BYTES_AN_INTERVAL = 16 * 1024 * 1024;
 /** From this many silent intervals on, the link asks once per interval whether the peer is busy. */
 const PROBE_FROM_INTERVALS = 2;
@@ -105,7 +114,7 @@ export class PeerLink {
   workCount = 0;
   readonly #options: PeerLinkOptions;
   readonly #socket: Socket;
-  /** A write is never done at once: the bytes are encrypted first. */
+  /** A write to a TLS socket never completes at once, because the bytes are encrypted first. */
   readonly #isTls: boolean;
   readonly #reader: LinkReader;
   readonly #writer: LinkWriter;
@@ -114,18 +123,18 @@ export class PeerLink {
   #version = 0;
   #isFlushScheduled = false;
   #isHeld = false;
-  /** The queues of which someone was notified that they are full. `onDrain` is owed for each. */
+  /** Whether each queue has been reported as full to a caller. If so, `onDrain` must be called when it has room again. */
   #wasSmallFull = false;
   #wasLargeFull = false;
   #wasBulkFull = false;
   #hasHeard = false;
   #needsPing = true;
   #silentIntervals = 0;
-  /** The intervals in which the peer was busy. */
+  /** The number of silent intervals that do not count, because the peer reported that it was busy. */
   #excusedIntervals = 0;
-  /** Intervals of silence that are allowed beyond the limit, for long messages; one less with each that was not silent. */
+  /** Extra silent intervals that are allowed after sending a long message. Each interval with activity removes one. */
   #extraIntervals = 0;
-  /** The system's buffer was full: what it takes next, the peer has taken before. */
+  /** Whether the kernel's send buffer is full. A later drain then proves that the peer is reading. */
   #isBlocked = false;
   #timer: Timer | undefined;
   #handshakeTimer: Timer | undefined;
@@ -212,8 +221,8 @@ export class PeerLink {
   }
 
   /**
-   * Puts a message on the link, to be written at the end of the turn. On a link that is not open it does nothing:
-   * `onClose` was called, or will be. The caller looks at `hasRoom` where it can hold back.
+   * Queues a message, which is written at the end of the turn. Callers that can wait should check `hasRoom` first.
+   * If the link is not open, the message is dropped. The caller learns of that through `onClose`.
    */
   send<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void {
     if (this.#state !== "open") return;
@@ -225,8 +234,8 @@ export class PeerLink {
   }
 
   /**
-   * As `send`, for a payload in pieces that nobody changes any more. It is written over as many turns as it needs.
-   * What is sent later with `send` overtakes it, unless that has the same name and id. It overtakes nothing but bulk.
+   * Like `send`, for a payload in pieces, which the caller must not modify afterwards. Writing it can take several turns.
+   * Later `send` messages can overtake it, unless they have the same name and id. It can itself overtake only bulk messages.
    */
   sendLarge(name: MessageName, id: number, pieces: readonly Buffer[]): void {
     if (this.#state !== "open") return;
@@ -236,7 +245,7 @@ export class PeerLink {
     this.#sent(this.#writer.largeBytes - bytesBefore);
   }
 
-  /** As `send`, but ahead of all that waits: for pings, heartbeats and their answers. */
+  /** Like `send`, but goes ahead of all other queues. It is for pings, heartbeats and their replies. */
   sendUrgent<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void {
     if (this.#state !== "open") return;
     this.#writer.addUrgent(MESSAGES[name] as MessageRow<unknown>, id, message);
@@ -253,18 +262,18 @@ export class PeerLink {
     this.#options.atTurnEnd(run);
   }
 
-  /** Writes what waits: for who sends at the end of the turn, when it would else wait for the next. */
+  /** Writes the queued messages now. Call it after sending at the end of a turn, or they would wait for the next turn. */
   flush(): void {
     this.#pump();
   }
 
-  /** No message is taken from the link, whatever it is, until `release`. The link stays alive meanwhile. */
+  /** Stops handling all incoming messages until `release`. The link does not time out meanwhile. */
   hold(): void {
     this.#isHeld = true;
     this.#scheduleFlush();
   }
 
-  /** Messages are taken again. */
+  /** Resumes handling incoming messages after `hold`. */
   release(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
@@ -303,7 +312,8 @@ export class PeerLink {
 
   #pump(): void {
     if (this.#state === "closed") return;
-    // A held link reads no answers to its Marks, and its release may depend on what it writes.
+    // Ignore the window during `hold`. The link then reads no acknowledgements of its Marks, and its release may depend on this
+    // output.
     this.#writer.pump(this.#isHeld ? undefined : this.#options.limits.windowBytes);
     if (!this.#isTls) this.#isBlocked = this.#socket.writableLength > 0;
     if (this.#wasSmallFull || this.#wasLargeFull || this.#wasBulkFull) this.#notifyOfRoom();
@@ -356,9 +366,13 @@ export class PeerLink {
     this.#options.events.onOpen?.(this);
   }
 
-  /** Counts intervals and not time: a node that was stopped for long has had no chance to hear. */
+  /**
+   * Checks liveness and sends pings. It counts intervals instead of elapsed time, so that a long pause of this node is not blamed
+   * on the peer.
+   */
   #tick(): void {
-    // An acceptor that has stopped reading because its answers are not taken must still find a dead peer.
+    // Silence does not count while this side has paused reading. The exception is an acceptor that paused because the peer reads
+    // no replies: that peer may be dead.
     const isNotListening = this.#reader.isPaused && (this.role === "dialer" || this.hasRoom);
     if (this.#hasHeard || isNotListening) {
       this.#silentIntervals = 0;
@@ -366,7 +380,7 @@ export class PeerLink {
       if (this.queuedBytes < BYTES_AN_INTERVAL && this.#extraIntervals > 0) this.#extraIntervals--;
     } else this.#silentIntervals++;
     this.#hasHeard = false;
-    // A TLS socket waits for every write; one that is full for long is.
+    // A TLS socket queues every write briefly. So it counts as blocked only if it is full at this periodic check.
     if (this.#isTls) this.#isBlocked = this.#socket.writableNeedDrain;
     const allowedIntervals = this.#options.limits.maxSilentIntervals + this.#extraIntervals + this.#excusedIntervals;
     if (this.#silentIntervals >= allowedIntervals) {

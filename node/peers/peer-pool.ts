@@ -50,14 +50,14 @@ export interface PeerPoolDeps {
   readonly random: () => number;
   readonly atTurnEnd: (run: () => void) => void;
   readonly handlers: Omit<HandlersOf<"acceptor", PeerLink>, "pong" | OwnMessage>;
-  /** Who is notified of links in the order given. */
+  /** The listeners for link events. They are called in this order. */
   readonly listeners: readonly PeerLinkEvents[];
-  /** What peers are shown and known by, each by the host that was dialled; undefined: plain TCP. */
+  /** The credentials for mutual TLS. A peer's certificate must match the dialled host. If undefined, links use plain TCP. */
   readonly tls?: TlsSource | undefined;
   readonly explainsSilence?: ExplainsSilence | undefined;
 }
 
-/** How one node is reached, for the readiness of this one and for people. */
+/** The state of the link to one peer, for this node's readiness check and for display. */
 export interface PeerStatus {
   readonly node: NodeId;
   readonly name: string;
@@ -76,11 +76,11 @@ interface Peer {
   attempts: number;
   wasTried: boolean;
   lastFailure: string | undefined;
-  /** What the log says of it since it was linked last. */
+  /** The last failure that was logged since the link was last open. It prevents duplicate log lines. */
   logged: string | undefined;
 }
 
-/** Nodes that start at the same time listen by then; so long their ports may be closed, or their names unknown. */
+/** The grace period after startup in which a peer's closed port or unknown name causes no warning. The peer may be starting too. */
 const START_MS = 15_000;
 const NOT_THERE_YET: readonly unknown[] = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"];
 
@@ -128,7 +128,7 @@ export class PeerPool implements Service {
     }
   }
 
-  /** The node is known to be back: if it is waited for with backoff, it is dialled now. */
+  /** Dials the node now instead of waiting out the backoff. Call it when the node is known to be up again. */
   hurry(node: NodeId): void {
     const peer = this.#peers.get(node);
     if (!this.#isRunning || peer === undefined || peer.link !== undefined || peer.socket !== undefined) return;
@@ -204,7 +204,7 @@ export class PeerPool implements Service {
     const { tls } = this.#deps;
     if (tls === undefined) return connect({ host, port });
     const secureContext = tls.current.context;
-    // An address is no server name (RFC 6066); it is compared with the certificate all the same.
+    // SNI does not allow IP addresses (RFC 6066). The certificate is still checked against the address.
     return connectTls({ host, port, secureContext, ...(isIP(host) === 0 ? { servername: host } : {}) });
   }
 
@@ -260,7 +260,7 @@ export class PeerPool implements Service {
     peer.timer = this.#deps.clock.after(waitMs, () => this.#dial(peer));
   }
 
-  /** Once for each reason. In the first seconds a node that does not listen yet is waited for. */
+  /** Logs a failure unless it repeats the previous one. During START_MS, a peer that is not listening yet is logged only as info. */
   #logFailure(peer: Peer, reason: string, code: string | undefined): void {
     const { clock, logger } = this.#deps;
     const isAwaited = NOT_THERE_YET.includes(code) && clock.monotonicMs() < this.#startedMs + START_MS;

@@ -7,11 +7,11 @@ import { NONCE_BYTES } from "../wire/handshake-messages.ts";
 type Hmac = (message: Buffer) => Buffer;
 
 export interface PeerSecret {
-  /** HMAC-SHA-256 under the secret in use now: one handshake takes it once and keeps it. */
+  /** HMAC-SHA-256 with the secret that is in use now. A handshake reads this once, and keeps it throughout. */
   readonly hmac: Hmac;
-  /** Under the other secrets that are accepted now. */
+  /** The HMACs for the other secrets that are currently accepted. */
   readonly others: readonly Hmac[];
-  /** 32 random bytes, never the same again. */
+  /** Returns 32 fresh random bytes. */
   nonce(): Buffer;
 }
 

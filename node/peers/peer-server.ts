@@ -1,8 +1,9 @@
 /**
- * The links that other nodes dial: accepts, proves, and keeps one for each node. With TLS the dialer must show a
- * certificate of the cluster's CA; one that does not gets the reason before its messages are read.
- * A newer link of a node replaces its older one: the dialer has only one, so the old one is half-open.
- * Limits: links that have not proved themselves and links in all; beyond them a dialer is turned away.
+ * Accepts and authenticates the links that other nodes dial, and keeps one per node.
+ * With TLS, the dialer must present a certificate from the cluster's CA.
+ * Otherwise it is refused in the handshake, with the reason.
+ * A node's new link replaces its old one. A dialer keeps only one link, so the old one must be half-open.
+ * Limits: dialers are refused beyond MAX_UNPROVED unauthenticated links, or MAX_LINKS in all.
  */
 
 import { createServer, type Server, type Socket } from "node:net";
@@ -43,16 +44,16 @@ export interface PeerServerDeps {
   readonly isRetired: (node: NodeId) => boolean;
   readonly atTurnEnd: (run: () => void) => void;
   readonly handlers: Omit<HandlersOf<"dialer", PeerLink>, "ping" | OwnMessage>;
-  /** Who is notified of links in the order given. */
+  /** The listeners for link events. They are called in this order. */
   readonly listeners: readonly PeerLinkEvents[];
-  /** What dialers are shown and known by; undefined: plain TCP. */
+  /** The credentials for mutual TLS. If undefined, links use plain TCP. */
   readonly tls?: TlsSource | undefined;
   readonly explainsSilence?: ExplainsSilence | undefined;
 }
 
-/** Four times the largest cluster: each node dials once, and may do so anew before its old link is noticed dead. */
+/** Four times the largest cluster. Each node has one link, but may redial before its old link is detected as dead. */
 const MAX_LINKS = 1024;
-/** Connections that have not proved themselves: a stranger can hold no more, each for the handshake's time at most. */
+/** The limit on unauthenticated connections. Each lasts at most until the handshake timeout. */
 const MAX_UNPROVED = 256;
 
 export class PeerServer implements Service {
@@ -126,7 +127,7 @@ export class PeerServer implements Service {
     this.#byNode.get(node)?.close(reason);
   }
 
-  /** Open links by node. */
+  /** The number of nodes that have an open link to this server. */
   get linkCount(): number {
     return this.#byNode.size;
   }

@@ -1,6 +1,6 @@
 /**
- * Messages that wait for a link as the pieces of their payloads. They become frames only when the socket has room,
- * one part at a time, so a large message is never copied or checksummed as a whole.
+ * A send queue of messages whose payloads are lists of buffers. They are framed one part at a time, and only when the socket has
+ * room. So a large message is never copied or checksummed in one go.
  */
 
 import { assert } from "../base/assert.ts";
@@ -9,9 +9,9 @@ import { FRAME_HEADER_BYTES, type FrameWriter, MAX_MESSAGE_BYTES, messageKey, PA
 export interface PiecedMessage {
   readonly type: number;
   readonly id: number;
-  /** The payload. Nobody changes these bytes any more. */
+  /** The payload. The sender must not modify these buffers. */
   readonly pieces: readonly Buffer[];
-  /** How many bytes of small messages were sent before it. It waits until those are written. */
+  /** The total bytes of small messages that were sent before this message. It waits until they are all written. */
   readonly smallBytesBefore: number;
 }
 
@@ -47,7 +47,7 @@ export class PieceQueue {
     return this.#lastByKey.has(messageKey(type, id));
   }
 
-  /** Whether there is a message that may go, now that so many bytes of small messages are written. */
+  /** Whether the first message may be written, which requires that all small messages before it have been written. */
   isReady(smallBytesWritten: number): boolean {
     return this.#first !== undefined && this.#first.smallBytesBefore <= smallBytesWritten;
   }

@@ -1,14 +1,15 @@
 /**
- * Whether the database's files can be read, after a process that ended without a stop. LevelDB maps its tables: where the disk
- * gives a read error, or a file was cut short, the kernel ends the process by SIGBUS, and nothing of it is in any log. So the
- * next start looks for such a file with read(2), which says what is wrong:
+ * Checks after a crash whether LevelDB's SST files are readable.
+ * LevelDB maps these files. A read error or a truncated file therefore kills the process with SIGBUS, and nothing is logged.
+ * The next start looks for such a file with read(2), which reports the error:
  *
- * - before it opens the database, whether each table is as long as it was: a look at each;
- * - beside its work, slowly, whether all of them can be read. Where the process does not live long enough for that, the next
- *   one goes on where it stopped, and from the third end in a row on some of it is read before the database is opened.
+ * - Before it opens the database, it checks the size of each SST file.
+ * - While the node runs, it slowly reads all SST files. After another crash, it resumes where it stopped.
+ * - From the third consecutive crash on, it also reads for a while before it opens the database.
  *
- * `crash-check` in the data directory has `<ends in a row> <number of the last table that was read>`, and behind them ` 1` where no
- * other node takes over; it goes when all was read, and with a stop in order. An older program leaves it alone.
+ * The file `crash-check` in the data directory holds `<consecutive crashes> <number of the last SST file read>`. A trailing ` 1`
+ * means that the managers refused to replace the node. The file is removed when all SST files are read, and at a clean shutdown.
+ * Older releases ignore it.
  */
 
 import { rmSync, writeFileSync } from "node:fs";
@@ -21,14 +22,14 @@ import { readTable } from "../base/level-files/table-blocks.ts";
 import { identityOf, wasLeftByCrash } from "../engine/data-directory.ts";
 
 const NOTE = "crash-check";
-/** From so many ends in a row on the files are read first. */
+/** From this many consecutive crashes on, SST files are read before the database is opened. */
 const SUSPICIOUS_ENDS = 3;
-/** No longer than this: whoever supervises the process may end one that is not ready. */
+/** The time limit for reading before the database is opened. A supervisor may kill a process that takes too long to become ready. */
 const FIRST_READ_MS = 20_000;
 const PART_BYTES = 256 * 1024;
-/** Between two parts beside the node's work: 32 MiB a second, an hour for 100 GB. */
+/** The pause between background reads. It gives 32 MiB/s, or about an hour for 100 GB. */
 const PAUSE_MS = 8;
-/** The note is written each time that so many tables were read. */
+/** Progress is saved after every this many SST files. */
 const NOTE_EVERY = 16;
 
 export class CrashCheck {
@@ -36,7 +37,7 @@ export class CrashCheck {
   readonly #notePath: string;
   readonly #ends: number;
   #readUpTo: number;
-  /** Whether the managers refused, since the last stop in order, to replace the node for its damage. */
+  /** Whether the managers have refused to replace this damaged node since its last clean shutdown. */
   #wasRefused: boolean;
   /** The SST files that are still to be read. */
   #unread: readonly LevelTable[];
@@ -48,7 +49,7 @@ export class CrashCheck {
     const [ends = 0, readUpTo = 0, wasRefused = 0] = readNumbers(this.#notePath);
     this.#wasRefused = wasRefused === 1;
     this.#ends = ends + 1;
-    // RocksDB maps no files, and reports what it cannot read.
+    // RocksDB needs no check: it maps no files, and reports read errors itself.
     this.#all = identityOf(directory)?.engine === "RocksDB" ? [] : listLevelTables(join(directory, "database"));
     const behind = this.#all.filter(({ number }) => number > readUpTo);
     this.#readUpTo = readUpTo;
@@ -56,7 +57,7 @@ export class CrashCheck {
     this.#write();
   }
 
-  /** Undefined where the last process on the directory stopped in order. To be called before the directory is opened. */
+  /** Returns a check if the directory's last process crashed, and otherwise undefined. Call it before opening the directory. */
   static afterCrash(directory: string, clock: Clock): CrashCheck | undefined {
     return wasLeftByCrash(directory) ? new CrashCheck(directory, clock) : undefined;
   }
@@ -70,7 +71,7 @@ export class CrashCheck {
     this.#write();
   }
 
-  /** What can be found before the database is opened. */
+  /** Runs the checks that come before opening the database. Returns the first damaged file, if any. */
   async look(signal: AbortSignal): Promise<DamagedFile | undefined> {
     const short = findShortTable(this.#all);
     if (short !== undefined || this.#ends < SUSPICIOUS_ENDS) return short;
@@ -81,7 +82,7 @@ export class CrashCheck {
     );
   }
 
-  /** Reads the rest beside the node's work. */
+  /** Reads the remaining SST files slowly while the node runs. Returns the first damaged file, if any. */
   async readRest(signal: AbortSignal): Promise<DamagedFile | undefined> {
     const pause = () => delay(this.#clock, PAUSE_MS, signal).catch(() => undefined);
     const found = await this.#read(pause, () => signal.aborted);
@@ -89,7 +90,7 @@ export class CrashCheck {
     return found;
   }
 
-  /** All was read, or nothing is suspicious any more: the process stops in order. */
+  /** Removes the progress file. Call it when all SST files have been read, or at a clean shutdown. */
   static forget(directory: string): void {
     rmSync(join(directory, NOTE), { force: true });
   }
@@ -109,12 +110,12 @@ export class CrashCheck {
     return undefined;
   }
 
-  /** A note that is lost only has files read again. */
+  /** Saves the progress, on a best-effort basis. If it is lost, some files are merely read again. */
   #write(): void {
     try {
       writeFileSync(this.#notePath, `${this.#ends} ${this.#readUpTo}${this.#wasRefused ? " 1" : ""}\n`);
     } catch {
-      // The disk is full, or worse: the node says so itself.
+      // The disk is full or failing, which the node reports elsewhere.
     }
   }
 }

@@ -1,8 +1,10 @@
 /**
- * `pika lost-writes FILE...`: says what files of set-aside entries hold (shard/replica/lost-writes.ts, docs/formats/binlog.md).
- * One line an entry: text for people, with long arguments cut, or one JSON object with whole arguments.
- * Invariants: one record and one large value are held at a time; what lies before a fault is reported before the fault is.
- * Refuses, with an OperatingError that names file and offset: a torn tail, a damaged record, a file that is no such file.
+ * `pika lost-writes FILE...` prints the log entries in files of lost writes (shard/replica/lost-writes.ts,
+ * docs/formats/binlog.md).
+ * Each entry is one line: either text with long arguments truncated, or a JSON object with complete arguments.
+ * Invariants: only one record and one large value are in memory at a time; the entries before a fault are printed before the
+ * error.
+ * Refuses a torn tail, a damaged record, or a file of another format. The OperatingError names the file and the offset.
  */
 
 import { isUtf8 } from "node:buffer";
@@ -25,20 +27,23 @@ import { type FileSystem, type LogFile, NodeFileSystem } from "../binlog/file-sy
 import { MAX_BODY_BYTES, RECORD_HEADER_BYTES } from "../binlog/segment.ts";
 import { type LoggedCommand, type Note, RepeatableCommands } from "./repeatable-commands.ts";
 
-/** Bytes of an argument that a line of text shows: a key is whole, a large value does not fill the screen. */
+/** Text output shows this many bytes of an argument. That is enough for a key, and keeps a large value from filling the screen. */
 const SHOWN_BYTES = 128;
 /** The last moment that a Date knows, in ms. */
 const LAST_DATE_MS = 8.64e15;
-/** Table, slot, term and first index, the part of a copy of keys, and a count where that name was taken. */
+/**
+ * `<table>-<slot>-<term>-<first index>[-keys-<part>][-<n>].log`. `-keys` marks a copy of keys, and `<n>` is added if the name was
+ * taken.
+ */
 const FILE_NAME = /^\d+(-\d+){3}(-keys-\d+)?(-\d+)?\.log$/;
 const KEYS_NAME = /-keys-\d+(-\d+)?\.log$/;
 
 export interface LostWritesReport {
   readonly isJson: boolean;
-  /** A path that is missing, or a directory without such files, is no fault. */
+  /** If true, a missing path or a directory without lost writes is not an error. */
   readonly allowsNone?: boolean;
   readonly line: (text: string) => void;
-  /** Default: the machine's. */
+  /** The default is the real file system. */
   readonly files?: FileSystem;
 }
 
@@ -66,7 +71,10 @@ export function reportLostWrites(paths: readonly string[], report: LostWritesRep
   if (faults.length > 0) throw new OperatingError("LostWritesUnreadable", faults.join("\n"));
 }
 
-/** A path that cannot be listed is taken for a file: opening it then says what is wrong with it. */
+/**
+ * Returns a directory's files of lost writes, in order. A path that cannot be listed is treated as a file, so opening it reports
+ * any error.
+ */
 function findFiles(path: string, files: FileSystem): string[] {
   let names: readonly string[];
   try {
@@ -183,7 +191,7 @@ function commandsOf(body: Buffer, header: EntryHeader, argv: Argv): LoggedComman
   return commands;
 }
 
-/** Adds a SELECT wherever the database changes, from 0 on. */
+/** Inserts a SELECT wherever the database changes. The initial database is 0. */
 function withSelects(commands: readonly LoggedCommand[]): (readonly Buffer[])[] {
   return commands.flatMap(({ database, args }, i) =>
     database === (commands[i - 1]?.database ?? 0)

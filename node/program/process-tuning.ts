@@ -1,4 +1,7 @@
-/** What a node sets for its whole process, so that commands cost less and work beside the data's thread delays them less. */
+/**
+ * Process-wide V8 flags and thread priorities of a node. They make commands cheaper, and keep background threads from delaying
+ * them.
+ */
 
 import { readdirSync, readFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
@@ -10,19 +13,19 @@ import { IO_THREAD_NAME } from "../base/process/io-threads.ts";
 import { DEFAULT_CACHE_BYTES } from "../base/process/memory-limit.ts";
 
 const TUNE_EVERY_MS = 1000;
-/** Where cores are short, a thread that is nicer by this much gets about a sixth of what the data's thread gets. */
+/** The extra niceness of background threads. When CPU is scarce, each gets about a sixth of the command thread's share. */
 const NICER_BY = 8;
 const NICEST = 19;
-/** V8's default of 920 bytes ends the inlining in the middle of a command's way, which is made of many small methods. */
+/** V8's inlining budget. The default of 920 bytes runs out partway along a command's path, which consists of many small methods. */
 const INLINED_BYTES = 2500;
 
 export interface ProcessSizes {
   readonly memoryBytes: number;
-  /** 0 if nobody chose it. Whoever chooses a small cache wants a small process. */
+  /** The configured cache size, or 0 if it is unset. A small cache is taken as a request for a small process. */
   readonly cacheBytes: number;
 }
 
-/** Tunes now and from time to time, since threads are made as they are needed. */
+/** Tunes the process. Thread priorities are reapplied periodically, because threads are created on demand. */
 export function tuneProcess(clock: Clock, { memoryBytes, cacheBytes }: ProcessSizes): void {
   setFlagsFromString(`--max-inlined-bytecode-size-cumulative=${INLINED_BYTES}`);
   tuneHeapGrowth(clock, memoryBytes);
@@ -31,7 +34,10 @@ export function tuneProcess(clock: Clock, { memoryBytes, cacheBytes }: ProcessSi
   every(clock, TUNE_EVERY_MS, lowerOtherThreads);
 }
 
-/** These are the threads of the storage engine, of file I/O, and of V8's collector and compiler. The HTTP and I/O threads must answer in time. */
+/**
+ * Lowers the priority of the threads of the storage engine, of file I/O, and of V8's collector and compiler.
+ * The HTTP thread and the clients' I/O threads keep theirs, because they must answer promptly.
+ */
 function lowerOtherThreads(): void {
   try {
     const priority = Math.min(NICEST, getPriority() + NICER_BY);

@@ -32,19 +32,28 @@ export interface Note {
 
 interface Stage {
   sizeBytes: number;
-  /** By the tree's position in the record, and the page's number. */
+  /** The staged pages, keyed by the tree's position in the record and then by page number. */
   readonly trees: Map<number, Map<number, Buffer>>;
 }
 
-/** The command often runs in a node's pod, and printing a value takes several times its size of that pod's memory. */
+/**
+ * The largest value that is printed. `pika lost-writes` often runs in a node's pod, and needs several times a value's size in
+ * memory.
+ */
 const MAX_VALUE_BYTES = 16 * 1024 * 1024;
 const REPEAT_SOURCE = "repeat the RENAME, COPY or STORE command that wrote this large value";
-/** Releases up to 0.5.0 also log a DEL for the first load after a flush. As a FUNCTION FLUSH, that would destroy later libraries. */
+/**
+ * From this level on, a logged DEL of the libraries always means a flush. Releases up to 0.5.0 also log a DEL for the first load
+ * after a flush. Repeating that one as FUNCTION FLUSH would destroy later libraries.
+ */
 const EXACT_FLUSH_LEVEL = 6;
 const MAYBE_FLUSH = "if this write was a FUNCTION RESTORE with FLUSH, send FUNCTION FLUSH first";
 const RELOAD_LIBRARIES = "the replica had function libraries: check FUNCTION LIST, and load any that are missing";
 
-/** The files lack the table's hash seed. A dump that needs it must fail, because another seed would give a wrong value. */
+/**
+ * A hash key that throws when it is used. Files of lost writes lack the table's hash seed, and dumping with another seed would
+ * give a wrong value.
+ */
 const UNKNOWN_HASH_KEY: HashKey = {
   get k0(): number {
     throw new OperatingError("SeedUnknown", "the value cannot be read without its table's hash seed");
@@ -53,11 +62,11 @@ const UNKNOWN_HASH_KEY: HashKey = {
 };
 
 export class RepeatableCommands {
-  /** By name. They belong to the slot of the last entry. */
+  /** The values that are being assembled from pieces, by stage name. All belong to the slot of the last translated entry. */
   readonly #stages = new Map<string, Stage>();
   #nextPlace = "";
 
-  /** Takes the entries in the order of their files. The pieces of a value can span several files. */
+  /** Translates one log entry's commands. Pass the entries in file order, because the pieces of a value can span several files. */
   translate({ table, slot, index, level }: EntryHeader, commands: readonly LoggedCommand[]): (LoggedCommand | Note)[] {
     if (this.#nextPlace !== `${table} ${slot} ${index}`) this.#stages.clear();
     this.#nextPlace = `${table} ${slot} ${index + 1}`;

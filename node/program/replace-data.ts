@@ -1,8 +1,8 @@
 /**
- * A member whose data are damaged asks its managers to retire its id, as `pika retire --force` does: then what it holds is put
- * on other nodes, or back on this one once it has rejoined. Managers refuse where that would take the last copy of
- * a slot away: then the data stay in use, as far as they can be read.
- * The node must not run: managers wait until they have not heard from it for some seconds.
+ * A member with damaged data asks the managers to retire its id, as `pika retire --force` does.
+ * Its replicas are then rebuilt on other nodes, or on this one once it has rejoined.
+ * The managers refuse if that would remove the last copy of a slot. The node then keeps serving the data that it can read.
+ * Stop the node before asking, because the managers wait until it has been silent for a few seconds.
  */
 
 import { SecretFile } from "../base/auth/cluster-secret.ts";
@@ -16,25 +16,25 @@ import { type ManagerCall, ManagerLink } from "../member/manager-link.ts";
 import { statusReplySchema } from "../meta/api/manager-api.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 
-/** A node counts as gone after some seconds, and followers are heard of again within some more. */
+/** How long to keep asking. The managers need a few seconds to see the node as down, and a few more to hear from its followers. */
 const ASK_FOR_MS = 45_000;
 const ASK_EVERY_MS = 1000;
 const CALL_TIMEOUT_MS = 5000;
 /** The limit for the reason that is reported to the managers. */
 const MAX_TEXT = 1000;
 
-/** What a damaged database or log is refused with, where another copy would help. */
+/** The error codes of a damaged database or log, which a fresh copy from another replica would fix. */
 const DATA_FAULTS: readonly unknown[] = [
   ...["StoreCorrupt", "StoreUnreadable", "DataDirectoryDamaged"],
   ...["BinlogCorrupt", "BinlogMissing", "BinlogBehindDatabase"],
 ];
 
-/** Whether a node ended because of its data, and not of its options, its place or another node. */
+/** Whether the node failed because of its data, rather than its options, its environment or another node. */
 export function isDataFault(reason: unknown): boolean {
   return DATA_FAULTS.includes(codeOf(reason)) || codeOf(reason) === "EIO";
 }
 
-/** What managers say where nobody else has all that the node has. */
+/** The code with which the managers refuse if the node has data that no other node has. */
 const LAST_COPY = "HoldsReplicas";
 
 interface Refusal {
@@ -49,13 +49,13 @@ export interface ReplaceDeps {
   readonly signal: AbortSignal;
   readonly damage: string;
   /**
-   * Whether they have refused before: then others had their time to be heard, and clients have waited for it. A node that ends
-   * again and again at what it cannot read would serve them hardly at all.
+   * Whether the managers have already refused after an earlier crash. If so, a LAST_COPY refusal is not retried, because the
+   * other replicas have had time to report. A crash-looping node that waited each time would hardly serve its clients.
    */
   readonly wasRefused: boolean;
 }
 
-/** Answers undefined once the managers have retired the node, or why they have not. */
+/** Returns undefined once the managers have retired the node, or otherwise the reason why they have not. */
 export async function askToBeReplaced(options: NodeOptions, deps: ReplaceDeps): Promise<string | undefined> {
   const identity = identityOf(options.dataDir);
   if (options.managers.length === 0) return "it does not belong to a cluster, so there is no other copy";

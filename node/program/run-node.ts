@@ -1,9 +1,11 @@
 /**
- * Runs a node until it is asked to stop: what `pika node` does. A node whose id was retired sets its data aside and
- * joins as a new one, since a retired id is never a member again. So does one whose data are damaged, where its managers
- * find all of them elsewhere; else it goes on with what can be read. Every other fault ends it with its error, and whoever
- * supervises it starts it again.
- * A stop has a limit: a full disk that does not let the database open would hold it up until there is room.
+ * The main loop of `pika node`, which runs a node until it is asked to stop.
+ * - If the node's id was retired, it quarantines its data and joins as a new node. A retired id can never rejoin.
+ * - If its data are damaged and other nodes have all of them, it does the same. Without such copies, it serves what it can read.
+ * - Any other fault ends the process with its error, and the supervisor restarts it.
+ *
+ * Stopping has a time limit. Otherwise a full disk that keeps the database from opening would block the stop until space is
+ * freed.
  */
 
 import { delay, SystemClock } from "../base/clock.ts";
@@ -21,7 +23,7 @@ import { askToBeReplaced, isDataFault } from "./replace-data.ts";
 
 /** A pod is killed 60 s after it was asked to stop. */
 const STOP_LIMIT_MS = 45_000;
-/** Found by the look at the files: the node itself has not met it, and may go on. */
+/** The error code for a damaged file that CrashCheck found. The node itself has not hit the damage, so it can keep running. */
 const UNREADABLE = "FileUnreadable";
 const DAMAGE_TEXT = "a database file cannot be read completely: the disk is failing, or the file is damaged";
 const clock = new SystemClock({ keepsAlive: true });
@@ -36,8 +38,8 @@ export interface RunDeps {
 }
 
 /**
- * @throws OperatingError when it cannot start or must not go on; `NotStopped` where it does not come to its end: the
- * process is to be ended as it is then, which loses nothing that was acknowledged.
+ * @throws OperatingError if the node cannot start or must not continue. The code is `NotStopped` if the shutdown timed out.
+ * The caller must then exit the process, which loses no acknowledged write.
  */
 export async function runNode(options: NodeOptions, deps: RunDeps): Promise<void> {
   /** Whether the data are known to be damaged and kept all the same. */
@@ -61,7 +63,7 @@ export async function runNode(options: NodeOptions, deps: RunDeps): Promise<void
   }
 }
 
-/** One life of the node; answers what ended it, undefined for an order. */
+/** Starts the node and runs it until it stops. Returns the error that stopped it, or undefined if the stop was requested. */
 async function runOnce(
   options: NodeOptions,
   deps: RunDeps & { readonly keepsDamaged: boolean },
@@ -83,19 +85,19 @@ async function runOnce(
   started.catch(ended.resolve);
   const checked = check?.readRest(stopping.signal).then((found) => {
     if (found === undefined) return;
-    // Alone it has no other copy: it serves what can be read.
+    // A member stops, so that it can be replaced. A standalone node has no other copy, so it keeps serving what it can read.
     if (options.managers.length > 0) ended.resolve(unreadable(found));
     else loggerOf(options).error({ file: found.path, reason: found.reason }, DAMAGE_TEXT);
   });
   const reason = await Promise.race([started.then(() => ended.promise), ended.promise]);
-  // A read of a failing disk may never end.
+  // The time limit also covers the file check, because a read from a failing disk can hang forever.
   const stopped = started
     .catch(() => undefined)
     .then(() => node.stop())
     .then(() => checked);
   await withinLimit(stopped, deps.stopLimitMs ?? STOP_LIMIT_MS).catch((error: unknown) => {
     if (codeOf(error) === "NotStopped") loggerOf(options).error({}, messageOf(error));
-    // With damaged data it may not be able to flush: what ended it counts.
+    // A node with damaged data may fail to flush while it stops. Ignore that error, and report the damage instead.
     else if (isDataFault(reason) || codeOf(reason) === DAMAGE_FOUND) return;
     throw error;
   });
@@ -107,7 +109,10 @@ function unreadable(found: DamagedFile): OperatingError {
   return new OperatingError(UNREADABLE, `${DAMAGE_TEXT}: ${found.path}: ${found.reason}`, { data: { ...found } });
 }
 
-/** Whether other copies take over: then the data were set aside, and the node joins as a new one. */
+/**
+ * Asks the managers to replace this node. Returns true if they agreed.
+ * The data are then quarantined, and the node joins as a new one.
+ */
 async function replaceDamaged(
   options: NodeOptions,
   reason: unknown,
@@ -127,7 +132,7 @@ async function replaceDamaged(
   return false;
 }
 
-/** Answers probes while the node itself is not there: else whoever supervises the process would end it. */
+/** Serves the health probes while `work` runs and no node is running. Otherwise the supervisor would kill the process. */
 async function whileAlive<T>(options: NodeOptions, waitingFor: string, work: () => Promise<T>): Promise<T> {
   const http = new AdminHttp(
     { host: options.host, port: options.httpPort },
@@ -138,7 +143,7 @@ async function whileAlive<T>(options: NodeOptions, waitingFor: string, work: () 
       unready: () => [`waiting for ${waitingFor}`],
     },
   );
-  // Where the port is taken the node says so when it starts.
+  // Ignore a port that is in use. The node reports that when it starts.
   const isListening = await http.start().then(
     () => true,
     () => false,
@@ -170,7 +175,7 @@ function loggerOf({ logLevel }: NodeOptions): Logger {
 }
 
 function setAside(options: NodeOptions, reason: unknown): void {
-  // It reports the files that go.
+  // The crash check's progress refers to the files that are about to be quarantined.
   CrashCheck.forget(options.dataDir);
   const aside = setAsideRetired(options.dataDir);
   loggerOf(options).warn(

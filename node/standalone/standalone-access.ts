@@ -1,8 +1,8 @@
 /**
- * Who may use a node on its own. Its password, where it has one, is in a file, which is read again while the node runs; without one
- * protected mode lets in connections from this machine alone, as Redis does.
- * Protected are only data directories that were made by a program that knows of it: `protected` is their mark. Older ones were
- * begun open, and who uses them from elsewhere goes on; the log says so.
+ * Access control for a standalone node. Its optional passwords are in a file, which is polled for changes.
+ * Without a password, protected mode accepts only local connections, as in Redis.
+ * Protected mode applies only to data directories with the marker file `protected`. Directories from older releases lack it and
+ * stay open, so that their remote clients keep working. The node logs a warning then.
  */
 
 import { existsSync, readFileSync } from "node:fs";
@@ -22,8 +22,8 @@ import type { Topology } from "../meta/topology/topology.ts";
 const MARK = "protected";
 
 /**
- * Marks a directory that has no database yet. This comes before the database is made, because a first start may fail or be
- * killed at any point, and data without the mark are open to all.
+ * Writes the marker file for protected mode, if the directory has no database yet.
+ * Call it before creating the database. A first start can crash at any point, and data without the marker are open to everyone.
  */
 export function protectNewData(directory: DataDirectory): void {
   if (existsSync(directory.databasePath)) return;
@@ -47,7 +47,7 @@ export function startsProtected(
   return false;
 }
 
-/** A topology whose table `default` has the passwords of a file, one a line. */
+/** Wraps a topology source, and gives the table `default` the passwords from a file, one per line. */
 export class PasswordedTopology implements TopologySource, Service {
   readonly isConfirmed = true;
   readonly #inner: TopologySource;

@@ -1,8 +1,9 @@
 /**
- * A node without managers: a cluster of itself with one table `default`, for development, benchmarks and tests.
- * The topology never changes; the replicas are made at the first start and lead in a new term at each start.
- * Or, over data that a retired node left: the tables as they were, and what it held of them, led by itself.
- * Refuses the data of a member: what it changed there its cluster would not know.
+ * Topologies for a node without managers.
+ * Normally the node is a one-node cluster with the single table `default`, for development, benchmarks and tests.
+ * That topology never changes. The replicas are created at the first start, and lead in a new term after each start.
+ * On a quarantined data directory, the node instead serves the retired node's tables, and leads the replicas that it finds.
+ * Refuses the data directory of a cluster member, because the cluster would not learn of changes made here.
  */
 
 import { randomBytes } from "node:crypto";
@@ -18,7 +19,7 @@ import type { SlotHost } from "../shard/replica/slot-host.ts";
 
 const TABLE = tableId(1);
 
-/** An id for a cluster that no manager gave one. */
+/** Generates a cluster id for a node without managers. */
 export function makeClusterId(): ClusterId {
   return randomBytes(16).toString("hex") as ClusterId;
 }
@@ -91,7 +92,7 @@ function makeTopology(clusterId: ClusterId, node: TopologyNode, options: Default
   };
 }
 
-/** Makes the replicas that are not there yet, and leads all. */
+/** Creates the missing replicas, and makes all replicas leaders. */
 export async function leadAll(host: SlotHost, topology: Topology): Promise<void> {
   const assignments = topology.assignments.get(TABLE) ?? [];
   const missing = assignments.flatMap(({ replicas: [replica] }, slot) =>
@@ -101,7 +102,7 @@ export async function leadAll(host: SlotHost, topology: Topology): Promise<void>
   await leadHeld(host);
 }
 
-/** @throws OperatingError `DataOfMember` where a cluster's managers made the data. */
+/** @throws OperatingError `DataOfMember` if the directory belongs to a member of a managed cluster. */
 export function refuseMember(directory: DataDirectory, topology: Topology | undefined): void {
   if (topology === undefined) return;
   const text =
@@ -110,7 +111,7 @@ export function refuseMember(directory: DataDirectory, topology: Topology | unde
   throw new OperatingError("DataOfMember", text, { data: { path: directory.path } });
 }
 
-/** @throws OperatingError `DataSetAside` where a retired node left the data. */
+/** @throws OperatingError `DataSetAside` if the directory holds a retired node's quarantined data. */
 export function refuseSetAside(directory: DataDirectory): void {
   if (!directory.isSetAside) return;
   const text =
@@ -119,19 +120,19 @@ export function refuseSetAside(directory: DataDirectory): void {
   throw new OperatingError("DataSetAside", text, { data: { path: directory.path } });
 }
 
-/** @throws OperatingError `DataSetAside` where nobody knows which tables the data are of. */
+/** Returns the topology of a quarantined directory. @throws OperatingError `DataSetAside` if it has none. */
 export function wholeSetAside({ path }: DataDirectory, topology: Topology | undefined): Topology {
   if (topology !== undefined) return topology;
   const text = `data directory ${path} was set aside without topology.json: its node never held a table`;
   throw new OperatingError("DataSetAside", text, { data: { path } });
 }
 
-/** What a node on its own serves of data that were set aside. @param topology the last that the retired node knew. */
+/** The topology with which a standalone node serves quarantined data. It is derived from the retired node's last topology. */
 export class SetAsideTopology implements TopologySource {
   readonly isConfirmed = true;
   #topology: Topology;
 
-  /** Nothing is led until `lead`, so recovery replays all. */
+  /** The topology has no assignments until `lead` is called, so recovery replays the logs of all slots. */
   constructor(topology: Topology, self: TopologyNode) {
     const nodes = new Map([[self.id, self]]);
     this.#topology = { ...topology, nodes, assignments: new Map(), managers: [] };
@@ -145,7 +146,7 @@ export class SetAsideTopology implements TopologySource {
     return () => {};
   }
 
-  /** Every replica that is here leads; slots of which there is none have no leader. */
+  /** Makes every local replica a leader. Slots without a local replica have no leader. */
   async lead(host: SlotHost): Promise<void> {
     const [self] = this.#topology.nodes.keys();
     const assignments = [...this.#topology.tables.values()].map(({ id, slots }) => {

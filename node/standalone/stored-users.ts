@@ -70,7 +70,7 @@ export class StoredUsers implements TopologySource, Service {
 
   async start(): Promise<void> {}
 
-  /** The data directory is released next. */
+  /** Waits for pending changes, because the data directory is released afterwards. */
   async stop(): Promise<void> {
     await this.#changes.settled();
   }

@@ -1,6 +1,8 @@
 /**
- * A node's HTTP port, served by a thread of its own (http-worker.ts), so that the managers and the kubelet can tell a busy node
- * from a dead one. Commands pay next to nothing for it: the main thread stores the time ten times a second, and marks each command and log write.
+ * Serves a node's HTTP port from its own thread (http-worker.ts), so that the managers and the kubelet can distinguish a busy
+ * node from a dead one.
+ * The cost for commands is negligible. The main thread only stores the time ten times a second, and marks each command and log
+ * write.
  */
 
 import { extname } from "node:path";
@@ -17,20 +19,20 @@ import { BEAT_MS, type Flag, VitalSigns } from "./vital-signs.ts";
 
 export interface HttpThreadDeps extends Pick<AdminHttpDeps, "log" | "metrics"> {
   readonly node: string;
-  /** Asked while the flag `isReady` is not set. */
+  /** Returns what the node is waiting for, for /readyz. It is called only while the flag `isReady` is unset. */
   readonly waitingFor: () => string | undefined;
-  /** Whether the database is being converted to another engine. Asked at each beat. */
+  /** Whether the database is being converted to another engine. It is polled every BEAT_MS. */
   readonly isConverting: () => boolean;
-  /** The port was lost and cannot be had again. */
+  /** Called if the HTTP thread has exited and cannot be restarted. */
   readonly fatal: (error: unknown) => void;
 }
 
-/** Sources end in .ts, and what is built in .js. */
+/** The worker's module. It has this file's extension: .ts in the sources, and .js in the build. */
 const PROGRAM = new URL(`./http-worker${extname(import.meta.filename)}`, import.meta.url);
 const HEAP_LIMITS = { maxYoungGenerationSizeMb: 1, maxOldGenerationSizeMb: 48 };
 
 export class HttpThread implements Service {
-  /** By how much each beat was late: samples of the event loop's delay. */
+  /** Samples of the event loop's delay: how late the BEAT_MS timer fired each time. */
   readonly delays = new DurationHistogram();
   /** The data plane writes here which command it executes. */
   readonly activity = new Activity();
@@ -55,7 +57,7 @@ export class HttpThread implements Service {
 
   /** @throws OperatingError `ListenFailed` when the port cannot be taken. */
   async start(): Promise<void> {
-    // The other thread compares these times with the system's clock, so no other clock will do.
+    // Do not use an injected clock. The HTTP thread compares these times with the system clock.
     const clock = new SystemClock();
     let lastMs = clock.monotonicMs();
     this.#signs.begin(lastMs);
@@ -91,7 +93,8 @@ export class HttpThread implements Service {
       workerData,
       resourceLimits: HEAP_LIMITS,
       execArgv: [],
-      // Otherwise Node would open the standard streams, which the log writes to by itself.
+      // Do not pipe the worker's output. Node would open the process's standard streams for that, and the logger writes to them
+      // directly.
       stdout: true,
       stderr: true,
     });

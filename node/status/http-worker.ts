@@ -1,6 +1,6 @@
 /**
- * The program of the thread that serves a node's HTTP port (http-thread.ts). Whatever it imports is loaded a second time
- * and stays in memory, so it imports no package.
+ * The entry point of the thread that serves a node's HTTP port (http-thread.ts).
+ * It imports no npm package, because the thread loads its own copy of every import and keeps it in memory.
  */
 
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
@@ -33,10 +33,13 @@ export interface Answer {
 
 /** A turn of this length counts as a hang. */
 const HANGING_MS = 30_000;
-/** How long the main thread is waited for. Without its answer a probe lacks only the reason. */
+/**
+ * How long to wait for the main thread's answer. /readyz waits only briefly, because it needs the answer only for its reason
+ * text.
+ */
 const PATIENCE_MS: Readonly<Record<Question, number>> = { metrics: HANGING_MS, unready: 500 };
 const BUSY = "the node's event loop is blocked";
-/** A caller may send requests without waiting for replies, and this thread's heap is small. */
+/** The most requests that may wait for the main thread. A client can pipeline requests, and this thread's heap is small. */
 const MAX_WAITING = 256;
 
 const { options, node, memory, activityMemory, commandNames, contentType } = workerData as WorkerSetup;
@@ -45,7 +48,7 @@ const clock = new SystemClock();
 const signs = new VitalSigns(memory);
 const activity = new Activity(activityMemory);
 const names = new ActivityNames(commandNames);
-/** Requests that ask the same share one question. */
+/** The unanswered questions to the main thread. Concurrent requests of the same kind share one. */
 const asked = new Map<Question, PromiseWithResolvers<string>>();
 let waitingCount = 0;
 
@@ -69,7 +72,10 @@ function hanging(): string[] {
   return turnMs < HANGING_MS ? [] : [`the event loop has been blocked for ${Math.floor(turnMs / 1000)} s`];
 }
 
-/** Undefined unless the main thread is late, because a command that happens to run blocks nothing. */
+/**
+ * Returns the command that is blocking the main thread. Returns undefined if that thread is not stalled, even while a command
+ * runs.
+ */
 function findRunning(): RunningCommand | undefined {
   const current = signs.turnMs(clock.monotonicMs()) > 0 ? activity.read() : undefined;
   return current && names.describe(current);
@@ -88,7 +94,7 @@ parent.on("message", ({ question, text, isFault }: Answer) => {
 });
 
 const http = new AdminHttp(options, {
-  // The main thread logs what fails there.
+  // No log is needed here, because the main thread already logs its failures to read the metrics.
   log: { error: () => {} },
   metrics: { contentType, text: () => ask("metrics") },
   hanging,

@@ -1,4 +1,4 @@
-/** The figures of a node that take a while to gather. They are refreshed before each reading of the metrics, between commands. */
+/** The node statistics that are slow to gather. They are refreshed before each scrape, in steps between commands. */
 
 import type { Clock } from "../base/clock.ts";
 import { Pace } from "../base/time/pace.ts";
@@ -9,7 +9,7 @@ import { NO_STATISTICS, type StoreStatistics } from "../engine/store/statistics.
 import { Census, SlotCensus, type SlotCensusDeps } from "../member/slot-census.ts";
 import type { TableSample, TableSeries } from "./table-series.ts";
 
-/** Metrics are needed most while the disk hangs, so a reading waits no longer for the storage engine. */
+/** The longest that a scrape waits for the storage engine's statistics. Metrics matter most when the disk hangs. */
 export const STORE_WAIT_MS = 500;
 
 export interface NodeFiguresDeps extends Pick<SlotCensusDeps, "replication" | "topology"> {
@@ -22,10 +22,10 @@ export interface NodeFiguresDeps extends Pick<SlotCensusDeps, "replication" | "t
 
 export class NodeFigures {
   census = new Census();
-  /** The last ones that the engine gave. */
+  /** The storage engine's most recent statistics. */
   store: StoreStatistics = NO_STATISTICS;
   readonly series: TableSeries;
-  /** For all the work of one reading. */
+  /** Provides the time slices for all the work of a scrape. */
   readonly pace: Pace;
   readonly #deps: NodeFiguresDeps;
   readonly #slots: SlotCensus;
@@ -67,7 +67,8 @@ export class NodeFigures {
     const timer = this.#deps.clock.after(STORE_WAIT_MS, resolve);
     this.#storeReading = this.#deps.store
       .statistics()
-      // The database is closed for a moment, or has failed. Its readers and writers report that.
+      // Keep the previous statistics if the database is briefly closed or has failed.
+      // Its readers and writers report such failures.
       .catch(() => this.store)
       .then((statistics) => {
         this.store = statistics;

@@ -1,4 +1,4 @@
-/** What INFO reports about a node beyond its clients: lines by section, read from the parts when they are asked for. */
+/** The INFO fields about a node's storage and replication, by section. They are read from the node's components on demand. */
 
 import type { InfoLines } from "../clients/admin/info.ts";
 import type { DataPlane } from "../data-plane.ts";
@@ -8,12 +8,12 @@ import type { Topology } from "../meta/topology/topology.ts";
 import type { FollowerLag } from "../replication/streams/leader.ts";
 import type { NodeStorage } from "../storage/node-storage.ts";
 
-/** The parts that are asked. */
+/** The components that INFO reads from. */
 export interface NodeInfoSources {
   readonly programVersion: string;
   readonly plane: DataPlane;
   readonly storage?: Pick<NodeStorage, "report" | "damage" | "check" | "isCompacting">;
-  /** Undefined for a node on its own. */
+  /** Undefined on a standalone node. */
   readonly peering: Pick<Peering, "followerLags" | "following" | "peers" | "replication"> | undefined;
   readonly topology: () => Topology | undefined;
 }
@@ -69,7 +69,7 @@ function describePersistence({ plane, storage }: NodeInfoSources): InfoLines {
   };
 }
 
-/** The replicas of all tables with ordered keys. Nothing on a node without such. */
+/** Returns the INFO fields about ordered indexes, or none if the node has no replica with ordered keys. */
 function describeIndexes({ replicas, engine }: DataPlane): InfoLines {
   let [count, buildingCount, shareSum] = [0, 0, 0];
   for (const { shard } of replicas.all()) {
@@ -95,7 +95,10 @@ function countUnsaved({ replicas }: DataPlane): number {
   return count;
 }
 
-/** Hits and misses are those of the slots led here, whichever node was asked: their sums over all nodes are what clients saw. */
+/**
+ * Keyspace hits and misses count at the slot's leader, not at the client's node.
+ * Their sums over all nodes match what clients saw.
+ */
 function describeStats({ engine, executors }: DataPlane): InfoLines {
   const { hits, misses, evictions } = engine.stats;
   return {
@@ -127,8 +130,9 @@ function describeReplication({ plane, peering, topology }: NodeInfoSources): Inf
     const state = own.every(({ isInSync }) => isInSync) ? "online" : "wait_bgsave";
     const address = `ip=${node?.announceHost ?? "?"},port=${node?.announcePort ?? 0}`;
     const lagEntries = sumOfLags(own);
-    // Who is linked was heard of within the last second: `lag`. A follower has part of the slots: its offset is what it lacks
-    // behind this node's, so that tools can take one from the other.
+    // `lag` is 0, because a linked follower has been heard from within the last second.
+    // A follower holds only some of the slots, so its `offset` is this node's offset minus its lag.
+    // Tools can then subtract the two as usual.
     followers.push(`${address},state=${state},offset=${offset - lagEntries},lag=0,lag_entries=${lagEntries}`);
   }
   return {
@@ -145,7 +149,7 @@ function describeReplication({ plane, peering, topology }: NodeInfoSources): Inf
   };
 }
 
-/** Nothing on a node without replicas of consistent tables. */
+/** Returns the INFO fields about consensus, or none if the node has no replica of a consistent table. */
 function describeConsensus({ peering }: NodeInfoSources): InfoLines {
   const now = peering?.replication.consensus.statistics();
   if (now === undefined || now.groupCount === 0) return {};

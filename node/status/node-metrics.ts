@@ -1,4 +1,4 @@
-/** The metrics of a node: plain counters of its parts, read when the metrics are. */
+/** Registers a node's metrics. They are plain counters in its components, and are read at scrape time. */
 
 import { present } from "../base/assert.ts";
 import type { Metrics } from "../base/metrics.ts";

@@ -1,4 +1,4 @@
-/** The metrics of tables with a quota. A table appears only in those of the limits that it has, and always by its name. */
+/** The metrics of tables with a quota. A table has series only for the limits that it sets. It is never summed under `(other)`. */
 
 import type { Metrics } from "../base/metrics.ts";
 import type { LimitedTable } from "../quota/limited-table.ts";

@@ -1,6 +1,4 @@
-/**
- * What a node's start waits for: shown by /readyz to whoever wonders, and given up when the node is to stop.
- */
+/** Tracks what a starting node is waiting for. /readyz shows it, and the wait is aborted when the node is asked to stop. */
 
 import { OperatingError } from "../base/errors.ts";
 
@@ -18,21 +16,24 @@ export class StartWait {
     return this.#waitingFor === undefined;
   }
 
-  /** What the node waits for, to follow "waiting for"; undefined once it is ready. */
+  /** A phrase that completes "waiting for …", or undefined once the node is ready. */
   get waitingFor(): string | undefined {
     const what = this.#waitingFor?.();
     const count = this.#countUnreplayed?.() ?? 0;
     return what && count > 0 ? `${what} (log entries left to replay: ${count})` : what;
   }
 
-  /** Adds the replay's progress to all further waits of the start, because a replica with peers replays only once it has a role. */
+  /**
+   * Appends the replay's progress to every later `waitingFor` text. Replay can outlast recovery, because a replica with peers
+   * replays only once it has a role.
+   */
   showReplay(countUnreplayed: () => number): void {
     this.#countUnreplayed = countUnreplayed;
   }
 
   /**
-   * Waits for `work`, which is called `what` meanwhile.
-   * @throws OperatingError `Stopping` as soon as the node is to stop; `work` is then its owner's to end.
+   * Waits for `work`, and reports `what` as the reason meanwhile.
+   * @throws OperatingError `Stopping` as soon as the node is asked to stop. The caller must then end `work` itself.
    */
   async until<T>(what: string | (() => string), work: Promise<T>): Promise<T> {
     this.#waitingFor = typeof what === "string" ? () => what : what;
@@ -49,12 +50,12 @@ export class StartWait {
     }
   }
 
-  /** The node is ready. */
+  /** Marks the node as ready. */
   finish(): void {
     this.#waitingFor = undefined;
   }
 
-  /** The node stops. */
+  /** Marks the node as not ready, because it is stopping. */
   reopen(): void {
     this.#waitingFor = () => "its stop";
     this.#countUnreplayed = undefined;

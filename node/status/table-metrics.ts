@@ -1,4 +1,4 @@
-/** The metrics that every table has. Each help text ends with how to combine the nodes. */
+/** The metrics that every table has. Each help text ends by saying how to aggregate the metric across nodes. */
 
 import type { Metrics } from "../base/metrics.ts";
 import { COMMAND_KINDS, ERROR_REASONS } from "../calls/command-counts.ts";

@@ -21,7 +21,10 @@ export const STEP_TABLES = 128;
 const LEAST_ROUND_MS = 10_000;
 const NO_DURATIONS: Durations = new DurationHistogram();
 
-/** A table now. Its counters are the same objects at each update, until another table takes its name. */
+/**
+ * A table's current statistics. The counter objects stay the same across updates, unless the table is recreated under the same
+ * name.
+ */
 export interface TableSample {
   readonly name: string;
   readonly commands: CommandCounts;
@@ -30,7 +33,7 @@ export interface TableSample {
   readonly commits: Durations | undefined;
   readonly led: LedSlots | undefined;
   readonly clientCount: number;
-  /** The time of the command thread that it was charged since the start. */
+  /** The command thread's time charged to the table since the node started. */
   readonly threadMs: number;
 }
 
@@ -61,7 +64,7 @@ class Counters {
   }
 }
 
-/** The values under one label. */
+/** The metric values for one value of the `table` label. */
 export class TableRow extends Counters {
   readonly name: string;
   led = new LedSlots();
@@ -76,10 +79,10 @@ export class TableRow extends Counters {
 interface KnownTable extends RankedTable {
   sample: TableSample;
   measures: readonly number[];
-  /** Its counters at the last update, and the three totals of them that rank it. */
+  /** The table's counters at the last update. `seenTotals` has the three totals that the ranking uses. */
   seen: Counters;
   seenTotals: readonly [commands: number, errors: number, busyMs: number];
-  /** Made when it is first chosen. */
+  /** The table's own row. It is created when the table is first chosen. */
   row: TableRow | undefined;
 }
 
@@ -148,8 +151,9 @@ export class TableSeries {
 }
 
 /**
- * In the order of the measures: 100 commands, 10 errors and 100 ms of latency a second, 1 MiB, 100 clients, a lag of 10 s, and
- * a tenth of the thread.
+ * Returns the minimum total of each ranking measure, in the order of `measures`.
+ * The first three are per second: 100 commands, 10 errors and 100 ms of latency.
+ * The rest are 1 MiB, 100 clients, a lag of 10 s, and a tenth of the thread's time.
  */
 function leastTotalsOf(elapsedMs: number): readonly number[] {
   const seconds = Math.max(LEAST_ROUND_MS, elapsedMs) / 1000;

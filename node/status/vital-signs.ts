@@ -1,10 +1,10 @@
 /**
- * What the data's thread shows the HTTP thread in shared memory, so that it can be read in the middle of a long turn.
- * Only the data's thread writes. Times are monotonic ms, which all threads of a process count from the same moment.
+ * The main thread's liveness data, in shared memory, so that the HTTP thread can read them during a long turn.
+ * Only the main thread writes. Times are monotonic ms, which have the same origin in all threads of a process.
  */
 
 export const BEAT_MS = 100;
-/** A long turn explains a node's silence for a moment after its end, too. */
+/** How long a long turn is still reported after its end, because it still explains the node's recent silence. */
 const REMEMBERED_MS = 1000;
 
 const CELLS = {
@@ -41,7 +41,7 @@ export class VitalSigns {
     this.#write("beatMs", nowMs);
   }
 
-  /** To be called every BEAT_MS. By as much as a beat is late, the thread was busy. */
+  /** Call this every BEAT_MS. Any delay beyond that counts as time in which the main thread was blocked. */
   beat(nowMs: number): void {
     const turnMs = this.turnMs(nowMs);
     if (turnMs >= this.busyMs(nowMs)) {
@@ -51,12 +51,12 @@ export class VitalSigns {
     this.#write("beatMs", nowMs);
   }
 
-  /** How long the present turn has lasted at least. */
+  /** Returns a lower bound on the duration of the current turn. */
   turnMs(nowMs: number): number {
     return Math.max(0, Math.floor(nowMs) - this.#read("beatMs") - BEAT_MS);
   }
 
-  /** The same, or the length of a longer turn that has just ended. */
+  /** Returns `turnMs`, or the duration of a longer turn that ended within REMEMBERED_MS. */
   busyMs(nowMs: number): number {
     // The cells are read in the opposite order of their writing, so a turn that ends meanwhile is not missed.
     const turnMs = this.turnMs(nowMs);

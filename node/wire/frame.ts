@@ -1,7 +1,7 @@
 /**
- * Frames: header, CRC, cutting long messages and collecting their parts. Grammar: docs/formats/peer-wire.md.
- * FrameWriter makes frames into one buffer that the link writes as a whole; FrameReader takes chunks as they come
- * from a socket. A frame that lies within one chunk is not copied; what is given out stays valid while it is kept.
+ * Framing of peer messages: the header, the CRC, and splitting long messages into parts. Grammar: docs/formats/peer-wire.md.
+ * FrameWriter appends frames to one buffer, which the link writes as a whole. FrameReader parses a socket's chunks.
+ * A frame that lies within one chunk is not copied. Returned buffers are never overwritten, so callers may keep them.
  *
  * Example: Ping = `00 00 00 00  b6 c7 c4 dc  08 00 00 00  00 00 00 00` (length 0, CRC of the last eight bytes).
  */
@@ -12,23 +12,29 @@ import { crc32 } from "../base/bytes/crc32.ts";
 import { protocolError } from "./protocol-error.ts";
 
 export const FRAME_HEADER_BYTES = 16;
-/** The longest payload of one frame: what an urgent message may have to wait for. */
+/** The longest payload of one frame. It bounds how long an urgent message waits behind a frame. */
 export const MAX_FRAME_PAYLOAD_BYTES = 1024 * 1024;
-/** The longest joined message: above Redis's largest value (512 MiB), below what breaks a buffer. */
+/** The longest message after reassembly. It exceeds Redis's largest value (512 MiB), and still fits a Buffer. */
 export const MAX_MESSAGE_BYTES = 1024 * 1024 * 1024;
-/** Cut messages open at once on one link: the sender sends one after the other per kind, so a few are normal. */
+/** The most partly received messages on one link. A sender has at most one in progress per queue, so a few are normal. */
 const MAX_OPEN_MESSAGES = 64;
-/** Parts of cut messages kept at once on one link: 1 GiB of parts of 16 KiB. Each costs its reader an object. */
+/**
+ * The most parts of incomplete messages that one link buffers, because each costs an object.
+ * That allows 1 GiB in parts of 16 KiB.
+ */
 const MAX_OPEN_PARTS = 65_536;
 
-/** What a longer message is cut into: small enough that urgent ones pass often, large enough to cost nothing. */
+/**
+ * The size of the parts of a long message. It is small enough for urgent messages to get through often, and large enough for
+ * negligible overhead.
+ */
 export const PART_BYTES = 256 * 1024;
 
 const FLAG_MORE = 1;
 const HEADER_CRC_FROM = 8;
 const INITIAL_BYTES = 64 * 1024;
 
-/** Type and id as one number. The parts of a cut message are known by it. */
+/** Combines a message's type and id into one number, which identifies the parts of a multi-frame message. */
 export function messageKey(type: number, id: number): number {
   return type * 0x100000000 + id;
 }
@@ -52,7 +58,7 @@ export class FrameWriter extends ByteWriter {
     this.length += FRAME_HEADER_BYTES;
   }
 
-  /** Closes the frame: length and CRC, cut into several where it is too long for one. */
+  /** Finishes the frame by writing its length and CRC. A payload that is too long is split into several frames. */
   endFrame(): void {
     const start = this.#frameStart;
     const size = this.length - start - FRAME_HEADER_BYTES;
@@ -66,7 +72,7 @@ export class FrameWriter extends ByteWriter {
     this.reserve(lastPart * FRAME_HEADER_BYTES);
     const { buf } = this;
     const payload = start + FRAME_HEADER_BYTES;
-    // From the last part to the first, so that each moves into room that is free.
+    // Move the parts apart to make room for their headers. Start with the last, so that no unmoved part is overwritten.
     for (let part = lastPart; part >= 0; part--) {
       const from = part * PART_BYTES;
       const partSize = Math.min(PART_BYTES, size - from);
@@ -77,15 +83,15 @@ export class FrameWriter extends ByteWriter {
     this.length += lastPart * FRAME_HEADER_BYTES;
   }
 
-  /** Closes the frame as a part of a message of which more follows. */
+  /** Finishes the frame as a non-final part of a message. */
   endPart(): void {
     this.#seal(this.#frameStart, this.length - this.#frameStart - FRAME_HEADER_BYTES, FLAG_MORE);
     this.#frameStart = -1;
   }
 
   /**
-   * What was written, in views of whole frames that are of at least `minBytes` each, the last one excepted: between
-   * two of them other frames may be put.
+   * Returns the written bytes as views that end at frame boundaries, so other frames may be sent between them.
+   * Each view but the last has at least `minBytes`.
    */
   pieces(minBytes: number): Buffer[] {
     const pieces: Buffer[] = [];
@@ -104,7 +110,7 @@ export class FrameWriter extends ByteWriter {
     this.length = 0;
   }
 
-  /** Gives the buffer away and starts over in another, or in a new one. */
+  /** Continues in `other` or in a new buffer. The old buffer is no longer written to, so the socket can keep it. */
   replace(other?: Buffer): void {
     this.buf = other ?? Buffer.allocUnsafeSlow(INITIAL_BYTES);
     this.length = 0;
@@ -127,7 +133,7 @@ interface OpenMessage {
   sizeBytes: number;
 }
 
-/** A whole message. Its payload is `pieces` where it came cut, and else `buf[start, end)`. */
+/** A complete message. Its payload is `pieces` if it arrived in several frames, and otherwise `buf[start, end)`. */
 export interface ReceivedMessage {
   readonly type: number;
   readonly id: number;
@@ -137,7 +143,7 @@ export interface ReceivedMessage {
   readonly pieces: readonly Buffer[] | undefined;
 }
 
-/** Its fields are those of the message that `next` found. */
+/** Parses frames into messages. After `next` returns true, the reader's own fields describe the message. */
 export class FrameReader implements ReceivedMessage {
   type = 0;
   id = 0;
@@ -146,19 +152,19 @@ export class FrameReader implements ReceivedMessage {
   end = 0;
   pieces: readonly Buffer[] | undefined;
 
-  /** No payload may be longer. Lowered while a handshake is going on: then no message may be cut, either. */
+  /** The longest payload that is accepted. It is lowered during the handshake, which also forbids multi-frame messages. */
   maxPayloadBytes: number = MAX_FRAME_PAYLOAD_BYTES;
 
   #chunk: Buffer = Buffer.alloc(0);
   #at = 0;
-  /** A frame that did not lie within one chunk: as much of it as came. */
+  /** Collects a frame that spans several chunks. */
   #partial: Buffer | undefined;
   #partialBytes = 0;
   #open = new Map<number, OpenMessage>();
   #openBytes = 0;
   #openParts = 0;
 
-  /** Takes the next bytes of the stream. Only when `next` has answered false. */
+  /** Supplies the next chunk of the stream. Call it only after `next` has returned false. */
   push(chunk: Buffer): void {
     assert(this.#at === this.#chunk.length, "a chunk is read to its end before the next one");
     this.#chunk = chunk;
@@ -250,7 +256,7 @@ export class FrameReader implements ReceivedMessage {
     this.end = end;
   }
 
-  /** Adds a part of a cut message; true when it was the last, and the whole message is set. */
+  /** Adds one part of a multi-frame message. If it was the last, sets `pieces` and returns true. */
   #addPart(key: number, flags: number): boolean {
     if (this.maxPayloadBytes < MAX_FRAME_PAYLOAD_BYTES) throw protocolError("a cut message in a handshake");
     let open = this.#open.get(key);
@@ -261,7 +267,7 @@ export class FrameReader implements ReceivedMessage {
     }
     const size = this.end - this.start;
     const part = this.buf.subarray(this.start, this.end);
-    // A small part must not keep the whole chunk that it came in.
+    // Copy a small part, so that it does not keep its whole chunk in memory.
     open.parts.push(2 * size < this.buf.length ? Buffer.from(part) : part);
     open.sizeBytes += size;
     this.#openBytes += size;

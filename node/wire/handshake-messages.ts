@@ -12,7 +12,7 @@ export const NONCE_BYTES = 32;
 export const PROOF_BYTES = 32;
 /** The longest payload while a handshake is going on. */
 export const MAX_HANDSHAKE_PAYLOAD_BYTES = 512;
-/** The longest text of a refusal in UTF-16 units: at most three bytes each, so that it fits the limit above. */
+/** The longest refusal text, in UTF-16 units. At three bytes per unit, it still fits MAX_HANDSHAKE_PAYLOAD_BYTES. */
 const MAX_REFUSAL_UNITS = 160;
 
 export const helloCodec = record({

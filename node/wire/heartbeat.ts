@@ -1,7 +1,7 @@
 /**
- * Heartbeat, HeartbeatReply: a node asks another for a grant. Nodes of protocol 3 also send GrantSet, which names slots;
- * from protocol 4 on a grant is for the whole node, the set is 0 and no slot is refused. From protocol 8 on a reply ends
- * with the clock of its sender.
+ * Heartbeat and HeartbeatReply: a node asks another node for a lease vote (grant).
+ * In protocol 3, a grant covers the slots that a GrantSet message names. From protocol 4 on, it covers the whole node, so
+ * `grantSet` is 0 and `refused` is empty. From protocol 8 on, a reply ends with its sender's clock.
  *
  * Example: heartbeat 5 at epoch 9 that asks for 1,000 ms for set 2 =
  * `00 00 00 05  00 00 00 00 00 00 00 09  00 00 03 e8  00 00 00 02`.
@@ -12,9 +12,9 @@ import { BOOLEAN, joined, list, record, trailing, U16, U32, U64, type ValueOf } 
 export const heartbeatCodec = record({
   sequence: U32,
   epoch: U64,
-  /** How long a grant is asked for; 0 for none. */
+  /** The requested duration of the lease vote, or 0 if none is requested. */
   grantMs: U32,
-  /** The set of slots it is asked for, given by GrantSet; 0 for none. */
+  /** The id of the GrantSet whose slots the request covers, or 0. */
   grantSet: U32,
 });
 export type Heartbeat = ValueOf<typeof heartbeatCodec>;
@@ -30,10 +30,10 @@ export type PeerClock = ValueOf<typeof peerClockCodec>;
 const grantCodec = record({
   sequence: U32,
   epoch: U64,
-  /** What is granted for the set without the refused slots; 0 for nothing. */
+  /** The duration of the lease vote, or 0 if none is given. It does not cover the slots in `refused`. */
   grantMs: U32,
   grantSet: U32,
-  /** The slots that the granter grants nothing for, each with the term that it knows. */
+  /** The slots for which the lease vote is refused, each with the term that the voter knows. */
   refused: list(record({ table: U32, slot: U16, term: U64 })),
 });
 
@@ -42,7 +42,7 @@ export type HeartbeatReply = ValueOf<typeof heartbeatReplyCodec>;
 
 export const grantSetCodec = record({
   grantSet: U32,
-  /** The first message of a set; the others add to it. */
+  /** True for the first message of a set. Later messages add slots to that set. */
   isBeginning: BOOLEAN,
   /** The slots that the sender leads, each with its own replica and term. */
   slots: list(record({ table: U32, slot: U16, replica: U64, term: U64 })),

@@ -1,8 +1,8 @@
 /**
- * Describes a payload once, as its fields in their order (docs/formats/peer-wire.md defines the kinds of fields). The
- * writer, the reader, the type and the check of each count follow from that description.
- * A record costs some 70 ns more for each field than code written for it. So the messages that come with every command
- * (forwards, entries, their acknowledgements, publications) have codecs of their own.
+ * Declarative payload layouts. A payload's fields are listed once, in order, and its encoder, decoder, type and count checks are
+ * derived from that list. docs/formats/peer-wire.md defines the kinds of fields.
+ * A `record` costs about 70 ns more per field than a specialized codec.
+ * So the hot messages have their own codecs: forwards, log entries, their acknowledgements, and publications.
  *
  * Example: `record({ table: U32, slots: list(U16) })` writes slot 3 of table 1 as `00 00 00 01  01  00 03`.
  */
@@ -13,7 +13,7 @@ import type { MessageCodec } from "./message-codec.ts";
 import { protocolError } from "./protocol-error.ts";
 
 export interface Layout<T> extends MessageCodec<T> {
-  /** No value takes fewer bytes. A list uses this to refuse a count that its payload cannot hold. */
+  /** The minimum encoded size. `list` uses it to refuse a count that the payload cannot hold. */
   readonly leastBytes: number;
 }
 
@@ -40,7 +40,7 @@ export const TEXT: Layout<string> = {
   read: (input) => input.text(),
 };
 
-/** Bytes behind their length. They are read as a view of the payload. */
+/** Length-prefixed bytes. They are read as a view of the payload. */
 export const BYTES: Layout<Buffer> = {
   leastBytes: 1,
   write: (out, bytes) => out.bytes(bytes, 0, bytes.length),
@@ -68,7 +68,7 @@ export const BOOLEAN: Layout<boolean> = {
   },
 };
 
-/** So many bytes without a length. They are read as a view of the payload. */
+/** Exactly `sizeBytes` bytes, without a length prefix. They are read as a view of the payload. */
 export function fixedBytes(sizeBytes: number): Layout<Buffer> {
   return {
     leastBytes: sizeBytes,
@@ -146,7 +146,7 @@ export function optional<T>(field: Layout<T>): Layout<T | undefined> {
   };
 }
 
-/** A last field that a later version has added. A payload that ends before it gives an object without it. */
+/** An optional last field that a later protocol version added. If the payload ends before it, the field is absent. */
 export function trailing<const N extends string, T>(name: N, field: Layout<T>): Layout<{ readonly [K in N]?: T }> {
   type Fields = { readonly [K in N]?: T };
   return {
@@ -159,7 +159,7 @@ export function trailing<const N extends string, T>(name: N, field: Layout<T>): 
   };
 }
 
-/** A varint count, and then so many items. */
+/** A varint count, followed by that many items. */
 export function list<T>(item: Layout<T>, maxCount = Number.POSITIVE_INFINITY): Layout<readonly T[]> {
   assert(item.leastBytes > 0, "an item takes at least one byte, so that a payload bounds their number");
   return {

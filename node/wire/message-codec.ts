@@ -7,9 +7,9 @@ export interface MessageCodec<T> {
   write(out: ByteWriter, message: T): void;
   /** Reads a whole payload, but leaves the check for left-over bytes to its caller. */
   read(input: ByteReader): T;
-  /** Reads a payload that came cut, instead of `read`. The pieces have any sizes, also none, and may be kept. */
+  /** Replaces `read` for a multi-frame payload. The pieces can have any size, including 0, and the codec may keep them. */
   readPieces?(pieces: readonly Buffer[]): T;
-  /** For bulk: whether the message holds a long run of bytes. Such runs are sent from where they lie and must not change. */
+  /** Whether a bulk message contains a long byte range. Such ranges are sent without a copy, so the sender must not modify them. */
   isLarge?(message: T): boolean;
 }
 

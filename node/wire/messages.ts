@@ -186,12 +186,15 @@ const BULK_NAMES: readonly MessageName[] = [
 ];
 const IS_BULK = Array.from({ length: 256 }, (_, type) => BULK_NAMES.some((name) => MESSAGES[name].type === type));
 
-/** Bulk is what a leader sends on a stream, and the data that a replicator sends. It keeps its own order, and other messages may overtake it. */
+/**
+ * Whether the type is bulk data: a leader's log and snapshot streams, or a replicator's data.
+ * Bulk messages stay in order among themselves, but other messages may overtake them.
+ */
 export function isBulk(type: number): boolean {
   return IS_BULK[type] === true;
 }
 
-/** The side of a link: who dialled, or who listens. */
+/** The side of a link. The dialer opened the connection, and the acceptor was listening. */
 export type LinkRole = "dialer" | "acceptor";
 
 type SentBy<R extends LinkRole> = {

@@ -26,12 +26,12 @@ export function sizeOfPieces(pieces: readonly Buffer[]): number {
   return sizeBytes;
 }
 
-/** For the rare message that was cut although it is no long reply. */
+/** Joins the pieces and decodes them. It is the fallback for rare multi-frame messages that are not a single long reply. */
 export function readJoined<T>(codec: MessageCodec<T>, pieces: readonly Buffer[]): T {
   return readWhole(codec, Buffer.concat(pieces));
 }
 
-/** @throws PeerProtocolError also if bytes are left over. */
+/** Decodes a complete payload. @throws PeerProtocolError if it is malformed, or if bytes are left over. */
 export function readWhole<T>(codec: MessageCodec<T>, payload: Buffer): T {
   const input = readerOf(payload);
   const message = codec.read(input);

@@ -34,13 +34,13 @@ const HISTORY = [
 
 /** From this version on forwarded commands name their lanes. */
 export const LANES_VERSION: number = HISTORY[3].version;
-/** From this version on a watch has marks, by which it outlasts a hand-over. */
+/** From this version on, a WATCH records its log position (a mark), so that it survives a hand-over. */
 export const WATCH_MARKS_VERSION: number = HISTORY[4].version;
 
 /** From this version on a peer knows all commands of feature level 2. */
 export const APPLICATIONS_VERSION: number = HISTORY[5].version;
 
-/** From this version on a peer knows the standing `suspect`. */
+/** From this version on, a PositionsAnswer may report a replica as `suspect`. */
 export const SUSPECT_VERSION: number = HISTORY[6].version;
 
 /** From this version on a node sends a leader the output limit of its clients. */

@@ -1,7 +1,8 @@
 /**
- * The cluster's secret, by which nodes and managers prove themselves to each other: a file with one secret a line, two
- * during a rotation. The first is used, both are accepted. The file is read again while the process runs, so that a
- * rotation (docs/operations/security.md) restarts nothing; a file that is wrong later is reported once and left until it is right.
+ * The cluster secret, with which nodes and managers authenticate each other. Its file has one secret per line, and two lines
+ * during a rotation. A process sends proofs with the first secret, and accepts both.
+ * The file is polled, so a rotation (docs/operations/security.md) needs no restart.
+ * If the file becomes invalid, that is logged once and the current secrets stay in use.
  */
 
 import type { Clock } from "../clock.ts";
@@ -12,9 +13,9 @@ import type { Logger } from "../log.ts";
 import { decodeText } from "../text/encoding.ts";
 import { hmacSha256 } from "./mac.ts";
 
-/** Secrets that may change: whoever proves or checks asks for them each time. */
+/** Provides secrets that can change at run time. Read `secrets` again for each proof or check. */
 export interface SecretSource {
-  /** The one in use, and perhaps another that is accepted. Never empty. */
+  /** The secret in use, optionally followed by a second one that is also accepted. Never empty. */
   readonly secrets: readonly string[];
 }
 
@@ -39,12 +40,15 @@ export function splitSecrets(text: string): readonly string[] {
     .filter((line) => line !== "");
 }
 
-/** What may be shown of a secret, so that one sees who has it: 16 hex digits that lead to nobody's secret. */
+/**
+ * Returns a fingerprint of 16 hex digits that is safe to display. It shows which secret a process uses without revealing the
+ * secret.
+ */
 export function secretIdOf(secret: string): string {
   return hmacSha256(secret, "pika-secret-id").slice(0, 16);
 }
 
-/** The secrets of something that is one, or has them. */
+/** Returns the current secrets of a source, or a fixed secret as a list of one. */
 export function secretsOf(secret: string | SecretSource): readonly string[] {
   return typeof secret === "string" ? [secret] : secret.secrets;
 }

@@ -1,7 +1,7 @@
 /**
- * One call to one manager, for nodes, other managers, the operator and the CLI alike. It proves the cluster's secret
- * (request-proof.ts), checks the proof of the reply, and repeats the request once if only its challenge was old.
- * Which manager to ask, and whom to ask after a failure, is up to the user of this file.
+ * Makes one authenticated call to one manager. Nodes, other managers, the operator and the CLI all use it.
+ * It proves the cluster secret (request-proof.ts) and checks the reply's proof.
+ * A request that is refused for a stale challenge is retried once. The caller chooses the manager, and handles other failures.
  */
 
 import type { ZodType } from "zod";
@@ -27,7 +27,7 @@ export class ProvenCaller {
   readonly #http: HttpClient;
   readonly #proof: CallerProof;
 
-  /** @param tls with it only https: is called, without it only http:. */
+  /** @param tls if given, only https: URLs are allowed. Otherwise only http: URLs are. */
   constructor(options: CallerOptions, clock: Clock, tls?: TlsSource) {
     this.#http = new HttpClient(clock, tls);
     this.#proof = new CallerProof(options);

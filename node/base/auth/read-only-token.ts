@@ -15,7 +15,7 @@ export function readOnlyTokenOf(clusterSecret: string): string {
   return PREFIX + hmacSha256(clusterSecret, "pika-read-only-token");
 }
 
-/** For callers only. A manager goes by the credential that matches the proof. */
+/** Checks only the prefix, so it is for API clients only. A manager instead checks which credential matches the request's proof. */
 export function isReadOnlyToken(credential: string): boolean {
   return credential.startsWith(PREFIX);
 }

@@ -1,8 +1,8 @@
 /**
- * The mutual proof of the cluster's secret on calls to the manager (docs/formats/metadata.md, "Proof of the secret").
- * A request is proven by headers over everything that matters in it, a reply over the request's nonce, so neither can
- * be forged, changed, or played again.
- * Refuses: a missing or malformed header, a wrong proof, a challenge that is too old, a nonce used before.
+ * Mutual authentication of calls to the manager with the cluster secret (docs/formats/metadata.md, "Proof of the secret").
+ * A request's proof is an HMAC over its identity, method, path and body. A reply's proof also covers the request's nonce.
+ * So neither can be forged, changed or replayed.
+ * Refuses: a missing or malformed header, a wrong proof, a challenge that is too old, a reused nonce.
  */
 
 import { assert } from "../assert.ts";
@@ -10,8 +10,8 @@ import { type SecretSource, secretsOf } from "./cluster-secret.ts";
 import { hmacSha256, isSameSecret, randomHex } from "./mac.ts";
 
 /**
- * The version of the protocol between nodes, managers and administration. A caller and a manager of different versions
- * do not talk: the difference is an error at the first call, never a guess. History: 1 the first.
+ * The version of the protocol between managers and their callers. If the two sides differ in it, the first call fails with an
+ * error.
  */
 export const MANAGER_PROTOCOL_VERSION = 1;
 
@@ -81,9 +81,9 @@ function proveRequest(secret: string, identity: CallIdentity, content: CallConte
 export type RequestFault = "ProofMissing" | "ProtocolVersion" | "ProofWrong" | "ChallengeStale";
 
 export type CheckedRequest =
-  /** `secret` is the one of several that the caller used: the reply is proven with it. */
+  /** `secret` is the accepted secret that the caller used. The reply's proof must use it too. */
   | { readonly ok: true; readonly identity: CallIdentity; readonly secret: string }
-  /** `secret` is there when the proof was right but the challenge is not. */
+  /** `secret` is set if the proof was correct but the challenge was refused. */
   | { readonly ok: false; readonly fault: RequestFault; readonly nonce: string; readonly secret: string | undefined };
 
 const NONCE = /^[0-9a-f]{32}$/;
@@ -138,9 +138,9 @@ export function proveReply(secret: string, reply: ReplyContent): Record<string, 
   };
 }
 
-/** A challenge is replaced after so long … */
+/** A challenge is replaced when it reaches this age. */
 const CHALLENGE_LIFETIME_MS = 60_000;
-/** … or after so many requests: it bounds the memory of used nonces to some MiB for two challenges. */
+/** A challenge is replaced after this many requests. That limits the used nonces of the two valid challenges to a few MiB. */
 const CHALLENGE_NONCES = 50_000;
 
 /** The challenges of one manager process: the current one and the one before, each with the nonces used with it. */
@@ -162,7 +162,7 @@ export class ChallengeBook {
     return this.#current.text;
   }
 
-  /** Takes a nonce; false where the challenge is not (or no longer) one of ours, or the nonce was used with it. */
+  /** Records the nonce as used. Returns false if the challenge is unknown or expired, or if the nonce was already used with it. */
   use(challenge: string, nonce: string): boolean {
     assert(nonce !== "", "a nonce is not empty");
     const entry = challenge === this.current ? this.#current : this.#previous;
@@ -174,22 +174,22 @@ export class ChallengeBook {
 
   #renew(): void {
     const age = this.#nowMs() - this.#current.madeMs;
-    // A challenge that nobody asked to renew for two lifetimes is too old to be the previous one.
+    // Challenges are replaced only on demand. After two lifetimes, the outgoing challenge is too old to stay valid.
     this.#previous = age < 2 * CHALLENGE_LIFETIME_MS ? this.#current : undefined;
     this.#current = { text: randomHex(16), madeMs: this.#nowMs(), nonces: new Set() };
   }
 }
 
-/** A request's proof: its headers, and what its reply must be about. */
+/** The proof headers of a request, and the values needed to verify its reply. */
 export interface ProvenRequest {
-  /** Its reply is proven with the same one, whatever is in use by then. */
+  /** The secret that signed the request. The reply is verified with it, even if the secret has been rotated since. */
   readonly secret: string;
   readonly headers: Record<string, string>;
   readonly nonce: string;
   readonly challenge: string;
 }
 
-/** What a caller knows of a reply before it trusts it. */
+/** A reply whose proof has not been verified yet. */
 export interface ReceivedReply {
   /** The request, as `prove` returned it. */
   readonly asked: ProvenRequest;
@@ -206,8 +206,10 @@ export interface CallerOptions {
 }
 
 /**
- * The caller's side: proves requests, checks replies, and keeps the challenge of each manager.
- * A reply is `proven`, or `stale` (proven too: send the same request again, once), or `unproven` (drop it).
+ * The caller's side: signs requests, verifies replies, and stores each manager's challenge. `check` has three results:
+ * - `proven`: the reply is authentic.
+ * - `stale`: the reply is authentic, but the request's challenge was old. Retry the request once.
+ * - `unproven`: discard the reply.
  */
 export class CallerProof {
   readonly #options: CallerOptions;
@@ -230,7 +232,7 @@ export class CallerProof {
     return { secret, headers, nonce: identity.nonce, challenge: identity.challenge };
   }
 
-  /** Whether a reply comes from one who knows the secret; takes its challenge for the next request. */
+  /** Verifies that the reply's sender knows the secret. If so, stores the reply's challenge for the next request. */
   check(baseUrl: string, reply: ReceivedReply): "proven" | "stale" | "unproven" {
     const proof = reply.headers[PROOF_HEADERS.proof];
     const challenge = reply.headers[PROOF_HEADERS.challenge];
@@ -239,7 +241,7 @@ export class CallerProof {
     const text = replyText({ nonce: asked.nonce, status, challenge, bodyHash });
     if (!isSameSecret(hmacSha256(asked.secret, text), proof)) return "unproven";
     this.#challenges.set(baseUrl, challenge);
-    // Compared with what this request used: of several at once all are given the new challenge.
+    // Compare with the challenge that this request used. A concurrent request may already have stored the new one.
     return status === 401 && asked.challenge !== challenge ? "stale" : "proven";
   }
 }

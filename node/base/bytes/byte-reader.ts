@@ -1,6 +1,6 @@
 /**
- * Reads what ByteWriter writes, one field after the other, from a range of a buffer. The bytes are not trusted:
- * what does not fit throws the error that the format chose, never an assertion, and nothing is read out of range.
+ * Reads the fields that ByteWriter writes, in order, from a range of a buffer. The input is untrusted, and nothing is read out of
+ * range. Malformed input throws the error that the caller's `fault` function creates, never an assertion.
  */
 
 import { readU16, readU32 } from "./bytes.ts";
@@ -11,7 +11,7 @@ export class ByteReader {
   buf: Buffer;
   at = 0;
   end = 0;
-  /** Makes the format's error from what was found, such as "a payload that ends too early". */
+  /** Creates the error to throw for malformed input. `problem` is a phrase such as "a payload that ends too early". */
   readonly fault: (problem: string) => Error;
 
   constructor(fault: (problem: string) => Error, buf: Buffer = NO_BYTES) {
@@ -69,14 +69,17 @@ export class ByteReader {
     }
   }
 
-  /** A count of items of which each takes at least `minBytes`: no more than can still follow. */
+  /** Reads an item count. Throws if the remaining input is too short for that many items of `minBytes` each. */
   count(minBytes: number): number {
     const count = this.varint();
     if (count * minBytes > this.remaining) throw this.fault("a count of more than its payload holds");
     return count;
   }
 
-  /** The length of a `bytes` field whose bytes are all there; they start at `at` and the caller moves on. */
+  /**
+   * Reads the length of a `bytes` field, and checks that its content is complete.
+   * The content starts at `at`, and the caller must skip it.
+   */
   byteLength(): number {
     const size = this.varint();
     this.#want(size);
@@ -108,7 +111,7 @@ export class ByteReader {
     return this.at - size;
   }
 
-  /** Every payload is read to its end. */
+  /** Throws if any input is left unread. */
   finish(): void {
     if (this.at !== this.end) throw this.fault(`${this.remaining} bytes too many`);
   }

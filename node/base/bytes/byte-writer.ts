@@ -117,7 +117,7 @@ export class ByteWriter {
     return this.buf.subarray(0, this.length);
   }
 
-  /** Makes room for so many more bytes. */
+  /** Makes room for `sizeBytes` more bytes. */
   reserve(sizeBytes: number): void {
     const needed = this.length + sizeBytes;
     if (needed <= this.buf.length) return;

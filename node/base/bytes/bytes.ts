@@ -38,7 +38,7 @@ export function writeU16(buf: Buffer, at: number, value: number): void {
   buf[at + 1] = value;
 }
 
-/** Returns the offset behind the four bytes. */
+/** Returns the offset after the four bytes. */
 export function writeU32(buf: Buffer, at: number, value: number): number {
   buf[at] = value >>> 24;
   buf[at + 1] = value >>> 16;
@@ -59,7 +59,7 @@ export function readU64(buf: Uint8Array, at: number): number {
   return value;
 }
 
-/** Writes a whole number of 0 … 2^53−1 and returns the offset behind it. */
+/** Writes an integer of 0 … 2^53−1, and returns the offset after it. */
 export function writeU64(buf: Buffer, at: number, value: number): number {
   assert(Number.isSafeInteger(value) && value >= 0, "a u64 field must be a safe whole number");
   writeU32(buf, at, Math.floor(value / 0x100000000));
@@ -85,10 +85,13 @@ export function compareRanges(
   return aLength - bLength;
 }
 
-/** Ranges of more bytes are copied natively: below, a plain loop is faster than the call and the view that it makes. */
+/**
+ * Longer ranges are copied with `Buffer.copy`. Up to this size, a plain loop is faster than that call and the view that it
+ * allocates.
+ */
 const NATIVE_COPY_BYTES = 32;
 
-/** Copies a range and returns the position behind it. */
+/** Copies a range into `to`, and returns the offset after the copy. */
 export function copyRange(from: Buffer, start: number, end: number, to: Buffer, at: number): number {
   if (end - start > NATIVE_COPY_BYTES) {
     from.copy(to, at, start, end);
@@ -99,21 +102,24 @@ export function copyRange(from: Buffer, start: number, end: number, to: Buffer, 
   return next;
 }
 
-/** `Buffer.from` of a subarray would make two objects. */
+/** Returns a copy of `buf[start, end)`. It allocates one object, whereas `Buffer.from` of a subarray allocates two. */
 export function copyOfRange(buf: Buffer, start: number, end: number): Buffer {
   const copy = Buffer.allocUnsafe(end - start);
   copyRange(buf, start, end, copy, 0);
   return copy;
 }
 
-/** A copy for bytes that are kept for long. A small one by `Buffer.from` would keep a slab of 64 KiB of Node's pool alive. */
+/**
+ * Returns a copy outside Node's buffer pool, for long-lived bytes. A small copy by `Buffer.from` would keep a whole 64 KiB slab
+ * alive.
+ */
 export function copyUnpooled(bytes: Uint8Array): Buffer {
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   copy.set(bytes);
   return copy;
 }
 
-/** The bytes `buf[start, end)`, where they lie. */
+/** A reference to the bytes `buf[start, end)`, without a copy. */
 export interface BufferRange {
   readonly buf: Buffer;
   readonly start: number;

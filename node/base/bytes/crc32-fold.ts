@@ -17,12 +17,15 @@ const REACH_BYTES = Math.max(...DISTANCES);
 const BLOCK_BYTES = 32 * 1024;
 const REST_AT = 2 * REACH_BYTES;
 
-/** From so many bytes on it is faster than zlib. */
+/** The input size from which folding is faster than zlib. */
 export const FOLD_FROM_BYTES = 32 * 1024;
 
 interface Folder {
   readonly memory: Buffer;
-  /** Adds to each word of `[to, to + sizeBytes)` the words that lie the distances before its counterpart at `from + REACH_BYTES`. */
+  /**
+   * XORs four source words into each word of `[to, to + sizeBytes)`.
+   * For the word at `to + i`, the sources are at `from + REACH_BYTES + i - d`, for each d in DISTANCES.
+   */
   readonly fold: (from: number, to: number, sizeBytes: number) => void;
 }
 
@@ -42,7 +45,7 @@ export function foldCrc32(bytes: Uint8Array, seed: number): number {
     fold(0, REACH_BYTES, sizeBytes);
     memory.copyWithin(0, sizeBytes, sizeBytes + REACH_BYTES);
   }
-  // The words of the rest receive from the folded ones, and not from each other.
+  // Fold the last folded words into the message's tail. The zeros keep the tail's own words from being folded into each other.
   memory.fill(0, REACH_BYTES, REST_AT);
   memory.set(bytes.subarray(foldedBytes), REST_AT);
   fold(0, REST_AT, REACH_BYTES);

@@ -7,7 +7,7 @@
 import { crc32 as nativeCrc32 } from "node:zlib";
 import { FOLD_FROM_BYTES, foldCrc32 } from "./crc32-fold.ts";
 
-/** From so many bytes on the native function is faster. */
+/** The input size from which zlib's native function is faster. */
 const NATIVE_FROM_BYTES = 256;
 
 const TABLE = makeTables();
@@ -60,7 +60,7 @@ function longCrc32(bytes: Uint8Array, seed: number): number {
   return bytes.length < FOLD_FROM_BYTES ? nativeCrc32(bytes, seed) : foldCrc32(bytes, seed);
 }
 
-/** The same for a caller that has a view of its buffer. Reading words instead of bytes takes half the time. */
+/** Like `crc32`, but reads from a DataView. Reading words instead of bytes takes half the time. */
 export function crc32InView(view: DataView, start: number, end: number): number {
   if (end - start >= 2 * NATIVE_FROM_BYTES) {
     return longCrc32(new Uint8Array(view.buffer, view.byteOffset + start, end - start), 0);

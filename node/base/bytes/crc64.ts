@@ -9,7 +9,7 @@ import { readI32LE } from "./bytes.ts";
 const POLYNOMIAL = 0x95ac9329ac4bc9b5n;
 const STEP_BYTES = 8;
 
-/** At `256 * k + byte`: the remainder of a byte that k zero bytes follow. They are filled at the first use. */
+/** Lookup tables, filled on first use. Entry `256 * k + byte` is the remainder of that byte followed by k zero bytes. */
 const LOW = new Int32Array(256 * STEP_BYTES);
 const HIGH = new Int32Array(256 * STEP_BYTES);
 
@@ -44,7 +44,7 @@ export function crc64(buf: Uint8Array, start: number, end: number, before = 0n):
   return (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0);
 }
 
-/** The share of four bytes, the last of which has its row of the table at `base`. */
+/** Returns the contribution of the four bytes of `word` to the CRC. `base` is the offset of the table row for the last byte. */
 function lookUp(table: Int32Array, word: number, base: number): number {
   return (
     (table[base + 768 + (word & 255)] as number) ^

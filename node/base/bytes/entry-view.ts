@@ -39,7 +39,7 @@ export class EntryView implements Entry {
   }
 }
 
-/** The bytes of key and value. */
+/** Returns the size of the key plus the value, in bytes. */
 export function sizeOfEntry(entry: Entry): number {
   if (entry instanceof EntryView) return entry.keyEnd - entry.keyStart + entry.valueEnd - entry.valueStart;
   return entry.key.length + entry.value.length;
@@ -50,7 +50,7 @@ export function withoutKeyPrefix(entry: Entry, prefixBytes: number): Entry {
   return new EntryView(entry.buf, entry.keyStart + prefixBytes, entry.keyEnd, entry.valueStart, entry.valueEnd);
 }
 
-/** Key and value, each behind its length as a varint. */
+/** Writes the key and the value, each prefixed with its length as a varint. */
 export function writeEntry(out: ByteWriter, entry: Entry): void {
   if (entry instanceof EntryView) {
     out.bytes(entry.buf, entry.keyStart, entry.keyEnd);

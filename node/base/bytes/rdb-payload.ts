@@ -94,7 +94,7 @@ export class RdbWriter {
     }
   }
 
-  /** A string, as a number where it spells one of 32 bits. Nothing is compressed. */
+  /** Writes a string, uncompressed. A string that spells a 32-bit integer is encoded as that integer. */
   string(buf: Buffer, start = 0, end = buf.length): void {
     const value = end - start <= MAX_INTEGER_DIGITS ? parseInt32(buf, start, end) : undefined;
     const { bytes } = this;
@@ -109,8 +109,8 @@ export class RdbWriter {
   }
 
   /**
-   * Opens a string whose bytes the caller writes to `bytes`. Room for the footer, and for `trailingBytes` before it, saves a
-   * long string one more copy.
+   * Writes a string's length. The caller then writes the content to `bytes`.
+   * It also reserves room for `trailingBytes` and the footer, so that the buffer need not grow and copy a long string again.
    */
   beginString(sizeBytes: number, trailingBytes = 0): void {
     this.bytes.reserve(MAX_LENGTH_BYTES + sizeBytes + trailingBytes + RDB_FOOTER_BYTES);
@@ -144,7 +144,7 @@ export class RdbWriter {
   }
 }
 
-/** The number of 32 bits whose one decimal spelling is `buf[start, end)`. */
+/** Parses `buf[start, end)` as a 32-bit integer. Returns undefined unless the text is in canonical decimal form. */
 function parseInt32(buf: Buffer, start: number, end: number): number | undefined {
   const first = buf[start] === 0x2d ? start + 1 : start;
   if (first >= end || (buf[first] === 0x30 && end - start > 1)) return undefined;

@@ -10,7 +10,7 @@ export class ScratchBuffer {
     this.whole = Buffer.allocUnsafeSlow(sizeBytes);
   }
 
-  /** Its first bytes. For more than it has, this is a new buffer. */
+  /** Returns a view of the first `sizeBytes` bytes, or a new buffer if the scratch buffer is too small. */
   first(sizeBytes: number): Buffer {
     if (sizeBytes > this.whole.length) return Buffer.allocUnsafe(sizeBytes);
     if (sizeBytes >= MAX_KEPT_BYTES) return this.whole.subarray(0, sizeBytes);

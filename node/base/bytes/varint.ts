@@ -1,6 +1,6 @@
 /**
- * LEB128 varints, unsigned and canonical (no padding), up to 2^53: lengths and counts in stored formats.
- * A reader goes on behind one at `at + varintSize(value)`, so that nothing is allocated for two results.
+ * Unsigned, canonical (unpadded) LEB128 varints up to 2^53, for lengths and counts in stored formats.
+ * `readVarint` returns only the value, to avoid an allocation. The next field starts at `at + varintSize(value)`.
  * Example: 300 = 0b10_0101100 → `ac 02`.
  */
 
@@ -27,7 +27,7 @@ export function varintSize(value: number): number {
   return size;
 }
 
-/** Writes `value` at `buf[at]` and returns the position behind it. */
+/** Writes `value` at `buf[at]`, and returns the offset after it. */
 export function writeVarint(buf: Uint8Array, at: number, value: number): number {
   let rest = value;
   let next = at;

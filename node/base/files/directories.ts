@@ -1,6 +1,6 @@
 /**
- * Makes directories one level at a time. Node's own recursive mkdir never returns where the parent is there and the
- * level cannot be made (/proc), and says little where a file is in the way.
+ * Creates directories one level at a time. Node's recursive mkdir hangs if the parent exists but refuses new directories, as
+ * /proc does. Its error is also unhelpful when a file is in the way.
  */
 
 import { mkdirSync, statSync } from "node:fs";
@@ -8,7 +8,7 @@ import { dirname, resolve } from "node:path";
 import { codeOf, messageOf, OperatingError } from "../errors.ts";
 
 /**
- * Makes a directory and what is missing above it; nothing where it is there.
+ * Creates a directory and any missing parents. Does nothing if it exists.
  * @throws OperatingError NoDirectory with the path and the reason.
  */
 export function makeDirectory(path: string): void {
@@ -22,13 +22,13 @@ export function makeDirectory(path: string): void {
     try {
       mkdirSync(level);
     } catch (error) {
-      // Another process may have been quicker.
+      // Another process may have just created the directory.
       if (codeOf(error) !== "EEXIST" || !isDirectory(path, level)) throw refusal(path, error);
     }
   }
 }
 
-/** @throws OperatingError where something else is in its place, or it cannot be looked at. */
+/** @throws OperatingError if `level` exists but is not a directory, or if it cannot be examined. */
 function isDirectory(path: string, level: string): boolean {
   try {
     if (statSync(level).isDirectory()) return true;

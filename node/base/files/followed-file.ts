@@ -8,7 +8,7 @@ import { type Clock, every, type Timer } from "../clock.ts";
 import { messageOf } from "../errors.ts";
 import type { Service } from "../lifecycle.ts";
 
-/** The kubelet takes a minute to bring a changed Secret, and reading a small file costs almost nothing. */
+/** The polling interval. The kubelet already takes a minute to update a mounted Secret, and reading a small file is cheap. */
 export const REREAD_MS = 2000;
 
 export interface FollowedFileOptions<T> {

@@ -16,7 +16,7 @@ import { dirname } from "node:path";
 import { codeOf } from "../errors.ts";
 import { syncDirectoryInBackground } from "./whole-file.ts";
 
-/** The text can grow by at least half of this on a full disk. */
+/** Returns the padding to reserve after a text. On a full disk, the text can still grow by at least half of this. */
 function headroomBytes(textBytes: number): number {
   return Math.max(32 * 1024, Math.ceil(textBytes / 2));
 }
@@ -24,7 +24,7 @@ function headroomBytes(textBytes: number): number {
 export async function replaceReservedFile(path: string, text: string): Promise<void> {
   const [sparePath, oldPath] = [`${path}.new`, `${path}.old`];
   const bytes = Buffer.from(text);
-  // A crash may have left it.
+  // A crash may have left the `.old` link behind.
   await rm(oldPath, { force: true });
   await withFile(sparePath, async (spare) => {
     const sizeBytes = await reserve(spare, bytes.length);

@@ -15,14 +15,14 @@ export function replaceFile(path: string, text: string, mode = 0o666): void {
   syncDirectory(dirname(path));
 }
 
-/** Does the same without holding up the thread. */
+/** Like `replaceFile`, but does not block the thread. */
 export async function replaceFileInBackground(path: string, text: string): Promise<void> {
   await writeFile(`${path}.new`, text, { flush: true });
   await rename(`${path}.new`, path);
   await syncDirectoryInBackground(dirname(path));
 }
 
-/** Makes the names in a directory durable: those that were made, renamed or removed. */
+/** Syncs a directory, so that the creation, renaming and removal of its files are durable. */
 export function syncDirectory(directory: string): void {
   const fd = openSync(directory, "r");
   try {

@@ -25,7 +25,10 @@ const [COMPARATOR, LOG_NUMBER, NEXT_FILE, LAST_SEQUENCE, COMPACT_POINTER, REMOVE
   1, 2, 3, 4, 5, 6, 7, 8, 9,
 ];
 
-/** The tables in the order of their numbers; none where there is no manifest that can be read: LevelDB says why then. */
+/**
+ * Returns the SST files, sorted by number. Returns none if the manifest is unreadable, which LevelDB reports itself when it
+ * opens.
+ */
 export function listLevelTables(location: string): readonly LevelTable[] {
   const sizes = new Map<number, number>();
   try {
@@ -39,7 +42,7 @@ export function listLevelTables(location: string): readonly LevelTable[] {
     .map(([number, sizeBytes]) => ({ number, path: tablePath(location, number), sizeBytes }));
 }
 
-/** A table that is gone or shorter than it was, which costs a look at each and no reading. */
+/** Returns the first SST file that is missing or shorter than the manifest says. It costs one stat per file, and reads no data. */
 export function findShortTable(tables: readonly LevelTable[]): DamagedFile | undefined {
   for (const { path, sizeBytes } of tables) {
     try {

@@ -51,7 +51,8 @@ export async function findDamagedLog(location: string): Promise<DamagedFile | un
       const offset = await findDamagedRecord(path);
       if (offset !== undefined) return { path, reason: `the record at offset ${offset} has a wrong checksum` };
     } catch (error) {
-      // Another process has the database open, which the caller is about to learn.
+      // A file that has vanished is not damage. Another process has the database open, which the caller finds out when it opens
+      // the database.
       if (codeOf(error) !== "ENOENT") return { path, reason: messageOf(error) };
     }
   }
@@ -67,7 +68,7 @@ async function findDamagedRecord(path: string): Promise<number | undefined> {
     for (const { at, state, kind } of readRecords(bytes.subarray(0, bytesRead))) {
       if (state === "torn") tornOffset ??= offset + at;
       else if (state === "damaged") return tornOffset ?? offset + at;
-      // A later write exists, so the incomplete one was not the last.
+      // A valid write follows the torn record. A crash can tear only the last write, so this is damage.
       else if (tornOffset !== undefined && (kind === WHOLE || kind === FIRST)) return tornOffset;
     }
     if (bytesRead < READ_BYTES) return undefined;

@@ -27,7 +27,7 @@ const FOOTER_BYTES = 48;
 const MAGIC = 0xdb4775248b80fb57n;
 const CHECKSUM_BYTES = 4;
 
-/** A block's content and compression byte, which its checksum follows. */
+/** The file range of a block's content and compression byte. The checksum starts at `end`. */
 interface Block {
   readonly start: number;
   readonly end: number;
@@ -66,7 +66,7 @@ export async function readTable(
   }
 }
 
-/** The data blocks and the filter block, in the order of the file. The blocks that list them are verified here. */
+/** Returns the data blocks and the filter block, in file order. It also verifies the index and meta blocks, which list them. */
 async function listBlocks(file: FileHandle, sizeBytes: number): Promise<readonly Block[]> {
   const footer = await readFully(file, Buffer.alloc(FOOTER_BYTES), sizeBytes - FOOTER_BYTES);
   if (footer.readBigUInt64LE(FOOTER_BYTES - 8) !== MAGIC) throw new Error("its footer is damaged");

@@ -1,9 +1,9 @@
 /**
- * The HTTP port of a process for the kubelet and Prometheus: /healthz (alive), /readyz (ready, or what is waited for)
- * and /metrics, and a node's /pulse for the managers. No administration here: that is the manager's API.
- * Limits: bodies are not read; connections, the time of a request, and headers (Node's 16 KiB) are bounded.
- * A new connection always gets in: beyond the highest number the one that has asked for nothing for the longest time is
- * closed, so that silent ones keep no probe out.
+ * A process's HTTP port for probes and metrics: /healthz, /readyz and /metrics. Nodes also serve /pulse to the managers.
+ * Administration goes through the manager's API instead.
+ * Limits: request bodies are not read. The connection count, the request time and the header size (Node's 16 KiB) are bounded.
+ * At the connection limit, a new connection evicts the one that has been idle longest.
+ * So idle connections cannot lock out a probe.
  */
 
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
@@ -15,14 +15,14 @@ import type { Metrics } from "../metrics.ts";
 import { hostPort } from "./host-port.ts";
 import { createServer } from "./node-http.ts";
 
-/** Probes and a few scrapers; whoever holds more is a stranger. */
+/** Far more than probes and a few scrapers need. */
 const MAX_CONNECTIONS = 256;
-/** A request without a body is there at once. */
+/** The time allowed for receiving a request. Requests have no body, so they normally arrive at once. */
 const REQUEST_TIMEOUT_MS = 10_000;
-/** How often Node looks for requests that take too long; its own 30 s would let them take four times their time. */
+/** How often Node checks for timed-out requests. With its default of 30 s, a request could last four times its timeout. */
 const LOOK_MS = 1000;
 
-/** What the system calls the thread that serves a node's port. */
+/** The OS-level name of the thread that serves a node's HTTP port. */
 export const HTTP_THREAD_NAME = "pika-http";
 
 export interface AdminHttpOptions {
@@ -35,7 +35,7 @@ export interface AdminHttpOptions {
 export interface AdminHttpDeps {
   readonly log: Pick<Logger, "error">;
   readonly metrics: Pick<Metrics, "text" | "contentType">;
-  /** What keeps the process from being alive, and from being ready: one line each. */
+  /** `hanging` returns the reasons why /healthz fails, and `unready` those for /readyz. Each reason is one line. */
   readonly hanging: () => readonly string[];
   readonly unready: () => readonly string[] | Promise<readonly string[]>;
   /** What /pulse answers as JSON. Absent: there is no such path. */
@@ -96,7 +96,7 @@ export class AdminHttp implements Service {
     socket.once("close", () => this.#sockets.delete(socket));
     const [longestSilent] = this.#sockets;
     if (this.#sockets.size <= (this.#options.maxConnections ?? MAX_CONNECTIONS)) return;
-    // Its `close` comes later, when more may have been admitted.
+    // Remove the evicted socket now. More connections may arrive before its `close` event.
     if (longestSilent !== undefined) this.#sockets.delete(longestSilent);
     longestSilent?.destroy();
   }

@@ -67,7 +67,7 @@ async function searchDns({ name, family }: NameQuery): Promise<LookupAddress[]> 
     if (found.length > 0) return found.map((address) => ({ address, family: isIP(address) }));
     const codes = answers.flatMap((answer) => (answer.status === "rejected" ? [codeOf(answer.reason) ?? ""] : []));
     if (codes.some((one) => !NOT_FOUND.includes(one))) code = "EAI_AGAIN";
-    // The name that got no answer may exist, and a later domain may give it to another host.
+    // Stop at a timeout. This candidate may exist, and a later search domain could resolve the name to a different host.
     if (codes.includes("ETIMEOUT")) break;
   }
   throw Object.assign(new Error(`getaddrinfo ${code} ${name}`), { code, syscall: "getaddrinfo", hostname: name });

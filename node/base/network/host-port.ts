@@ -8,7 +8,7 @@ export function hostPort(host: string, port: number): string {
   return host.includes(":") ? `[${bareHost(host)}]:${port}` : `${host}:${port}`;
 }
 
-/** People write an IPv6 address with or without brackets. */
+/** Removes the brackets of an IPv6 address, if it has any. */
 export function bareHost(host: string): string {
   return host.replace(/^\[(.*)\]$/, "$1");
 }

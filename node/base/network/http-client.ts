@@ -1,8 +1,8 @@
 /**
- * A small HTTP/1.1 client over Node's own, with connections kept open, a deadline for the whole exchange and a limit
- * on the reply's size. It follows no redirects and retries nothing: the caller knows what may be sent twice.
- * With TLS it calls https: only, and verifies the server with the cluster's CA; new connections are made with
- * what is current, those that are open live on.
+ * A small HTTP/1.1 client on node:http, with keep-alive, a deadline for the whole exchange, and a limit on the reply's size.
+ * It follows no redirects and never retries, because only the caller knows which requests are safe to repeat.
+ * With TLS, it calls only https: URLs and verifies the server against the cluster's CA.
+ * After the credentials change, new connections use the new ones and open connections continue.
  */
 
 import type { Agent as AnyAgent } from "node:http";
@@ -19,7 +19,7 @@ export interface HttpRequest {
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
-  /** For the whole exchange. */
+  /** The deadline for sending the request and receiving the whole reply. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
 }
@@ -43,7 +43,7 @@ export class HttpClient {
   readonly #clock: Clock;
   readonly #tls: TlsSource | undefined;
   #agent: AnyAgent | undefined;
-  /** What the agent's connections are made with. */
+  /** The TLS credentials with which `#agent` was created. */
   #credentials: TlsCredentials | undefined;
 
   constructor(clock: Clock, tls?: TlsSource) {
@@ -98,7 +98,10 @@ export class HttpClient {
     this.#agent?.destroy();
   }
 
-  /** An agent whose credentials were renewed is left to itself: its exchanges end, and idle connections run out. */
+  /**
+   * Returns the HTTP agent, and creates a new one if the credentials have changed.
+   * The old agent is not destroyed: its requests finish, and its idle connections time out.
+   */
   #currentAgent(): AnyAgent {
     const credentials = this.#tls?.current;
     if (this.#agent === undefined || this.#credentials !== credentials) {
@@ -106,7 +109,7 @@ export class HttpClient {
       this.#agent =
         credentials === undefined
           ? new Agent(AGENT_OPTIONS)
-          : // A resumed session would not be checked against today's authorities.
+          : // A resumed TLS session would not be verified against the current CAs.
             new TlsAgent({ ...AGENT_OPTIONS, maxCachedSessions: 0, secureContext: credentials.context });
     }
     return this.#agent;

@@ -1,6 +1,6 @@
-/** Notifies whoever frees buffers (limits/buffer-sweeper.ts) how much this thread has read from its sockets in long chunks, and from the database. */
+/** Reports large socket reads and database reads of this thread to limits/buffer-sweeper.ts, which frees their buffers. */
 
-/** Shorter chunks are of small commands, which make so many objects that the collector comes by itself. */
+/** Shorter chunks are not reported. They hold small commands, which allocate enough objects to trigger garbage collection anyway. */
 const LARGE_CHUNK_BYTES = 16 * 1024;
 
 export const largeReads: { listener: ((sizeBytes: number) => void) | undefined } = { listener: undefined };
@@ -9,7 +9,7 @@ export function noteChunk(chunk: Buffer): void {
   if (chunk.length >= LARGE_CHUNK_BYTES) largeReads.listener?.(chunk.length);
 }
 
-/** Values were read into buffers of their own, which are garbage once the cache has a copy. */
+/** Reports values that were read from the database. Their buffers become garbage once the cache has copied them. */
 export function noteValues(sizeBytes: number): void {
   largeReads.listener?.(sizeBytes);
 }

@@ -40,7 +40,7 @@ export function installNameResolver(clock: Clock): void {
   });
 }
 
-/** Node answers an address, and refuses a bad argument, without a thread. */
+/** Whether `host` is a name that needs resolving. Node handles IP addresses and invalid arguments without the thread pool. */
 function isName(host: unknown): host is string {
   return typeof host === "string" && host !== "" && isIP(host) === 0;
 }

@@ -37,7 +37,7 @@ interface SystemLookup extends PromiseWithResolvers<LookupAddress[]> {
 
 export class NameResolver {
   readonly #deps: NameResolverDeps;
-  /** By query, in order of arrival. The first one runs. */
+  /** The pending getaddrinfo calls by query, in order of arrival. Only the first is running. */
   readonly #queue = new Map<string, SystemLookup>();
   readonly #direct = new Map<string, Addresses>();
 
@@ -55,7 +55,7 @@ export class NameResolver {
     const direct = Promise.withResolvers<LookupAddress[]>();
     const timer = clock.after(Math.max(0, PATIENCE_MS - busyMs), () => {
       this.#askDirectly(key, query).then(direct.resolve, (error) => {
-        // A getaddrinfo that runs may know the name from another source. One that has not begun is not waited for.
+        // The direct look-up failed. If getaddrinfo has started, wait for it, because it may know the name from another source.
         if (system.startedMs === undefined) direct.reject(error);
       });
     });

@@ -1,6 +1,7 @@
 /**
- * A socket whose short reads are cut from a common pool. An ordinary one takes 64 KiB from the allocator for each read, then a
- * second block of the right size, and leaves that to the collector. Its short writes can bypass the stream as well.
+ * A socket that allocates short reads from a shared pool. An ordinary socket allocates 64 KiB for each read, and then a second
+ * block of the exact size, which must be garbage-collected. This socket can also send short writes directly, bypassing the
+ * stream.
  */
 
 import { writeSync } from "node:fs";
@@ -8,9 +9,9 @@ import { type OnReadOpts, Socket, type SocketConstructorOpts } from "node:net";
 import { Duplex } from "node:stream";
 import { copyRange } from "../bytes/bytes.ts";
 
-/** All sockets of the thread read into this, and what they got is copied out at once. */
+/** The read buffer that all sockets of this thread share. Received bytes are copied out at once. */
 const landing = Buffer.allocUnsafeSlow(64 * 1024);
-/** Buffer's own pool is not used, since what lives long in that one would keep each a whole block of dead reads. */
+/** Reads have their own pool. In Buffer's pool, each long-lived buffer would keep a whole block of finished reads alive. */
 const POOL_BYTES = 16 * 1024;
 const MAX_POOLED_BYTES = POOL_BYTES / 4;
 let pool = Buffer.allocUnsafeSlow(POOL_BYTES);
@@ -21,8 +22,8 @@ class DirectSocket extends Socket {
   descriptor = -1;
 
   /**
-   * Gives the kernel as much of `buf[start, end)` as it takes at once, and returns that count. The caller passes the rest to
-   * `write`. It takes nothing while earlier output waits.
+   * Writes as much of `buf[start, end)` as the kernel accepts without blocking, and returns that byte count.
+   * The caller passes the rest to `write`. Returns 0 while earlier output is queued.
    */
   tryWrite(buf: Buffer, start: number, end: number): number {
     if (this.descriptor < 0 || !this.writable || this.writableLength > 0) return 0;
@@ -36,7 +37,10 @@ class DirectSocket extends Socket {
 }
 
 class PooledSocket extends DirectSocket {
-  /** With `onread`, Node would stop reading at once, and so not notice a peer that leaves meanwhile. */
+  /**
+   * Pauses only the stream. With `onread`, `Socket.pause` would stop reading at once, and would miss a disconnect during the
+   * pause.
+   */
   override pause(): this {
     return Duplex.prototype.pause.call(this) as this;
   }
@@ -67,8 +71,9 @@ function take(socket: Socket, sizeBytes: number, isLent: boolean): boolean {
 }
 
 /**
- * Takes the place of a socket that a server has just accepted, which must not be used any more. Servers have no option `onread`,
- * so the connection is moved by a field that Node does not document. Where that is missing, the socket stays as it is.
+ * Returns a pooled socket that replaces a newly accepted one. The caller must not use `accepted` afterwards.
+ * Servers have no `onread` option, so the connection is moved through Node's undocumented `_handle`.
+ * If that is unavailable, `accepted` is returned unchanged.
  */
 export function poolReads(accepted: Socket): Socket {
   return replace(accepted, false);

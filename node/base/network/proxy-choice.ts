@@ -41,7 +41,8 @@ export function chooseProxy(
 
 function checkProxy(url: string, where: string): string {
   const parsed = URL.canParse(url) ? new URL(url) : undefined;
-  // Such a password ends the URL's authority early, and its first part would be taken for the host or the port.
+  // An unencoded '/', '?', '#' or '\' in the credentials ends the URL's authority early.
+  // The text before it would be parsed as the host or port.
   if (/:\/\/.*[/?#\\].*@/.test(url)) {
     throw new OperatingError(
       "InvalidOption",

@@ -13,8 +13,8 @@ interface Allocator {
 let allocator: Allocator | undefined;
 
 /**
- * Returns the allocator's free pages to the system. glibc does that by itself only at the end of its heap, so after a burst of
- * small buffers, hundreds of megabytes can stay with the process. Chunks that the cache gives up then free nothing.
+ * Releases the allocator's free pages to the OS. By itself, glibc trims only the end of its heap, so hundreds of megabytes can
+ * stay resident after a burst of small buffers. Shrinking the cache would then free no memory.
  */
 export function returnFreePages(): void {
   allocator ??= findAllocator();
@@ -22,8 +22,8 @@ export function returnFreePages(): void {
 }
 
 /**
- * Has buffers up to `largestBytes` reuse freed memory, of which `keptBytes` may stay at the end of the heap. The launcher's
- * settings map each large buffer anew, and the kernel takes longer to provide its pages than the node takes to fill them.
+ * Makes buffers of up to `largestBytes` reuse freed heap memory. Up to `keptBytes` of free memory stay at the end of the heap.
+ * With the launcher's malloc settings, each large buffer gets a new mmap. Faulting in those pages takes longer than filling them.
  */
 export function reuseFreePages(largestBytes: number, keptBytes: number): void {
   allocator ??= findAllocator();

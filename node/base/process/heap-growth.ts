@@ -1,6 +1,7 @@
 /**
- * V8 counts new buffers against the growth of the heap, which is small in a process that mostly moves bytes. Left to itself it
- * collects the whole heap for every ten megabytes that pass through, and that is a third of the CPU of large values.
+ * Tunes V8 to run fewer full garbage collections. V8 counts new buffers towards the heap's growth limit, which is low because our
+ * heap is small. By default it runs a full collection for every 10 MB of buffers.
+ * With large values, that takes a third of the CPU time.
  */
 
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
@@ -8,19 +9,22 @@ import { type Clock, every } from "../clock.ts";
 import { reuseFreePages } from "./allocator.ts";
 
 const TUNE_EVERY_MS = 1000;
-/** What the heap and new buffers together may grow by between two full collections: this share of the memory, at most. */
+/** Between two full collections, the heap and new buffers together may grow by at most this share of the process's memory. */
 const GROWTH_SHARE = 1 / 12;
 const MAX_GROWTH_BYTES = 128 * 1024 * 1024;
-/** A larger heap grows by V8's own rule. */
+/** If the heap is so large that our allowance is below this percentage of it, V8's default growth applies. */
 const LEAST_GROWTH_PERCENT = 50;
-/** With this much memory, garbage and free pages of some hundred megabytes take nothing from a node's cache. */
+/** From this memory limit on, a node can afford a few hundred megabytes of garbage and free pages without shrinking its cache. */
 const ROOMY_BYTES = 2 * 1024 * 1024 * 1024;
 const REUSED = { largestBytes: 4 * 1024 * 1024, keptBytes: 32 * 1024 * 1024 };
 
-/** Makes full collections rarer for the rest of the process. It tunes from time to time, since the heap changes. */
+/**
+ * Makes full collections rarer for the lifetime of the process. The setting depends on the heap's size, so it is updated
+ * periodically.
+ */
 export function tuneHeapGrowth(clock: Clock, memoryBytes: number): void {
-  // V8 would take a burst for a sign that objects of its kind live long, make all later ones old from the start, and free
-  // their buffers only by full collections.
+  // Disable pretenuring. After a burst, V8 would allocate all later objects of the same kind in the old generation.
+  // Only full collections would then free their buffers.
   setFlagsFromString("--no-allocation-site-pretenuring");
   const tune = () =>
     setFlagsFromString(`--heap-growing-percent=${growthPercent(getHeapStatistics().used_heap_size, memoryBytes)}`);
@@ -29,8 +33,8 @@ export function tuneHeapGrowth(clock: Clock, memoryBytes: number): void {
 }
 
 /**
- * Lets buffers grow by as much again as the heap may. Otherwise V8 collects the whole heap for every 64 MB of them,
- * whatever the heap's limit is. Large buffers also reuse freed memory. It does nothing unless memory is plentiful.
+ * Gives buffers their own growth allowance, as large as the heap's. Otherwise V8 runs a full collection for every 64 MB of
+ * buffers, regardless of the heap's limit. It also makes large buffers reuse freed memory. Does nothing below ROOMY_BYTES.
  */
 export function tuneBufferGrowth(clock: Clock, memoryBytes: number): void {
   if (memoryBytes < ROOMY_BYTES) return;
@@ -44,7 +48,7 @@ export function tuneBufferGrowth(clock: Clock, memoryBytes: number): void {
   every(clock, TUNE_EVERY_MS, tune);
 }
 
-/** 0 leaves it to V8. */
+/** Returns the value for `--heap-growing-percent`. 0 selects V8's default. */
 function growthPercent(heapBytes: number, memoryBytes: number): number {
   const percent = Math.floor((100 * Math.min(MAX_GROWTH_BYTES, GROWTH_SHARE * memoryBytes)) / heapBytes);
   return percent < LEAST_GROWTH_PERCENT ? 0 : percent;

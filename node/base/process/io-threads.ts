@@ -3,7 +3,7 @@
 const MIB = 1024 * 1024;
 
 export const IO_THREAD_NAME = "pika-io";
-/** A thread's heap and code, its two rings, and its spare buffers. */
+/** The memory of one I/O thread: its heap and code, its two ring buffers, and its spare buffers. */
 export const IO_THREAD_BYTES = 24 * MIB;
 /** The value of the option that leaves the choice to the node. */
 export const AUTOMATIC_IO_THREADS = -1;
@@ -11,7 +11,7 @@ export const AUTOMATIC_IO_THREADS = -1;
 const DEFAULT_COUNT = 2;
 /** With fewer cores, the threads would take their time from the command thread. */
 const LEAST_CORES = 3;
-/** A smaller node has no memory to spare. */
+/** A node with less memory starts no I/O threads by default. */
 const LEAST_MEMORY_BYTES = 512 * MIB;
 
 export function countIoThreads(

@@ -1,28 +1,32 @@
 /**
- * How much memory a node with a certain cache needs under any load, and the other way round: what the limit of a container
- * leaves for the cache. Pure: nodes, the operator and `pika up` reckon with the same figures.
+ * Converts between a node's cache size and the memory limit that the node needs under any load.
+ * Pure. Nodes, the operator and `pika up` all use these figures.
  *
- * Measured in a container limited by a cgroup, with SETs of 4 kB, large values, many clients and pipelines (test/e2e/memory-limit.test.ts):
- * Node and the program take about 60 MiB, young objects 48, LevelDB two and a half of its write buffers.
+ * They were measured under a cgroup limit, with SETs of 4 kB, large values, many clients and pipelines
+ * (test/e2e/memory-limit.test.ts). Node.js and our code take about 60 MiB, V8's young generation 48 MiB, and LevelDB 2.5 times
+ * its write buffer.
  */
 
 const MIB = 1024 * 1024;
 
-/** The cache of a node that is given none, where its limit allows it. */
+/** The cache size if none is configured and the memory limit allows it. */
 export const DEFAULT_CACHE_BYTES = 256 * MIB;
-/** The least that a cache can be. */
+/** The minimum cache size. */
 export const LEAST_CACHE_BYTES = 4 * MIB;
 
-/** What a cache keeps for clean entries when the node needs its memory for commands. */
+/** Returns the room that the cache keeps for clean entries, even when it shrinks to free memory for commands. */
 export function cacheFloorFor(cacheBytes: number): number {
   return Math.max(LEAST_CACHE_BYTES, cacheBytes / 16);
 }
 
-/** What a node takes beside its cache and what grows with that. */
+/** The part of a node's memory that does not depend on the cache size. */
 const FIXED_BYTES = 176 * MIB;
-/** Beside each byte of the cache: copies of what is flushed, and buffers of clients in the same measure. */
+/**
+ * The memory needed per byte of cache, up to the default cache size.
+ * It includes copies for flushes and client buffers, which scale with the cache.
+ */
 const SMALL_FACTOR = 1.8125;
-/** The same of what a cache has beyond the default: batches and buffers grow no more. */
+/** The memory needed per byte of cache above the default size. It is lower because batches and buffers stop growing there. */
 const LARGE_FACTOR = 1.25;
 const DEFAULT_LIMIT_BYTES = FIXED_BYTES + SMALL_FACTOR * DEFAULT_CACHE_BYTES;
 
@@ -40,9 +44,9 @@ export function cacheBytesFor(limitBytes: number): number {
 }
 
 /**
- * What each node of a local cluster may take of the memory that they share with the managers and etcd: enough for two of them to be full at a
- * time, since a large value is its leader's and its follower's, while the others take what ordinary work needs. An equal share
- * where that is more.
+ * Returns the memory limit for each node of a local cluster, which shares `totalBytes` with the managers and etcd.
+ * Two nodes can reach this limit at once while the others use an ordinary amount, because a large value loads both a leader and
+ * its follower. The result is never less than an equal share.
  */
 export function shareMemory(totalBytes: number, nodeCount: number): number {
   const ordinaryBytes = memoryLimitFor(DEFAULT_CACHE_BYTES);

@@ -1,10 +1,10 @@
 /**
- * What the place where this process runs allows it, as the system says it. Measured once, when a process starts.
- * Refuses nothing: where the system does not say a limit there is none.
+ * Reads this process's resource limits from the system, once at startup.
+ * A limit that the system does not report counts as unlimited.
  *
- * Memory and CPU are limited by the control groups (cgroups) of the process and all above them that it sees, version 1 or 2, and by the
- * machine. `/proc/self/cgroup` says which group it is in, `/proc/self/mountinfo` where the tree of groups is mounted and
- * which group is its root: in a container that is often its own.
+ * Memory and CPU are limited by the machine, by the process's cgroup (v1 or v2), and by all visible parent cgroups.
+ * `/proc/self/cgroup` names the process's cgroup. `/proc/self/mountinfo` gives the mount point and the root of the cgroup tree.
+ * In a container, that root is often the container's own cgroup.
  */
 
 import { availableParallelism, totalmem } from "node:os";
@@ -13,9 +13,9 @@ import { readTextIfReadable } from "../files/read-file.ts";
 export interface Place {
   /** The most files and sockets that may be open; Infinity where there is no limit. */
   readonly openFiles: number;
-  /** The memory that this process may take, with the others of its group. */
+  /** The memory limit, which this process shares with the other processes in its cgroup. */
   readonly memoryBytes: number;
-  /** The CPU quota of its groups, in cores and with fractions, and at most the cores that it may run on. */
+  /** The cgroup CPU quota in fractional cores, capped at the number of cores that the process may run on. */
   readonly cores: number;
 }
 
@@ -37,14 +37,14 @@ export function measurePlace(
   };
 }
 
-/** Node has raised the soft limit to the hard one by now. */
+/** Returns the soft limit on open files. Node has already raised it to the hard limit at startup. */
 function readOpenFileLimit(read: Read): number {
   const line = /^Max open files +(\d+|unlimited)/m.exec(read("/proc/self/limits") ?? "");
   const soft = line?.[1] ?? reportedLimit();
   return /^\d+$/.test(soft) ? Number(soft) : Number.POSITIVE_INFINITY;
 }
 
-/** Where there is no /proc: Node's own report, which takes some milliseconds. */
+/** Reads the open-file limit from Node's diagnostic report, for systems without /proc. This takes a few milliseconds. */
 function reportedLimit(): string {
   const report: object = process.report.getReport();
   const limits = "userLimits" in report ? (report.userLimits as Record<string, { soft?: number | string }>) : {};
@@ -52,8 +52,10 @@ function reportedLimit(): string {
 }
 
 /**
- * A container's own limit is used in full. A parent group's limit, such as the one for all pods of a machine, is shared with
- * other programs, and a limit that exceeds the machine's memory limits nothing. Neither raises the share of the machine.
+ * Returns the usable memory. If the process's own cgroup has a limit that fits the machine, the lowest cgroup limit is used in
+ * full.
+ * Otherwise the result is also capped at MACHINE_SHARE of the machine.
+ * A parent cgroup's limit, such as that for all pods, is shared with other programs, so it does not lift this cap.
  */
 function readMemoryLimit(read: Read, machineBytes: number): number {
   const { folders, limitBytes } = readMemoryGroups(read);
@@ -73,7 +75,7 @@ function readLowestLimit(read: Read, folders: readonly string[]): number {
       Number.parseInt(read(`${folder}/${name}`) ?? "", 10),
     ),
   );
-  // No limit is `max` in version 2, and a number beyond any memory in version 1.
+  // An unlimited cgroup shows `max` in v2, and a huge number in v1.
   return Math.min(...limits.filter((limit) => limit > 0));
 }
 
@@ -85,7 +87,7 @@ function readCpuLimit(read: Read, machineCores: number): number {
     ];
     return Number(quota) / Number(period);
   });
-  // No quota is `max` in version 2, and -1 in version 1.
+  // A cgroup without a quota shows `max` in v2, and -1 in v1.
   return Math.min(machineCores, ...quotas.filter((cores) => cores > 0));
 }
 
@@ -103,7 +105,7 @@ function groupFolders(read: Read, controller: "memory" | "cpu"): readonly string
   return mounts.flatMap(({ root, point, isFirst }) => {
     const group = groups.find((found) => (isFirst ? found?.[1]?.split(",").includes(controller) : found?.[1] === ""));
     const path = group?.[2] ?? "/";
-    // A group that lies outside of what is mounted: the root is the nearest that is seen.
+    // If the process's cgroup is outside the mounted tree, use the mount's root, which is the nearest visible cgroup.
     const below = path.startsWith(`${root}/`) ? path.slice(root.length) : "";
     const names = below.split("/").filter((name) => name !== "" && name !== "..");
     return Array.from({ length: names.length + 1 }, (_, depth) => [point, ...names.slice(0, depth)].join("/"));

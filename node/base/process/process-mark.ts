@@ -1,6 +1,6 @@
 /**
- * Which process is meant, where a file names it: its id with its start time, since ids are given again (in a container, to
- * process 1 at each start).
+ * Identifies a process by its pid and start time, for storing in a file. The pid alone is not enough, because pids are reused.
+ * In a container, every start gets pid 1.
  */
 
 import { existsSync, readFileSync } from "node:fs";
@@ -17,7 +17,7 @@ export function markOf(pid: number): ProcessMark {
   return { pid, startTime: startTimeOf(pid)?.replace(UNKNOWN, "") ?? "" };
 }
 
-/** Whether the process of a mark still runs; one that has ended and waits for its parent to notice (a zombie) does not. */
+/** Whether the marked process is still running. A zombie counts as ended. */
 export function isRunning({ pid, startTime }: ProcessMark): boolean {
   if (!Number.isInteger(pid) || pid <= 0) return false;
   if (existsSync("/proc/self/stat")) {
@@ -32,14 +32,14 @@ export function isRunning({ pid, startTime }: ProcessMark): boolean {
   }
 }
 
-/** A process that is there and whose start cannot be read now, as where no more files may be opened. */
+/** Stands for the start time of an existing process when it cannot be read, for example for lack of file descriptors. */
 const UNKNOWN = "?";
 
 /** Undefined where there is no such process, or no /proc. */
 function startTimeOf(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    // The second field is a name in parentheses that may hold spaces; behind it the state, and as field 22 the time.
+    // Field 2 is the process name in parentheses, and can contain spaces. Field 3 is the state, and field 22 the start time.
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     return fields[0] === "Z" || fields[0] === "X" ? undefined : fields[19];
   } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * The memory of this process as Node counts it. Node reads part of it from /proc, which fails where no more files can be opened:
- * then it is what was measured last, since a figure that is a moment old must not cost anybody an answer, or the process.
+ * Measures this process's memory without ever throwing. Node reads /proc for it, which fails when file descriptors run out.
+ * The previous measurement is then returned, because a slightly stale figure is better than a failed command or a crash.
  */
 
 import { readFileSync } from "node:fs";
@@ -11,21 +11,21 @@ export function measureMemory(): NodeJS.MemoryUsage {
   try {
     last = process.memoryUsage();
   } catch {
-    // The last one stands.
+    // Keep the previous measurement.
   }
   return last;
 }
 
 /**
- * What the kernel can take from this process only by ending it: its memory without the files that are mapped. Where there is no /proc
- * or it cannot be read, all of its memory.
+ * Returns the resident memory without mapped files (RssAnon). The kernel can reclaim this memory only by killing the process.
+ * Returns the whole RSS if /proc cannot be read.
  */
 export function measureAnonymousBytes(): number {
   try {
     const found = /^RssAnon:\s+(\d+) kB/m.exec(readFileSync("/proc/self/status", "latin1"))?.[1];
     if (found !== undefined) return 1024 * Number(found);
   } catch {
-    // As without /proc.
+    // Fall back to the whole RSS.
   }
   return measureMemory().rss;
 }

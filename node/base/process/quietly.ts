@@ -1,6 +1,6 @@
 /** Node warns on standard error at the first use of an experimental API, which would put a line of plain text into the JSON log. */
 
-/** Runs `use` without that warning. */
+/** Runs `use` with Node's process warnings suppressed. */
 export function quietly<Result>(use: () => Result): Result {
   const { emitWarning } = process;
   process.emitWarning = () => {};

@@ -1,12 +1,13 @@
 /**
- * Shows bytes that a client chose, such as a key, as one line that no terminal or page takes for anything but text.
- * Visible UTF-8 stays. A backslash is doubled, and all else becomes `\n`, `\r`, `\t` or `\xNN`, so different bytes give different texts.
+ * Escapes client-supplied bytes, such as a key, into one line that is safe for terminals and web pages.
+ * Visible UTF-8 is kept. A backslash is doubled, and all other bytes become `\n`, `\r`, `\t` or `\xNN`.
+ * So different inputs never look the same.
  */
 
 import { isUtf8 } from "node:buffer";
 
 const NAMED: Readonly<Record<string, string>> = { "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t" };
-/** Over one character a byte: what may be a UTF-8 sequence, or a single byte that is not plain ASCII. */
+/** Matches, in latin1 text, a possible UTF-8 sequence, a byte that is not printable ASCII, or a backslash. */
 const SUSPECT = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ -~]|\\/g;
 /** Controls, marks that change the direction of text, and whatever looks like a space or like nothing. */
 const INVISIBLE = /[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/u;

@@ -1,4 +1,4 @@
-/** Makes other people's text safe to print on a terminal, or to put into a log or a condition. */
+/** Makes untrusted text safe to print on a terminal, or to put into a log or a Kubernetes condition. */
 
 /** Control characters, Unicode's line breaks, and the marks that reverse the direction of text. */
 const UNSAFE = /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu;
@@ -13,8 +13,8 @@ export function escapeControls(text: string): string {
 }
 
 /**
- * For finished output: line feeds and tabs stay, and other control characters become escapes such as `\u001b`. JSON keeps its
- * value, so this also covers the characters that `JSON.stringify` leaves as they are.
+ * Escapes the control characters in formatted output as `\u001b` and the like, but keeps line feeds and tabs.
+ * These escapes are valid JSON, so it can be applied after `JSON.stringify`, which leaves some control characters unescaped.
  */
 export function escapeOutput(text: string): string {
   return text.replaceAll(UNSAFE, (mark) =>

@@ -2,10 +2,10 @@
 
 interface ListOptions {
   readonly max?: number;
-  /** How many there are, if `names` has only some. */
+  /** The total number of items, if `names` holds only some of them. */
   readonly count?: number;
   readonly separator?: string;
-  /** The words after the number of those that are left out. */
+  /** The text after the count of omitted items. The default is "more". */
   readonly more?: string;
 }
 

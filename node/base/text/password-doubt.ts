@@ -1,11 +1,12 @@
 /**
- * Characters of a password that nobody sees and every client has to send. Files from Windows begin with a byte-order mark, and
- * blanks come along when text is copied. Such a password is taken as it is: it may be in use. Whoever reads one says so.
+ * Detects invisible characters at the ends of a password, which every client would have to send.
+ * Files from Windows can begin with a byte-order mark, and copied text often includes spaces.
+ * The password is not trimmed, because it may already be in use. Callers warn about it instead.
  */
 
 const BYTE_ORDER_MARK = "\uFEFF";
 
-/** What is doubtful about a password, as the end of a sentence that begins with where it was read; undefined: nothing. */
+/** Returns a warning such as "ends with a blank: …", or undefined. The caller prefixes it with the password's source. */
 export function findPasswordDoubt(password: string): string | undefined {
   const clients = "clients have to send it, too";
   if (password.startsWith(BYTE_ORDER_MARK)) {

@@ -10,7 +10,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   "\b": "\\b",
 };
 
-/** @param text has a character for each byte. */
+/** @param text the bytes as a latin1 string. */
 export function quoteBytes(text: string): string {
   const escaped = (one: string) => ESCAPES[one] ?? `\\x${one.charCodeAt(0).toString(16).padStart(2, "0")}`;
   return `"${text.replace(/[^ -~]|["\\]/g, escaped)}"`;

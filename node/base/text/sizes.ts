@@ -13,7 +13,7 @@ const UNITS: ReadonlyMap<string, number> = new Map([
   ...PREFIXES.map((prefix, index) => [prefix, 1000 ** (index + 1)] as const),
 ]);
 
-/** The bytes, rounded up. They may exceed the safe integers. Undefined if the text is not a size. */
+/** Returns the size in bytes, rounded up, or undefined if the text is not a size. The result may exceed the safe integers. */
 export function parseSize(text: string): number | undefined {
   if (!SIZE_PATTERN.test(text)) return undefined;
   const [, whole = "", fraction = "", unit = ""] = /^(\d+)\.?(\d*)(.*)$/.exec(text) ?? [];
@@ -21,7 +21,7 @@ export function parseSize(text: string): number | undefined {
   return Number((BigInt(whole + fraction) * BigInt(UNITS.get(unit) ?? 1) + divisor - 1n) / divisor);
 }
 
-/** Exactly these bytes, without a fraction, in the largest unit that allows it: `1536Mi`. */
+/** Formats a size exactly, in the largest unit that needs no fraction: `1536Mi`. */
 export function formatSize(bytes: number): string {
   const [unit = "", factor = 1] = [...UNITS]
     .filter(([, each]) => bytes >= each && bytes % each === 0)
@@ -29,13 +29,13 @@ export function formatSize(bytes: number): string {
   return `${bytes / factor}${unit}`;
 }
 
-/** The same size without a fraction, which releases before 0.4.0 refuse. Any other text is returned as it is. */
+/** Rewrites a fractional size as a whole one, because releases before 0.4.0 refuse fractions. Returns any other text unchanged. */
 export function toWholeSize(text: string): string {
   const bytes = text.includes(".") ? parseSize(text) : undefined;
   return bytes !== undefined && Number.isSafeInteger(bytes) ? formatSize(bytes) : text;
 }
 
-/** What to write instead of a likely mistake: a bare number, `20GB` or `500m`. Undefined for any other text. */
+/** Returns advice for a likely mistake in a size: a bare number, `20GB` or `500m`. Returns undefined for any other text. */
 export function suggestSize(text: string): string | undefined {
   const [, number, letter, rest] = /^(\d{1,15}(?:\.\d{1,9})?) ?([kmgtp]?)(i?b?)$/i.exec(text) ?? [];
   if (number === undefined) return undefined;

@@ -34,7 +34,7 @@ const ABSOLUTE = new RegExp(TIME_PATTERNS.absolute);
 const RELATIVE = new RegExp(TIME_PATTERNS.relative);
 const WITHOUT_ZONE = new RegExp(TIME_PATTERNS.withoutZone);
 
-/** `90s`, `1h30m`, `2d`; undefined for other text. */
+/** Parses a duration such as `90s`, `1h30m` or `2d` into milliseconds. Returns undefined for other text. */
 export function parseDuration(text: string): number | undefined {
   return /^(\d{1,6}[smhd]){1,4}$/.test(text) ? sumDurations(text) : undefined;
 }
@@ -44,7 +44,7 @@ function sumDurations(text: string): number {
   return parts.reduce((sum, [, count, unit = ""]) => sum + Number(count) * (UNIT_MS[unit] ?? 0), 0);
 }
 
-/** The message of a fault continues a sentence whose subject is the text. */
+/** Parses an absolute or relative time. An error message, such as "has no time zone: …", is meant to follow the quoted input. */
 export function parseTime(text: string): Decoded<TypedTime> {
   if (text.length <= MAX_LENGTH && RELATIVE.test(text)) return { ok: true, value: { agoMs: sumDurations(text) } };
   const match = text.length <= MAX_LENGTH ? ABSOLUTE.exec(text) : null;
@@ -66,12 +66,12 @@ function describeFault(text: string): string {
   return 'is not a time: expected one such as 2026-12-27T09:30:00Z, "2026-12-27 10:30 +0100" or, in a command, "10m ago"';
 }
 
-/** In ms since 1970. A relative time goes back to 1970 at most. */
+/** Returns the time in ms since 1970. A relative time that reaches back before 1970 gives 0. */
 export function resolveTime(time: TypedTime, nowMs: number): number {
   return "agoMs" in time ? Math.max(0, nowMs - time.agoMs) : time.timeMs;
 }
 
-/** One text for all spellings of a time, which `parseTime` reads back. */
+/** Returns the canonical spelling of a time, which `parseTime` can read. */
 export function formatTypedTime(time: TypedTime): string {
   if ("timeMs" in time) return new Date(time.timeMs).toISOString();
   let leftMs = time.agoMs;

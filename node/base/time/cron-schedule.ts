@@ -26,7 +26,7 @@ const FIELDS: readonly Field[] = [
   { name: "day of the week", min: 0, max: 6, words: "sun mon tue wed thu fri sat".split(" ") },
 ];
 
-/** What a CronJob's parser knows and a schedule here cannot have. Each pattern is also valid in CEL. */
+/** Forms that a CronJob's parser accepts but we refuse. Each pattern is also valid in CEL. */
 export const UNSUPPORTED_SCHEDULES = [
   {
     pattern: /^ *@every/,
@@ -61,7 +61,8 @@ function expandField(text: string, field: Field): string {
   const items = text.split(",").filter((item) => item !== "");
   const values = items.map((item) => expandItem(item, field));
   if (items.length === 0 || values.includes(undefined)) return text;
-  // A star differs from a list of all values: if neither field of days is a star, a day needs to match only one of them.
+  // Keep `*` instead of listing all values, because cron treats them differently.
+  // If neither day field is `*`, a date needs to match only one of the two.
   if (items.some((item) => /^[*?](-\w+)?(\/0*1)?$/.test(item))) return "*";
   return [...new Set(values.flat())].join(",");
 }
@@ -91,7 +92,7 @@ export function parseSchedule(expression: string): Schedule {
   }
 }
 
-/** Whether Croner alone refuses the expression, as the archiver of 0.3.0 then does. */
+/** Whether Croner refuses the expression unless it is expanded first. The archiver of 0.3.0 refuses such expressions. */
 export function needsExpansion(expression: string): boolean {
   try {
     compile(expression);

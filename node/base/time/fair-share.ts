@@ -1,10 +1,10 @@
-/** Divides time among competitors in proportion to their weights: the one that is least ahead of the others goes next. */
+/** Divides time among competitors in proportion to their weights. The competitor with the least weighted time goes next. */
 
 /** A lead beyond this is forgotten, so that one very long step does not keep its owner waiting for seconds. */
 const MAX_LEAD_MS = 10;
 
 export class Share {
-  /** The time that it has had more than the competitor that was chosen last, divided by its weight. */
+  /** How much more weighted time (time divided by weight) this competitor has used than the one that was chosen last. */
   leadMs = 0;
   readonly #weight: number;
 
@@ -17,7 +17,10 @@ export class Share {
   }
 }
 
-/** The ready competitor with the smallest lead, the first if several have it. Those that are not ready save up no credit. */
+/**
+ * Returns the ready competitor with the smallest `leadMs`, or the first of them in a tie.
+ * Competitors that are not ready accumulate no credit.
+ */
 export function chooseNext<Competitor extends { readonly share: Share }>(
   all: readonly Competitor[],
   isReady: (competitor: Competitor) => boolean,

@@ -1,12 +1,13 @@
 /**
- * How one piece of background work takes its time from the node's account. It asks between its steps, and after each wait:
+ * A background task uses a Pace to get time slices from the node's time account.
+ * It checks between its steps, and after each wait:
  *
  *   for (const item of items) {
  *     if (pace.isOver()) await pace.nextSlice();
  *     …
  *   }
  *
- * It is charged from the start of a slice until it gives the thread back. Time that it waits for the disk is not charged.
+ * The task is charged from the start of a slice until it yields the thread. Waiting for the disk is not charged.
  */
 
 import type { Steps } from "../steps.ts";
@@ -26,7 +27,7 @@ export class Pace {
     this.#work = { kind, table, tick: -1, usedMs: 0 };
   }
 
-  /** What is left of its slice. Valid while that slice runs. */
+  /** The time left in this task's slice. Valid only while that slice runs. */
   get leftMs(): number {
     return this.#account.sliceLeftMs;
   }
@@ -36,7 +37,7 @@ export class Pace {
     return !this.#account.admit(this.#work);
   }
 
-  /** As `isOver`, after step number `step` of steps that take no longer than reading the clock. */
+  /** Like `isOver`, but checks only once in STEPS steps. Use it for steps that cost no more than reading the clock. */
   isDue(step: number): boolean {
     return (step & (STEPS - 1)) === STEPS - 1 && this.isOver();
   }
@@ -57,7 +58,10 @@ export class Pace {
     this.#work.table = table;
   }
 
-  /** Ends the slice now. Only needed by work that returns to a caller which goes on with something else. */
+  /**
+   * Ends the slice now. Call it before returning to a caller that continues with other work, so that this work is not charged
+   * here.
+   */
   end(): void {
     this.#account.release(this.#work);
   }

@@ -1,48 +1,58 @@
 /**
- * What each table has had of the command thread, and which table is next when several want it.
+ * Weighted fair queueing of the command thread among tables.
  *
- * A table has a virtual time, which grows by the time of its commands divided by its weight. The node's virtual time is that
- * of the table served last. The difference is the table's lead, and the waiting table with the least lead goes first.
+ * Each table has a virtual time, which grows by the duration of its commands divided by its weight. The node's virtual time is
+ * that of the table served last. A table's *lead* is its virtual time minus the node's, and a negative lead is a *credit*.
+ * The waiting table with the smallest lead goes first.
  *
  * Invariants
- * 1. No moment is charged twice. Where two charges overlap, the one that ends first has the overlap.
+ * 1. No time is charged twice. If two charges overlap, the overlap goes to the one that ends first.
  * 2. A table that is alone never has a lead.
- * 3. Leads and credits are bounded. A lead also runs out while the thread executes no commands.
- * 4. Time that a table cannot stop by sending less, such as replay, only makes its commands dearer, and by a bounded factor.
- *    It therefore never starves them.
+ * 3. Leads and credits are bounded. A lead also shrinks while the thread executes no commands.
+ * 4. Indirect time, such as replay, never starves a table's commands. The table cannot avoid that time by sending less,
+ *    so it only raises the cost of the commands, by a bounded factor.
  */
 
 /** The administrator's connections compete like one more table. */
 export const ADMINISTRATOR = -1;
-/** So do connections that have not entered a table yet. They do not end a table's time alone, since its own begin that way. */
+/**
+ * The pseudo table id for connections that have not entered a table yet. They compete like one more table.
+ * They never set `isContended`, because a lone table's own connections also start this way.
+ */
 export const NEWCOMERS = 0;
 
-/** Tables count as competing for so long after one has followed another on the thread. */
+/** The thread counts as contended for this long after it has switched from one table to another. */
 const CONTENDED_MS = 10_000;
-/** What an idle table saves up, so that a garbage collection during its next command does not make it wait. */
+/**
+ * The most credit that an idle table accumulates. It keeps a garbage collection during the table's next command from making the
+ * table wait.
+ */
 const MAX_CREDIT_MS = 10;
 const MAX_LEAD_MS = 1_000;
-/** Indirect time that is not paid for yet, and how many times its own time a command pays off. */
+/**
+ * The cap on a table's debt of indirect time (see `chargeIndirect`).
+ * Each command pays off up to OWED_FACTOR times its own duration.
+ */
 const MAX_OWED_MS = 100;
 const OWED_FACTOR = 3;
-/** A shorter gap before a charge belongs to it: the event loop has read the socket meanwhile. */
+/** A gap shorter than this since the previous charge is charged too, because the event loop spent it reading the socket. */
 const READ_GAP_MS = 0.02;
 /** How long a script or an EXEC may run in one piece while tables compete. */
 const CONTENDED_STEP_MS = 5;
 
 export class TableShare {
   readonly id: number;
-  /** Relative to that of a table without a priority. */
+  /** The scheduling weight. A table without a priority has 1. */
   weight = 1;
-  /** All that it was charged since the start. */
+  /** The total time charged to the table since the node started. */
   totalMs = 0;
   virtualMs = 0;
   owedMs = 0;
-  /** When it last had the thread for commands or replay, monotonic ms. */
+  /** When the table last used the thread for commands or replay, in monotonic ms. */
   activeMs = Number.NEGATIVE_INFINITY;
-  /** Its jobs in the backlog. */
+  /** The number of the table's jobs in the backlog. */
   waitingCount = 0;
-  /** What its commands have taken since the backlog reset this, in the turn with that number. */
+  /** The time that the table's commands have taken since the backlog reset this field, which it did in turn `turnNumber`. */
   turnMs = 0;
   turnNumber = -1;
 
@@ -52,14 +62,14 @@ export class TableShare {
 }
 
 export class TableShares {
-  /** Whether more than one table has used the thread lately. Nothing waits for its share otherwise. */
+  /** Whether more than one table has used the thread recently. Shares are enforced only while this is true. */
   isContended = false;
   readonly #shares = new Map<number, TableShare>();
   #virtualMs = 0;
   #chargedUntilMs = Number.NEGATIVE_INFINITY;
   #lastActive: TableShare | undefined;
   #contendedUntilMs = Number.NEGATIVE_INFINITY;
-  /** The last call of `passTime`, moved on by the time of commands since. */
+  /** The time of the last `passTime` call, plus the duration of all commands since. Now minus this is the idle time. */
   #idleSinceMs = 0;
 
   /** After this time, work that can be paused must let other tables run. */
@@ -134,21 +144,21 @@ export class TableShares {
     return Math.max(-MAX_CREDIT_MS, share.virtualMs - this.#virtualMs);
   }
 
-  /** No table that wants the thread is behind this one. */
+  /** Advances the node's virtual time to this table's. Call it only if no waiting table has a smaller lead. */
   serve(share: TableShare): void {
     this.#virtualMs = Math.max(this.#virtualMs, share.virtualMs);
   }
 
   /**
-   * Shortens all leads by the time without commands since the last call, as if a table had used it.
-   * @param weight that table's, or infinite if the time is not to count.
+   * Shortens all leads by the idle time since the last call, as if another table had used that time.
+   * @param weight the weight of that imaginary table. Pass Infinity to discard the idle time.
    */
   passTime(nowMs: number, weight: number): void {
     this.#virtualMs += Math.max(0, nowMs - this.#idleSinceMs) / weight;
     this.#idleSinceMs = nowMs;
   }
 
-  /** Of the tables that are behind this one and have no job in the backlog, the one that was active last. */
+  /** Returns the most recently active table that has a smaller lead than `share` and no job in the backlog. */
   findRival(share: TableShare): TableShare | undefined {
     const leadMs = this.leadMsOf(share);
     let rival: TableShare | undefined;

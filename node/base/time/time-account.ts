@@ -22,14 +22,15 @@ import { type Priority, WORK_KINDS, type WorkKind } from "./work-kinds.ts";
 
 export const TICK_MS = 5;
 /**
- * Nothing slows a leader down when its follower's replay falls behind. With three replicas, a node replays about two writes
- * for each one that it executes, so replay may take twice the time that the last tick spent outside the account.
+ * Extra time per tick for replay, because nothing slows a leader down when its follower falls behind.
+ * With three replicas, a node replays about two writes for each one that it executes.
+ * So replay may take twice the time that the last tick spent outside background work.
  */
 export const REPLAY_ALLOWANCE = { factor: 2, mostMs: 50 } as const;
 const HIGH_WEIGHT = 3;
-/** Clients count as being served for so long after a reply. */
+/** Clients count as being served for this long after a reply. */
 const SERVING_MS = 100;
-/** What low-priority work may take in a row before its first pause. */
+/** How long low-priority work may run before its first pause. */
 const LOW_BURST_MS = 2;
 
 /** One piece of background work. Only the account writes `tick` and `usedMs`. */
@@ -53,7 +54,7 @@ export interface Foreground {
 interface KindQueue {
   readonly share: Share;
   readonly waiters: { readonly work: Work; readonly run: () => void }[];
-  /** How many of the first waiters were there when this tick began. The others wait for the next one. */
+  /** How many waiters were already queued when this tick began. Only these may run in this tick. */
   dueCount: number;
   totalMs: number;
 }
@@ -85,9 +86,9 @@ export class TimeAccount {
   #tick = 0;
   #spentMs = 0;
   #allowanceMs = 0;
-  /** Since when the next tick is scheduled, moved on by what was charged since. */
+  /** When the next tick was scheduled, plus the time charged since. Now minus this is the time spent outside background work. */
   #scheduledMs: number | undefined;
-  /** Immediates that are set and will each start one slice. */
+  /** The number of pending `setImmediate` callbacks, each of which will start one slice. */
   #starterCount = 0;
 
   #running: Work | undefined;
@@ -97,7 +98,7 @@ export class TimeAccount {
 
   #answeredCount = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
-  /** Low-priority work has had its half of the time up to this moment. */
+  /** When low-priority work may resume without exceeding its half of the time. */
   #lowResumeMs = Number.NEGATIVE_INFINITY;
   #lowPause: Timer | undefined;
 
@@ -111,17 +112,17 @@ export class TimeAccount {
     }
   }
 
-  /** What is left of the running slice. */
+  /** The time left in the running slice. */
   get sliceLeftMs(): number {
     return Math.max(0, this.#sliceEndMs - this.#clock.monotonicMs());
   }
 
-  /** What a kind of work was charged since the start. */
+  /** Returns the total time charged to a kind of work since the node started. */
   totalMsOf(kind: WorkKind): number {
     return this.#kinds[kind].totalMs;
   }
 
-  /** What a table was charged since the start, for its commands, its sockets and its background work. */
+  /** Returns the total time charged to a table for its commands, its sockets and its background work. */
   tableMsOf(table: number): number {
     return this.shares.totalMsOf(table);
   }
@@ -131,7 +132,10 @@ export class TimeAccount {
     this.shares.keepTables(exists);
   }
 
-  /** Undefined when the node serves no more clients. That ends a pause, whose timer would not keep the process alive. */
+  /**
+   * Sets the client work that background work must leave room for. Pass undefined when the node stops serving clients.
+   * It also ends any pause of low-priority work, because the pause's timer would not keep the process alive.
+   */
   useForeground(foreground: Foreground | undefined): void {
     this.#foreground = foreground;
     this.#answeredCount = foreground?.answeredCount ?? 0;
@@ -200,8 +204,8 @@ export class TimeAccount {
   }
 
   /**
-   * Work that waits for the disk or ends does not say so. A `nextTick` callback that a microtask sets runs when no microtask
-   * is left, which is when the work has given the thread back.
+   * Ends the slice when the work yields the thread. Work does not report that it has finished or is waiting for the disk.
+   * A `nextTick` callback that is set from a microtask runs once all microtasks are done, which is that moment.
    */
   readonly #watchEnd = (): void => process.nextTick(this.#endSlice);
 
@@ -220,7 +224,8 @@ export class TimeAccount {
     this.#chargedUntilMs = nowMs;
     this.#allowanceMs -= allowedMs;
     this.#spentMs += elapsedMs - allowedMs;
-    // While tables compete, the backlog has commands that would otherwise have run outside, and earned replay its allowance.
+    // While tables compete, ordinary commands run from the backlog too.
+    // Count them as foreground time, so that they still add to replay's allowance.
     const isOutside = kind === "command" && this.shares.isContended;
     if (this.#scheduledMs !== undefined && !isOutside) this.#scheduledMs += elapsedMs;
     work.usedMs += elapsedMs;

@@ -11,9 +11,9 @@ export interface WorkKindRow {
 
 /** The names are the label values of `pika_node_background_seconds_total`. In a tie, the earlier row goes first. */
 export const WORK_KINDS = {
-  /** The backlog: heavy commands, steps of long commands, and what they read or leave to do. */
+  /** The backlog: heavy commands, steps of long commands, and their reads and follow-up work. */
   command: { priority: "high", sliceMs: 3 },
-  /** A script or an EXEC that holds its table. */
+  /** A long script or EXEC, which blocks its table while it runs. */
   script: { priority: "high", sliceMs: 5 },
   /** Executing the log, on a follower or at startup, and reading or preparing its large entries. */
   replay: { priority: "high", sliceMs: 2 },

@@ -1,7 +1,7 @@
 /**
- * The TLS side of a port: takes accepted connections, and gives them on once their handshake is done, with what is wrong
- * with the caller's certificate. Who listens decides whether to talk to such a caller, so that a refused one gets the reason.
- * Limits: a handshake takes as long as the settings allow; how many are under way is reported, so that who listens can turn others away.
+ * Performs the TLS handshake on a port's accepted connections. It passes each connection on with the fault of its client
+ * certificate, if any. The listener does the refusing, so that it can send the caller the reason.
+ * Limits: the TLS settings bound the duration of a handshake. The listener can use `pendingCount` to limit concurrent handshakes.
  */
 
 import type { Socket } from "node:net";
@@ -11,7 +11,7 @@ import { explainFailure, type Refusal, refusalOf } from "./failures.ts";
 
 export interface TlsAcceptorEvents {
   onSecure(socket: TLSSocket, refusal: Refusal | undefined): void;
-  /** There was no handshake, and the connection is closed. `from` is its address and port. */
+  /** Called when a handshake fails. The connection is closed. `from` is the remote address and port. */
   onFailed(from: string, reason: string, error?: unknown): void;
 }
 
@@ -22,7 +22,7 @@ export class TlsAcceptor {
   /** Connections whose handshake is under way, by their address and port. */
   readonly #pending = new Map<string, Socket>();
 
-  /** @param settingsOf by default those of links within the cluster. */
+  /** @param settingsOf returns the TLS options. The default is for internal TLS. */
   constructor(tls: TlsSource, events: TlsAcceptorEvents, settingsOf = listenerSettings) {
     this.#events = events;
     const server = createServer(settingsOf(tls.current));
@@ -32,7 +32,8 @@ export class TlsAcceptor {
       this.#pending.delete(addressOf(socket));
       events.onSecure(socket, refusalOf(socket));
     });
-    // Where the connection was closed its address is gone: then its own event reports it.
+    // A socket that is already closed has no address, so nothing is reported here.
+    // The `close` handler in `accept` reports it instead.
     server.on("tlsClientError", (error, socket) => {
       this.#failed(addressOf(socket), explainFailure(error), error);
       socket.destroy();

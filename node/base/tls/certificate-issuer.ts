@@ -1,6 +1,6 @@
 /**
- * Issues CAs and certificates, with @peculiar/x509 over WebCrypto: ECDSA on P-256, keys as PKCS #8. It keeps
- * nothing. The library is loaded when something is issued: it takes 25 MB, and that is a few times a year.
+ * Issues CAs and certificates with @peculiar/x509 over WebCrypto: ECDSA on P-256, keys as PKCS #8. It stores nothing.
+ * The library is loaded on first use, because it takes 25 MB and is needed only a few times a year.
  */
 
 import { randomHex } from "../auth/mac.ts";
@@ -12,14 +12,14 @@ export interface Issued {
 }
 
 export interface Validity {
-  /** Milliseconds since 1970; certificates know whole seconds. */
+  /** Milliseconds since 1970. A certificate stores only whole seconds. */
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
 }
 
 export interface CertificateOrder extends Validity {
   readonly commonName: string;
-  /** Names of hosts, wildcards and IP addresses; none: a client's certificate. */
+  /** The subject alternative names: hosts, wildcards and IP addresses. Empty for a client-only certificate. */
   readonly names: readonly string[];
 }
 
@@ -30,7 +30,10 @@ async function loadLibrary() {
   return import("@peculiar/x509");
 }
 
-/** An authority that signs itself. Each has a name of its own: checks find issuers by name. @param name the cluster's. */
+/**
+ * Issues a self-signed CA. Its subject is unique, because verification looks up issuers by name.
+ * @param name the cluster's name.
+ */
 export async function issueAuthority(name: string, validity: Validity, purpose = "inner"): Promise<Issued> {
   const { notBeforeMs, notAfterMs } = validity;
   const x509 = await loadLibrary();
@@ -52,7 +55,7 @@ export async function issueAuthority(name: string, validity: Validity, purpose =
   return { certificate: `${certificate.toString("pem")}\n`, key: await exportKey(keys.privateKey) };
 }
 
-/** A certificate for servers and clients. @param by the authority, as PEM. */
+/** Issues a certificate for servers and clients. @param by the signing CA, as PEM. */
 export async function issueCertificate(by: Issued, order: CertificateOrder): Promise<Issued> {
   const x509 = await loadLibrary();
   const issuer = new x509.X509Certificate(by.certificate);

@@ -1,7 +1,7 @@
 /**
- * The certificates by which processes of one cluster know each other: PEM texts, checked and made into what sockets take.
- * Refuses what is not PEM, a key of another certificate, and a certificate whose CA is not in the bundle:
- * half of what is being renewed must never be used. An expired certificate is none of that: asking for one gives an error.
+ * Validates the PEM certificates with which a cluster's processes authenticate each other, and turns them into socket options.
+ * Refuses: text that is not PEM, a key that does not match its certificate, and a certificate whose CA is not in the bundle.
+ * So a half-renewed set of files is never used. An expired certificate is accepted here, and fails at the handshake.
  */
 
 import { constants, createPrivateKey, X509Certificate } from "node:crypto";
@@ -11,15 +11,15 @@ import type { ValidityPeriod } from "./validity.ts";
 
 /** PEM texts. */
 export interface TlsMaterial {
-  /** The authorities that the other side's certificate may be of: one, or several while one follows another. */
+  /** The CAs that are trusted for the other side's certificate. There are several during a CA rotation. */
   readonly ca: string;
-  /** What this side shows, and any intermediate authorities behind it; absent: nothing is shown. */
+  /** This side's certificate, followed by any intermediate CAs. If absent, no certificate is presented. */
   readonly cert?: string;
-  /** The key of the certificate; with it only. */
+  /** The private key. It is set exactly if `cert` is. */
   readonly key?: string;
 }
 
-/** How errors call the three texts: their files, or the keys of a Secret. */
+/** The names of the three PEM texts in error messages: file paths, or the keys of a Secret. */
 export interface TlsMaterialNames {
   readonly ca: string;
   readonly cert: string;
@@ -28,35 +28,35 @@ export interface TlsMaterialNames {
 
 export interface TlsCredentials {
   readonly material: TlsMaterial;
-  /** For sockets that dial; those that listen take `listenerSettings`. */
+  /** The context for outgoing connections. Servers use `listenerSettings` instead. */
   readonly context: SecureContext;
-  /** What is shown: from when and until when it is good, wall clock; undefined where nothing is. */
+  /** The validity period of this side's certificate, or undefined if there is no certificate. */
   readonly validity: ValidityPeriod | undefined;
 }
 
-/** What is used for new connections now; it changes when the files do. */
+/** Provides the credentials for new connections. They change when the certificate files do. */
 export interface TlsSource {
   readonly current: TlsCredentials;
-  /** Calls `run` after each change; the result ends that. */
+  /** Calls `run` after each change. Returns a function that unsubscribes. */
   onRenewed(run: () => void): () => void;
 }
 
-/** Both sides are of this program, so only the newest version; the cheapest cipher first, all of them are strong. */
+/** Both ends are Pika processes, so only TLS 1.3 is allowed. All three ciphers are strong, so the cheapest comes first. */
 const PROTOCOL: SecureContextOptions = {
   minVersion: "TLSv1.3",
   ciphers: "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256",
 };
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const DEFAULT_NAMES: TlsMaterialNames = { ca: "ca.crt", cert: "tls.crt", key: "tls.key" };
-/** A handshake takes milliseconds; a stranger holds a connection no longer. */
+/** The handshake timeout. A real handshake takes milliseconds, so this only cuts off stalled connections. */
 const HANDSHAKE_MS = 5000;
-/** Certificates between a leaf and its authority: more is a mistake. */
+/** The most intermediate CAs allowed between a certificate and its trusted CA. */
 const MAX_INTERMEDIATES = 8;
 
 /** Checks the texts. @throws OperatingError `BadCertificate` that names the text and says what to do. */
 export function createTlsCredentials(material: TlsMaterial, names: TlsMaterialNames = DEFAULT_NAMES): TlsCredentials {
   const authorities = parseCertificates(material.ca, names.ca);
-  // Two on one line are valid to us and not to OpenSSL.
+  // Re-encode the bundle. Our parser accepts certificates without a line break between them, but OpenSSL does not.
   const ca = authorities.map((authority) => authority.toString()).join("");
   for (const authority of authorities) {
     if (!authority.ca) throw bad(names.ca, `holds ${nameOf(authority)}, which is not a CA certificate`);
@@ -81,8 +81,8 @@ export function createTlsCredentials(material: TlsMaterial, names: TlsMaterialNa
 }
 
 /**
- * What a listening socket takes: callers are asked for a certificate, and whoever listens looks whether it is right, so
- * that a refused caller gets the reason. Each connection is checked anew: no sessions are resumed.
+ * Returns the server options for internal TLS. A client certificate is requested, but the listener must check it itself, so that
+ * it can send a refused caller the reason. Sessions are not resumed, so every connection is verified.
  */
 export function listenerSettings({ material }: TlsCredentials): TlsOptions {
   return {
@@ -96,8 +96,9 @@ export function listenerSettings({ material }: TlsCredentials): TlsOptions {
 }
 
 /**
- * What a server shows to clients that are not ours. It may be of any authority; where `ca` is given, it must be of one of those,
- * or be one of them. @throws OperatingError `BadCertificate` that names the text.
+ * Creates the credentials that a server presents to external clients. Without `ca`, any issuer is accepted.
+ * With `ca`, the certificate must be issued by one of those CAs, or be one of them.
+ * @throws OperatingError `BadCertificate` that names the faulty PEM text.
  */
 export function createServerCredentials(
   { cert, key, ca = "" }: { readonly cert: string; readonly key: string; readonly ca?: string | undefined },
@@ -116,9 +117,10 @@ export function createServerCredentials(
 }
 
 /**
- * What a port for such clients takes. Many of them have no TLS 1.3; none may make the thread repeat a handshake.
- * With `material.ca`, clients are asked for a certificate, and the listener must check it with `findClientFault`. Sessions are
- * not resumed then, because a resumed session would skip that check.
+ * Returns the server options for a port with external clients. TLS 1.2 is allowed, because many clients lack 1.3.
+ * Renegotiation is off, so that no client can make the thread repeat handshakes.
+ * With `material.ca`, clients are asked for a certificate, and the listener must check it with `findClientFault`.
+ * Sessions are not resumed then, because a resumed session would skip that check.
  */
 export function serverSettings({ material: { ca, cert, key } }: TlsCredentials, handshakeTimeout: number): TlsOptions {
   const { SSL_OP_NO_RENEGOTIATION, SSL_OP_NO_TICKET } = constants;
@@ -144,7 +146,7 @@ export function readClientAuthorities(text: string, name: string): string {
   const authorities = parseCertificates(text, name, fail);
   const leaf = authorities.find(({ ca }) => !ca);
   if (leaf) throw fail(name, `holds ${nameOf(leaf)}, which is not a CA certificate`);
-  // OpenSSL would refuse every client.
+  // Without a root CA in the bundle, OpenSSL would refuse every client.
   if (!authorities.some((authority) => authority.checkIssued(authority))) {
     throw fail(name, "holds only intermediate CAs: add their root CA");
   }

@@ -1,6 +1,6 @@
 /**
- * What went wrong between two sides that speak TLS, in words that say whose certificate it is and what to do. Node and
- * OpenSSL give codes; where a code is not known here, their own text is reported.
+ * Translates the TLS error codes of Node and OpenSSL into messages that say whose certificate is wrong and what to do.
+ * For an unknown code, the original message is reported.
  */
 
 import type { TLSSocket } from "node:tls";
@@ -22,14 +22,14 @@ const FAILURES: Readonly<Record<string, string>> = {
   DEPTH_ZERO_SELF_SIGNED_CERT: OTHER_AUTHORITY,
   CERT_SIGNATURE_FAILURE: OTHER_AUTHORITY,
   INVALID_PURPOSE: "its certificate has the wrong key usage: it needs serverAuth and clientAuth",
-  // An answer that is no HTTP: an alert of TLS.
+  // The HTTP parser fails with this code when a plain request is answered with a TLS alert.
   HPE_INVALID_CONSTANT: "it does not answer in HTTP; if it speaks TLS, use https://",
 };
 
-/** In OpenSSL's texts, which Node gives with codes of several kinds. */
+/** Matches OpenSSL's messages for a peer that does not speak a supported TLS version. Node's error codes for these vary. */
 const NOT_TLS = /wrong version number|packet length too long|unsupported protocol|protocol version|http request/;
 
-/** Why there is no connection. */
+/** Returns a readable reason for a failed connection. */
 export function explainFailure(error: unknown): string {
   const code = codeOf(error) ?? "";
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
@@ -39,17 +39,17 @@ export function explainFailure(error: unknown): string {
   return FAILURES[code] ?? (NOT_TLS.test(text) ? NO_TLS : text);
 }
 
-/** What is wrong with what a caller showed; undefined: nothing. */
+/** Why a caller's certificate is refused: it is missing (`none`) or invalid (`wrong`). */
 export interface Refusal {
   readonly kind: "none" | "wrong";
   readonly text: string;
 }
 
-/** Looks at a caller's certificate, which `listenerSettings` ask for. */
+/** Returns the reason to refuse the caller's certificate, or undefined if it is valid. The server must use `listenerSettings`. */
 export function refusalOf(socket: TLSSocket): Refusal | undefined {
   if (socket.authorized) return undefined;
   if (socket.getPeerX509Certificate() === undefined) return { kind: "none", text: NO_CERTIFICATE };
-  // Node's type says Error; it is a code.
+  // Node types `authorizationError` as an Error, but it is a code string.
   const code = String(socket.authorizationError);
   return { kind: "wrong", text: FAILURES[code] ?? `its certificate is refused: ${code}` };
 }
@@ -60,7 +60,10 @@ const CLIENT_FAILURES: Readonly<Record<string, string>> = {
   INVALID_PURPOSE: "it lacks the key usage clientAuth",
 };
 
-/** Why a Redis client is refused where client certificates are required, worded for that client; undefined if it is accepted. */
+/**
+ * Checks a Redis client's certificate on a port that requires one. Returns the error text for the client, or undefined if it is
+ * accepted.
+ */
 export function findClientFault(socket: TLSSocket): string | undefined {
   if (socket.getPeerX509Certificate() === undefined) {
     return "this port requires a client certificate: pass one, as with redis-cli --cert and --key";

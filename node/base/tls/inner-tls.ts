@@ -1,8 +1,9 @@
 /**
- * The certificates of links within a cluster, from a directory with `ca.crt`, `tls.crt` and `tls.key` (PEM), as Kubernetes
- * mounts a Secret. The files are read again while the process runs: what is renewed there is used for new connections.
- * Invariant: what is current was whole and right when it was read. A set that is torn, malformed, or expired while the
- * one in use is not, is refused, reported once, and looked at again; the one in use stays.
+ * Loads the internal TLS certificates from a directory with `ca.crt`, `tls.crt` and `tls.key` (PEM), such as a mounted Secret.
+ * The files are polled, and new connections use renewed certificates.
+ * Invariant: the current credentials were complete and consistent when they were read.
+ * Half-updated or malformed files are refused. So is an expired certificate, if the current one is still valid.
+ * A refusal is logged once, the current credentials stay in use, and polling continues.
  */
 
 import { readFile } from "node:fs/promises";
@@ -30,9 +31,9 @@ export class InnerTls implements Service, TlsSource {
   #timer: RepeatingTimer | undefined;
   #isStopped = false;
   #current: TlsCredentials | undefined;
-  /** The files as the current ones were read. */
+  /** The file contents behind `#current`, as JSON, for detecting changes. */
   #taken = "";
-  /** Why the files of now are not taken; empty: they are. */
+  /** The reason why the files on disk were last refused, or empty if they were accepted. */
   #fault = "";
   #renewalCount = 0;
   #refusalCount = 0;
@@ -60,7 +61,8 @@ export class InnerTls implements Service, TlsSource {
     this.#current = createTlsCredentials(material, this.#names);
     this.#taken = JSON.stringify(material);
     const fault = this.#validityFault(this.#current);
-    // No reason to end: it may be renewed any moment, and a node serves clients without its peers, too.
+    // A certificate outside its validity period is not fatal. It may be renewed at any moment, and a node can serve clients
+    // without its peers.
     if (fault !== undefined) this.#deps.logger.error({}, `${fault}: other processes refuse it`);
     if (!this.#isStopped) this.#timer = every(this.#deps.clock, REREAD_MS, () => this.#reread());
   }

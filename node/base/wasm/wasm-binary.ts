@@ -36,7 +36,7 @@ export class WasmReader {
     return this.bytes.readUInt8(this.at++);
   }
 
-  /** An unsigned LEB128 number. It also skips a signed one. */
+  /** Reads an unsigned LEB128 number. It can also be used to skip a signed one. */
   number(): number {
     let value = 0;
     for (let scale = 1; ; scale *= 128) {
@@ -46,7 +46,7 @@ export class WasmReader {
     }
   }
 
-  /** Bytes behind their length: a section, a name or a function's body. */
+  /** Reads length-prefixed bytes: a section, a name or a function body. */
   sized(): Buffer {
     const size = this.number();
     this.at += size;

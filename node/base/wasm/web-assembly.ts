@@ -1,4 +1,4 @@
-/** The types of what is used here of the global `WebAssembly`, which TypeScript has only among those of browsers. */
+/** Types for the parts of the global `WebAssembly` that we use. TypeScript declares it only in its browser libraries. */
 
 export type WasmModule = object;
 

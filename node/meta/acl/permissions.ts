@@ -20,11 +20,11 @@ export interface Pattern {
   readonly access: number;
 }
 
-/** Whether a command is allowed, or else the first arguments with which it is: in lower case, one character a byte. */
+/** Whether a command is allowed. A set means that it is allowed only with one of these first arguments (lower case, latin1). */
 export type CommandVerdict = boolean | ReadonlySet<string>;
 
 export class SelectorPermissions {
-  /** Undefined where all are allowed. */
+  /** The allowed key patterns, or undefined if all keys are allowed. `channels` works the same way. */
   readonly keys: readonly Pattern[] | undefined;
   readonly channels: readonly Pattern[] | undefined;
   readonly #selector: Selector;
@@ -48,7 +48,7 @@ export class SelectorPermissions {
 }
 
 export class Permissions {
-  /** The stored form. */
+  /** The rules in their stored form. */
   readonly text: string;
   readonly rules: UserRules;
   /** The root selector comes first. */
@@ -77,7 +77,7 @@ export class PermissionsCache {
   }
 }
 
-/** The last rule that covers the command decides. Rules for first arguments count only behind it. */
+/** The last rule that covers the command decides. Rules that allow a first argument count only if they come after that rule. */
 function decide({ hasAllCommands, commands }: Selector, { name, categories }: RuledCommand): CommandVerdict {
   const covering = [name, name.split("|")[0], ...categories.map((category) => `@${category}`)];
   const firstArguments = new Set<string>();

@@ -12,7 +12,10 @@ const ABSENT = "failover migrate pfdebug pfselftest psync replconf restore-askin
 /** In Redis DEBUG has no subcommands, so a rule may allow any first argument of it. */
 const OPEN_CONTAINER = "debug";
 
-/** An older node would refuse a rule with one of these names. No user may send the first, and `pika` or `@read` covers the second. */
+/**
+ * Subcommands that a rule may not name, because an older node would refuse the rule.
+ * No rule needs them: users may not send `pkrestore|copy`, and `pika` or `@read` covers `pika|logs`.
+ */
 const UNNAMED = ["pkrestore|copy", "pika|logs"];
 
 const NAMES: ReadonlySet<string> = new Set(
@@ -23,7 +26,7 @@ const CONTAINERS: ReadonlySet<string> = new Set(
 );
 
 /**
- * Why a rule cannot have this target, in Redis's words.
+ * Returns Redis's error text if a rule cannot have this target, or undefined if it can.
  * @param target the rule in lower case, without its sign.
  */
 export function findTargetFault(target: string, isAllowed: boolean): string | undefined {

@@ -1,7 +1,6 @@
 /**
- * Redis's ACL rules of one user: parsing, ACL SETUSER, and the stored form, which is that of ACL LIST without passwords.
- * Invariants: a change is applied whole or not at all; parsing the stored form gives the rules that were printed;
- * no fault repeats a password.
+ * Parses, changes (ACL SETUSER) and prints one user's ACL rules. The stored form is that of ACL LIST, without passwords.
+ * Invariants: a change is atomic; printing and then parsing gives the same rules; no error message contains a password.
  */
 
 import { MODULE_TYPES_LEVEL } from "../module-types.ts";
@@ -11,9 +10,9 @@ import { SYNTAX_FAULT } from "./rule-targets.ts";
 import { applySelectorRule, createSelector, lowerAscii, printSelector, type Selector, splitWords } from "./selector.ts";
 
 export const MAX_PASSWORDS_OF_USER = 16;
-/** The limit for the words of one change together. */
+/** The maximum total length of the rules in one ACL SETUSER. */
 export const MAX_CHANGE_LENGTH = 4 * MAX_RULES_LENGTH;
-/** The limit for a rule that a fault quotes. */
+/** An error message quotes at most this many characters of a rule. */
 const MAX_QUOTED_LENGTH = 128;
 
 const BAD_HASH = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters";
@@ -45,21 +44,21 @@ interface Fault {
   readonly reason: string | undefined;
 }
 
-/** What is wrong with the rules in a table's spec. They may not concern passwords. */
+/** Returns the error in a declared user's rules, or undefined if they are valid. Password rules are not allowed there. */
 export function findRulesFault(rules: string): string | undefined {
   const parsed = parseDeclared(rules);
   return typeof parsed === "string" ? parsed : undefined;
 }
 
-/** The stored form of the rules in a table's spec: `on`, unless they say `off`. Faulty rules allow nothing. */
+/** Returns the stored form of a declared user's rules. The user is `on` unless the rules say `off`. Invalid rules allow nothing. */
 export function declaredRules(rules: string): string {
   const parsed = parseDeclared(rules);
   return printRules(typeof parsed === "string" ? createRules() : parsed);
 }
 
 /**
- * ACL SETUSER: the changed user, or the error without `ERR `. Passwords come as `#hash` and `!hash` only.
- * Other fields of `user` are kept.
+ * Applies ACL SETUSER. Returns the changed user, or the error text without `ERR `.
+ * Passwords are accepted only as `#hash` and `!hash`. Other fields of `user` are kept.
  */
 export function applyUserRules(
   user: TableUser | undefined,
@@ -85,7 +84,7 @@ export function parseStoredRules(stored: string): UserRules {
   return applyWords(draft, splitWords(stored)) === undefined ? draft.rules : createRules();
 }
 
-/** Commands that releases below a feature level refuse in a rule. */
+/** Commands that an ACL rule may name only from feature level `level` on, because older releases refuse the rule. */
 export interface LaterCommands {
   readonly name: string;
   readonly level: number;
@@ -112,7 +111,7 @@ export function listFlags({ isOn, isNoPass, payload }: UserRules): string[] {
   return [isOn ? "on" : "off", ...(isNoPass ? ["nopass"] : []), ...(payload === undefined ? [] : [payload])];
 }
 
-/** As ACL LIST shows them behind the user's name. */
+/** Formats the rules as ACL LIST shows them after the user's name. */
 export function printRules(rules: UserRules, passwordHashes: readonly string[] = []): string {
   const selectors = rules.selectors.map((selector) => `(${printSelector(selector)})`);
   const passwords = passwordHashes.map((hash) => `#${hash}`);
@@ -130,7 +129,8 @@ function parseDeclared(text: string): UserRules | string {
   const draft = { rules: createRules(), hashes: new Set<string>(), isStored: false };
   const fault = applyWords(draft, words);
   if (fault !== undefined) return `rule '${quote(fault.word)}': ${fault.reason ?? "Unmatched parenthesis"}`;
-  // `reset` switches a user off, which a spec that begins with it does not mean.
+  // Only an explicit `off` disables a declared user. `reset` would do so too, but a spec that begins with `reset` does not intend
+  // that.
   draft.rules.isOn = words.map(lowerAscii).findLast((word) => word === "on" || word === "off") !== "off";
   return printRules(draft.rules).length > MAX_RULES_LENGTH ? TOO_LONG : draft.rules;
 }
@@ -196,7 +196,7 @@ function addSelector({ rules, isStored }: Draft, text: string): string | undefin
   return undefined;
 }
 
-/** One line of bounded length, without what follows the sign of a password. */
+/** Formats a rule for an error message, as one line of bounded length. A password after `>` or `<` is masked. */
 function quote(word: string): string {
   const masked = word.replace(/(^|[ (])([<>]).*/s, "$1$2...");
   return masked

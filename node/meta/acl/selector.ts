@@ -43,8 +43,8 @@ export function createSelector(): Selector {
 }
 
 /**
- * Applies one rule. Returns Redis's text for a wrong one, which changes nothing.
- * @param isStored the rule was accepted earlier, perhaps by a release with more commands, so its target is not checked.
+ * Applies one rule. For an invalid rule, it changes nothing and returns Redis's error text.
+ * @param isStored skips the check of the rule's target. A stored rule may have been accepted by a release with more commands.
  */
 export function applySelectorRule(selector: Selector, word: string, isStored: boolean): string | undefined {
   const lower = lowerAscii(word);
@@ -90,7 +90,7 @@ export function splitWords(rules: string): string[] {
   return rules.split(SEPARATORS).filter((word) => word !== "");
 }
 
-/** Unlike `toLowerCase`, it makes no ASCII letter of another character. */
+/** Lower-cases only ASCII letters. `toLowerCase` would also turn some non-ASCII characters into ASCII letters. */
 export function lowerAscii(text: string): string {
   return text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
@@ -102,7 +102,7 @@ function addKeyPattern(selector: Selector, word: string): string | undefined {
   const pattern = word.slice(head[0].length);
   const given = head[1] === "r" ? READ : head[1] === "w" ? WRITE : READ_WRITE;
   const access = given | (selector.keys.get(pattern) ?? 0);
-  // Reading and writing `*` is printed as `~*`, so it has to mean the same.
+  // Read and write access to `*` is printed as `~*`. Treat it as that rule, so that the printed form parses to the same selector.
   if (pattern === "*" && access === READ_WRITE) return applySelectorRule(selector, "~*", true);
   selector.keys.set(pattern, access);
   return undefined;

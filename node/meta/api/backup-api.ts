@@ -12,18 +12,18 @@ import { backupMomentSchema } from "./backup-moment.ts";
 /** The feature level from which tables can be archived, and closed for a restore. */
 export const BACKUP_LEVEL = 3;
 export const BACKUP_REPORT_INTERVAL_MS = 1000;
-/** An idle table gets a log object this often, so its window ends at most so long ago. */
+/** The archiver writes a log object for an idle table this often. So the table's restorable window ends at most this long ago. */
 export const IDLE_SEAL_MS = 30_000;
 /** Requests for named backups that a cluster can have at once. */
 export const MAX_NAMED_BACKUPS = 1024;
-/** A report has the newest windows of each table. */
+/** A report lists at most this many of each table's restorable windows, the newest ones. */
 export const MAX_REPORTED_WINDOWS = 8;
 export const MAX_PROBLEM_LENGTH = 1024;
-/** The reason of a table's problem while the archiver repairs what its checks have found. */
+/** The `problem.reason` of a table while the archiver repairs damage that it has found in the archive. */
 export const ARCHIVE_DAMAGED = "ArchiveDamaged";
 const MAX_REASON_LENGTH = 64;
 
-/** The rule for names of Kubernetes objects. The name is part of an object's key. */
+/** A backup's name follows the rule for Kubernetes object names. It becomes part of an object key in the archive. */
 export const backupNameSchema = z
   .string()
   .min(1)
@@ -43,11 +43,14 @@ export type RestorableWindow = z.infer<typeof windowSchema>;
 const tableBackupSchema = z.object({
   id: tableIdSchema,
   name: tableNameSchema,
-  /** What the store holds now, oldest first. The time between two windows is lost. Empty before the first base copy. */
+  /**
+   * The restorable windows in the archive, oldest first. A time between two windows cannot be restored.
+   * Empty before the first base copy.
+   */
   windows: z.array(windowSchema).max(MAX_REPORTED_WINDOWS),
   /** Every slot has a base copy of this time or later. */
   lastBaseCopyMs: countSchema.optional(),
-  /** While base copies are being made. */
+  /** The progress of the base copies. Present only while they are being made. */
   copy: z.object({ doneSlots: countSchema, totalSlots: countSchema, copiedBytes: countSchema }).optional(),
   problem: problemSchema.optional(),
   /** When the archiver last found objects of the table missing or damaged, and what that has cost. Since 0.4.0. */
@@ -57,7 +60,7 @@ export type TableBackup = z.infer<typeof tableBackupSchema>;
 
 /** The periodic check of the whole archive. Since 0.4.0. */
 const backupCheckSchema = z.object({
-  /** The last one that has finished. */
+  /** The most recent finished check. */
   last: z.object({ timeMs: countSchema, result: z.enum(["Passed", "Failed"]) }).optional(),
   runningSinceMs: countSchema.optional(),
   /** The check is overdue unless one finishes by this time. */
@@ -69,24 +72,24 @@ const namedBackupStateSchema = z.object({
   id: backupIdSchema,
   name: backupNameSchema,
   state: z.enum(["pending", "ready", "failed"]),
-  /** Present once its moment is fixed. */
+  /** The point in time that the backup captures. Absent until that is fixed. */
   timeMs: countSchema.optional(),
-  /** Present once it is ready. */
+  /** Present once the backup is ready. */
   sizeBytes: countSchema.optional(),
-  /** Why it failed, or what it waits for. */
+  /** Why the backup has failed, or what it is waiting for. */
   problem: problemSchema.optional(),
 });
 export type NamedBackupState = z.infer<typeof namedBackupStateSchema>;
 
 export const backupReportSchema = z.object({
-  /** Drawn by each archiver process at its start. */
+  /** A random id that each archiver process generates at startup. */
   run: z.string().regex(/^[0-9a-f]{16}$/),
   url: z.string().max(2048),
   /** A table is missing until the archiver has seen it in the topology. */
   tables: z.array(tableBackupSchema).max(MAX_TABLES),
-  /** One that concerns all tables, such as wrong credentials. */
+  /** A problem that affects all tables, such as wrong credentials. */
   problem: problemSchema.optional(),
-  /** One for each backup that the last reply wanted. */
+  /** The state of each named backup that the manager's last reply asked for. */
   backups: z.array(namedBackupStateSchema).max(MAX_NAMED_BACKUPS),
   /** Absent without `verifyPeriodHours`. */
   check: backupCheckSchema.optional(),
@@ -94,7 +97,7 @@ export const backupReportSchema = z.object({
   isRetentionLocked: z.literal(true).optional(),
   /** The highest feature level that the archiver knows. Since 0.6.0. */
   maxFeatureLevel: z.int().min(1).optional(),
-  /** Since the process started. */
+  /** Bytes uploaded since the archiver process started. */
   uploadedBytes: countSchema,
 });
 export type BackupReport = z.infer<typeof backupReportSchema>;
@@ -106,9 +109,9 @@ const wantedBackupSchema = z.object({
   tables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
   /** Retention keeps a held backup, however old it is. */
   isHeld: z.boolean(),
-  /** Without `moment`: the time of one that was taken before. It must not be taken again. */
+  /** If set without `moment`, the backup was already taken at this time, and must not be taken again. */
   timeMs: countSchema.optional(),
-  /** From feature level 4 on, until the backup is ready or has failed. */
+  /** The log positions to back up. Present from feature level 4 on, until the backup is ready or has failed. */
   moment: backupMomentSchema.optional(),
   /** The manager has recorded no moment, and the archiver must not choose one. */
   lacksMoment: z.literal(true).optional(),
@@ -117,11 +120,17 @@ export type WantedBackup = z.infer<typeof wantedBackupSchema>;
 
 export const backupReportReplySchema = z.object({
   epoch: countSchema,
-  /** All that are held, or have not failed. Absent while the manager cannot know them all, and nothing is pruned then. */
+  /**
+   * All named backups that are held or have not failed. Absent while the manager's list may be incomplete, and the archiver then
+   * prunes nothing.
+   */
   wanted: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
-  /** Given instead of `wanted`: those that the manager knows so far, so that they are taken meanwhile. */
+  /** Replaces `wanted` while the manager's list may be incomplete, so that the archiver can already take the known backups. */
   wantedSoFar: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
-  /** For an archiver that has no table yet: where each table's windows ended in the last report for its URL. */
+  /**
+   * The end of each table's last window, as previously reported for this archive URL.
+   * Sent to an archiver that reports no tables yet.
+   */
   reported: z
     .array(z.object({ id: tableIdSchema, untilMs: countSchema }))
     .max(MAX_TABLES)
@@ -129,10 +138,13 @@ export const backupReportReplySchema = z.object({
 });
 export type BackupReportReply = z.infer<typeof backupReportReplySchema>;
 
-/** The end of the year 9999. Neither a `Date` nor a time in Kubernetes can hold every larger number. */
+/** The end of the year 9999. Later times may not fit a `Date` or a Kubernetes timestamp. */
 const MAX_TIME_MS = 253_402_300_799_999;
 
-/** Text from a table's client. It becomes one line without control characters, and without backticks, which would mark a command. */
+/**
+ * Returns a schema that sanitizes text from a table's client into one line without control characters.
+ * Backticks are replaced, because they mark commands in our messages.
+ */
 function clientText(maxLength: number): z.ZodString {
   return z
     .string()
@@ -141,8 +153,8 @@ function clientText(maxLength: number): z.ZodString {
 }
 
 /**
- * The argument of PKRESTORE REPORT and END. Any login of the table can send one. Whoever decodes it gets values that are safe to
- * show, also from older metadata or an older manager.
+ * The argument of PKRESTORE REPORT and END. It is untrusted, because any login of the table can send it.
+ * Decoding sanitizes the values, so they are safe to show even if they come from older metadata or an older manager.
  */
 export const restoreProgressSchema = z.object({
   /** The moment that is being restored. Absent if the restore failed before it found one. */
@@ -165,28 +177,31 @@ export type RestoreProgress = z.infer<typeof restoreProgressSchema>;
 export const backupSpecSchema = z.object({
   /** Absent: all tables. */
   tables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
-  /** The owner declares held backups. Nothing is pruned until it has declared them to the manager that leads now. */
+  /**
+   * Set if the cluster's owner will declare held backups. Nothing is pruned until the current leading manager has received that
+   * list.
+   */
   expectsHeld: z.literal(true).optional(),
 });
 export type BackupSpec = z.infer<typeof backupSpecSchema>;
 
-/** The caller draws `id`, so a repeated request is the same backup. */
+/** A request for a named backup. The caller generates `id`, which makes retries idempotent. */
 export const backupRequestSchema = wantedBackupSchema.pick({ id: true, name: true, tables: true });
 export type BackupRequest = z.infer<typeof backupRequestSchema>;
 
-/** `timeMs` is the moment that the holder knows, which restored metadata may lack. */
+/** `timeMs` is the backup's time as its holder knows it. Metadata restored from an older copy may lack that time. */
 const heldBackupSchema = wantedBackupSchema.pick({ id: true, name: true, tables: true, timeMs: true });
 export type HeldBackup = z.infer<typeof heldBackupSchema>;
 
-/** All held backups. One that is missing is released. */
+/** The complete list of held backups. A backup that is no longer listed is released. */
 export const holdBackupsRequestSchema = z.object({ backups: z.array(heldBackupSchema).max(MAX_NAMED_BACKUPS) });
 
-/** A request in the metadata. */
+/** A request for a named backup, as stored in the metadata. */
 export const storedBackupSchema = z.object({
   ...wantedBackupSchema.omit({ lacksMoment: true }).shape,
   ...namedBackupStateSchema.shape,
   requestedMs: countSchema,
-  /** When it became ready or failed. */
+  /** When the backup became ready or failed. */
   finishedMs: countSchema.optional(),
   /** When the leaders' log positions were recorded. No write that begins later is in the backup. */
   recordedMs: countSchema.optional(),
@@ -202,7 +217,10 @@ export const deleteBackupRequestSchema = z.object({ name: backupNameSchema });
 
 export const deleteBackupReplySchema = z.object({
   clusterId: clusterIdSchema,
-  /** The request that was removed. The manager forgets a finished one after an hour, while the archive still has it. */
+  /**
+   * The removed request, if the manager still had it. The manager forgets a finished request after an hour, although the backup
+   * stays in the archive.
+   */
   backup: namedBackupSchema.optional(),
 });
 export type DeleteBackupReply = z.infer<typeof deleteBackupReplySchema>;
@@ -221,10 +239,10 @@ export const backupStatusSchema = z.object({
    * - `unknown`: this manager was just elected and has no report yet. Readers keep what they knew.
    */
   health: z.enum(["healthy", "starting", "failing", "unknown"]),
-  /** The most urgent one. Absent only if it is healthy. */
+  /** The most urgent problem. Absent only if `health` is `healthy`. */
   problem: problemSchema.optional(),
   url: z.string().optional(),
-  /** The overlap of the tables' newest windows. A table that was created within it does not shorten it. */
+  /** The span in which the newest windows of all tables overlap. A table that was created during this span does not shorten it. */
   restorableFromMs: countSchema.optional(),
   restorableUntilMs: countSchema.optional(),
   /** The oldest of the tables' `lastBaseCopyMs`. */
@@ -239,7 +257,7 @@ export const backupStatusSchema = z.object({
   reportedMs: countSchema.optional(),
   /** The archived tables. `problem` is the archiver's or the manager's. */
   tables: z.array(tableBackupSchema).max(MAX_TABLES),
-  /** For people: all problems, lost spans, a second archiver, paused retention. */
+  /** Human-readable notes on all problems, gaps in the archive, a second archiver, and paused retention. */
   notes: z.array(z.string()),
 });
 export type BackupStatus = z.infer<typeof backupStatusSchema>;
@@ -254,7 +272,7 @@ export const restoreStatusSchema = z.object({
 });
 export type RestoreStatus = z.infer<typeof restoreStatusSchema>;
 
-/** The archived table whose hash seed a restore offers to its target. */
+/** Describes the archived table of a restore, so that the target table can adopt its hash seed. */
 export const seedSourceSchema = z.object({
   clusterId: clusterIdSchema,
   id: tableIdSchema,
@@ -267,9 +285,9 @@ export type SeedSource = z.infer<typeof seedSourceSchema>;
 export const restoreStepSchema = z.object({
   table: tableIdSchema,
   action: z.enum(["begin", "report", "end", "abort", "state", "seed"]),
-  /** With `report` and `end`. */
+  /** Present for the actions `report` and `end`. */
   progress: restoreProgressSchema.optional(),
-  /** With `seed`, from feature level 5 on. */
+  /** Present for the action `seed`, which needs feature level 5. */
   source: seedSourceSchema.optional(),
 });
 export type RestoreStep = z.infer<typeof restoreStepSchema>;
@@ -278,15 +296,15 @@ export const restoreStepReplySchema = z.object({
   state: z.enum(["none", "restoring", "restored"]),
   /** Whether all live nodes have the topology with this state. If not, the node repeats the step. */
   isApplied: z.boolean(),
-  /** The table's `spec.restore` asks for the restore that is unfinished. Managers before 0.4.0 never say so. */
+  /** Set if the unfinished restore was requested by the table's `spec.restore`. Managers before 0.4.0 never set it. */
   isDeclared: z.literal(true).optional(),
 });
 export type RestoreStepReply = z.infer<typeof restoreStepReplySchema>;
 
-/** The `reason` with which the managers refuse to close a table that has keys. */
+/** The `reason` with which the managers refuse to begin a restore into a table that has keys. */
 export const TARGET_NOT_EMPTY = "TargetNotEmpty";
 
-/** Ends an error reply of PKRESTORE whose refusal has a reason. The reply's code is ERR in all releases. */
+/** Returns the suffix that carries a refusal's reason in an error reply of PKRESTORE. The reply's code stays ERR in all releases. */
 export function formatReasonTag(reason: string): string {
   return ` [reason=${reason}]`;
 }

@@ -22,7 +22,7 @@ export interface SlotPosition {
 }
 
 const recordedTableSchema = z.object({
-  /** Another table can get the name, and after a restore of the metadata also the id, but not the hash seed. */
+  /** `id` and `hashSeed` together identify the table. A name can be reused, and so can an id after the metadata are restored. */
   id: tableIdSchema,
   hashSeed: z.string().regex(/^[0-9a-f]{16}$/),
   name: tableNameSchema,
@@ -31,7 +31,7 @@ const recordedTableSchema = z.object({
 export type RecordedTable = z.infer<typeof recordedTableSchema>;
 
 export const backupMomentSchema = z.object({
-  /** By the slowest of the leaders' clocks, so that no key counts as expired that its leader still served. */
+  /** The earliest of the leaders' clocks, so that a key that its leader still served does not count as expired. */
   timeMs: countSchema,
   tables: z.array(recordedTableSchema).max(MAX_TABLES),
 });

@@ -11,7 +11,7 @@ export const findingSchema = z.object({
   title: z.string(),
   /** What is wrong, as a clause without a full stop. It has no measured figure, so it changes only with its cause. */
   text: z.string(),
-  /** What to do, in the same form; empty if there is nothing to add. A command is written as `pika VERB` in backticks. */
+  /** What to do, as a clause like `text`, or empty. A command is written as `pika VERB` in backticks. */
   remedy: z.string(),
   /** The names of the nodes and tables that cause it or suffer from it. */
   nodes: z.array(z.string()),

@@ -15,23 +15,26 @@ export const MAX_SLOW_COMMANDS = 50;
 /** Longer keys are cut. */
 export const MAX_KEY_BYTES = 256;
 export const MAX_EVENTS = 512;
-/** An event names so many of its tables. */
+/** An event lists at most this many of its tables. */
 export const MAX_EVENT_TABLES = 8;
 
 const rateSchema = z.number().min(0);
 
-/** The nodes whose part an answer lacks. `silent`: it did not answer in time. `tooOld`: it runs a version before 0.3.0. */
+/**
+ * The nodes whose data are missing from a reply. A `silent` node did not answer in time, and a `tooOld` one runs a version before
+ * 0.3.0.
+ */
 export const missingSchema = z.array(z.object({ node: nodeNameSchema, reason: z.enum(["down", "silent", "tooOld"]) }));
 export type MissingNode = z.infer<typeof missingSchema>[number];
 
-/** Over the last second or two. A command counts on the node that its client is connected to. */
+/** Traffic over the last one or two seconds. A command counts on the node that its client is connected to. */
 const trafficSchema = z.object({
   commandsPerSecond: rateSchema,
   errorsPerSecond: rateSchema,
   hitsPerSecond: rateSchema,
   missesPerSecond: rateSchema,
   clients: countSchema,
-  /** Percentiles of the time until the reply was there; null without commands. */
+  /** Percentiles of the time until a reply was ready, or null if there were no commands. */
   latencyMs: z.object({ p50: rateSchema, p99: rateSchema, p999: rateSchema }).nullable(),
 });
 export type Traffic = z.infer<typeof trafficSchema>;
@@ -49,15 +52,15 @@ const liveNodeSchema = z.object({
   id: nodeIdSchema,
   name: nodeNameSchema,
   /**
-   * `down` as soon as most of its peers have lost it, which is before `isAlive` of `GET /v1/nodes` turns false.
-   * `unknown`: this manager was just elected and has not heard it yet.
+   * `down`: most of the node's peers have lost contact with it. This happens before `isAlive` in `GET /v1/nodes` turns false.
+   * `unknown`: this manager was just elected, and has not heard from the node yet.
    */
   state: z.enum(["up", "starting", "down", "unknown"]),
   /** null for a node in `missing`. */
   traffic: trafficSchema.nullable(),
-  /** The rest is from its heartbeats, and null while it is down. `memoryBytes` is the resident size. */
+  /** The resident memory. This and the following fields come from heartbeats, and are null while the node is down. */
   memoryBytes: countSchema.nullable(),
-  /** What its data take, and the size and free space of its volume. */
+  /** The size of the node's data, followed by the size and free space of its volume. */
   diskBytes: countSchema.nullable(),
   volumeBytes: countSchema.nullable(),
   availableBytes: countSchema.nullable(),
@@ -89,15 +92,15 @@ export type ShownReplica = z.infer<typeof shownReplicaSchema>;
 const holderSchema = z.object({
   name: nodeNameSchema,
   isUp: z.boolean(),
-  /** Its replicas by role. */
+  /** The number of the node's replicas in each role. */
   leads: countSchema,
   follows: countSchema,
   learns: countSchema,
-  /** Its replicas that are not in sync. */
+  /** The number of the node's replicas that are not in sync. */
   outOfSync: countSchema,
-  /** The size of all its replicas. */
+  /** The total size of the node's replicas of this table. */
   bytes: countSchema,
-  /** The figures of the slots that it leads; `keys` is null if it did not answer. */
+  /** `keys` and `opsPerSecond` cover the slots that the node leads. `keys` is null if the node did not answer. */
   keys: countSchema.nullable(),
   opsPerSecond: rateSchema,
 });
@@ -126,19 +129,22 @@ export const slotsReplySchema = z.object({
 export type SlotsReply = z.infer<typeof slotsReplySchema>;
 
 export const logEndsReplySchema = z.object({
-  /** The end of each slot's log, without the leader's trailing housekeeping. null where no serving leader answered, and below feature level 4. */
+  /**
+   * The last position of each slot's log, ignoring housekeeping entries at its end.
+   * An element is null if no serving leader answered, and always below feature level 4.
+   */
   ends: z.array(z.object({ term: countSchema, index: countSchema }).nullable()),
 });
 export type LogEndsReply = z.infer<typeof logEndsReplySchema>;
 
 const shownKeyShape = {
-  /** Its first MAX_KEY_BYTES bytes, escaped. */
+  /** The first MAX_KEY_BYTES bytes of the key, escaped. */
   key: z.string(),
   /** The length of the whole key. */
   keyBytes: countSchema,
   database: countSchema,
   slot: countSchema,
-  /** The node that has seen it most. */
+  /** The node that has seen the key most often. */
   node: nodeNameSchema,
 };
 
@@ -148,7 +154,7 @@ const hotKeySchema = z.object({
   opsPerSecond: rateSchema,
   /** The true rate lies within this distance about 19 times out of 20. */
   errorPerSecond: rateSchema,
-  /** Its share of all uses of the table's keys, from 0 to 1. */
+  /** This key's share of all accesses to the table's keys, from 0 to 1. */
   share: rateSchema,
 });
 export type HotKey = z.infer<typeof hotKeySchema>;
@@ -164,10 +170,10 @@ export type LargeKey = z.infer<typeof largeKeySchema>;
 
 export const keysReplySchema = z.object({
   table: tableNameSchema,
-  /** The hottest first, and the largest first. */
+  /** `hot` has the hottest key first, and `large` the largest. */
   hot: z.array(hotKeySchema),
   large: z.array(largeKeySchema),
-  /** Records that were drawn at random for this answer, and the keys of the nodes that answered. */
+  /** `sampledKeys` is the size of the random sample. `totalKeys` counts all keys on the nodes that answered. */
   sampledKeys: countSchema,
   totalKeys: countSchema,
   missing: missingSchema,
@@ -177,7 +183,7 @@ export type KeysReply = z.infer<typeof keysReplySchema>;
 export const slowEntrySchema = z.object({
   /** The entry's id in SLOWLOG GET of its node. */
   id: countSchema,
-  /** In whole seconds. */
+  /** Milliseconds since 1970, with a resolution of one second. */
   atMs: countSchema,
   durationMicros: countSchema,
   /** Shortened as in SLOWLOG GET, without passwords. */
@@ -225,12 +231,15 @@ export type EventKind =
   | "RangeSizeEven"
   | "RangeLoadEven";
 
-/** Steps of one kind that follow each other closely are one event, whose `untilMs`, tables and text then change. */
+/**
+ * An event of the time line. Occurrences of one kind in quick succession are merged, which updates `untilMs`, `tables` and
+ * `text`.
+ */
 export const clusterEventSchema = z.object({
   /** Grows from event to event. */
   id: countSchema,
   atMs: countSchema,
-  /** The time of its last step, if it has several. */
+  /** The time of the last occurrence, if several were merged into this event. */
   untilMs: countSchema.optional(),
   /** An EventKind. Later versions may add others. */
   kind: z.string(),
@@ -247,7 +256,7 @@ export const clusterEventSchema = z.object({
 export type ClusterEvent = z.infer<typeof clusterEventSchema>;
 
 export const eventsQuerySchema = z.object({
-  /** Only events that name this table, or more tables than they list. */
+  /** Selects the events that list this table, and those whose list of tables is truncated. */
   table: tableNameSchema.optional(),
   limit: z.coerce.number().int().min(1).max(MAX_EVENTS).default(MAX_EVENTS),
 });
@@ -255,7 +264,7 @@ export const eventsQuerySchema = z.object({
 export const eventsReplySchema = z.object({
   /** The newest first. */
   events: z.array(clusterEventSchema),
-  /** Whether the next leading manager will know them. That needs feature level 3. */
+  /** Whether the events are persisted, and so survive a change of the leading manager. That needs feature level 3. */
   isStored: z.boolean(),
 });
 export type EventsReply = z.infer<typeof eventsReplySchema>;
@@ -264,11 +273,11 @@ export type EventsReply = z.infer<typeof eventsReplySchema>;
 export const handOverPreviewSchema = z.object({
   ...changedReplySchema.shape,
   node: nodeNameSchema,
-  /** The slots that it leads, and those of them that no follower can take now. */
+  /** `leads` counts the slots that the node leads. `kept` counts those that no follower can take over now. */
   leads: countSchema,
   kept: countSchema,
   successors: z.array(z.object({ node: nodeNameSchema, slots: countSchema })),
-  /** The first hundred, those with most kept slots first. */
+  /** The same counts for up to 100 tables, sorted by `kept` in descending order. */
   tables: z.array(z.object({ table: tableNameSchema, leads: countSchema, kept: countSchema })),
 });
 export type HandOverPreview = z.infer<typeof handOverPreviewSchema>;
@@ -277,7 +286,7 @@ export type HandOverPreview = z.infer<typeof handOverPreviewSchema>;
 export const drainPreviewSchema = z.object({
   ...movesReplySchema.omit({ summary: true }).shape,
   node: nodeNameSchema,
-  /** The replicas that it holds, and those of them that no move would take away. */
+  /** `replicas` counts the node's replicas. `kept` counts those that the drain could not move. */
   replicas: countSchema,
   kept: countSchema,
   obstacles: movesReplySchema.shape.summary.shape.obstacles,

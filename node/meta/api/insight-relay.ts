@@ -11,11 +11,11 @@ import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "../tables/split-keys.ts";
 import { MAX_KEY_BYTES, MAX_SHOWN_KEYS, MAX_SLOW_COMMANDS, slowEntrySchema } from "./insight-api.ts";
 import { MAX_POSITIONS } from "./manager-api.ts";
 
-/** Nodes that know this feature level answer, whatever the cluster's level is. */
+/** A node answers questions if its release supports this feature level, even while the cluster's level is lower. */
 export const INSIGHT_LEVEL = 3;
 /** How long a manager holds a node's poll. */
 export const INSIGHT_POLL_MS = 5000;
-/** Different questions that may be open at once. */
+/** The maximum number of distinct questions that may await answers at once. */
 export const MAX_QUESTIONS = 32;
 /** A node names more hot keys than are shown, because a key's reads may be spread over its replicas. */
 export const MAX_REPORTED_HOT_KEYS = 2 * MAX_SHOWN_KEYS;
@@ -26,9 +26,9 @@ export const MAX_SAMPLE_SLOTS = MAX_SPLIT_KEYS + 1;
 const questionSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("live") }),
   z.object({ kind: z.enum(["slots", "keys", "slow"]), table: tableIdSchema }),
-  // From the size of the whole table, a node finds its share of the sample.
+  // A node computes its share of the sample from `tableKeys` and `tableBytes`, which cover the whole table.
   z.object({ kind: z.literal("sample"), table: tableIdSchema, tableKeys: countSchema, tableBytes: countSchema }),
-  // From feature level 4 on. `round` makes it a new question, so that no earlier answer is taken for it.
+  // Needs feature level 4. `round` makes each request distinct, so that an earlier answer is never reused.
   z.object({
     kind: z.literal("positions"),
     tables: z.array(tableIdSchema).max(MAX_TABLES),
@@ -40,7 +40,7 @@ const questionSchema = z.discriminatedUnion("kind", [
 export type NodeQuestion = z.infer<typeof questionSchema>;
 export type QuestionOf<Kind extends NodeQuestion["kind"]> = Extract<NodeQuestion, { readonly kind: Kind }>;
 
-/** What was counted within `elapsedMs`, and the clients now. `durations` has the buckets of base/durations.ts. */
+/** Counters for the answer's `elapsedMs`, plus the current number of clients. `durations` has the buckets of base/durations.ts. */
 const countsSchema = z.object({
   commands: countSchema,
   errors: countSchema,
@@ -61,7 +61,7 @@ const liveAnswerSchema = z.object({
 
 const slotsAnswerSchema = z.object({
   kind: z.literal("slots"),
-  /** `[slot, keys, bytes, commands a second, entries that the slowest follower lacks]` of the slots that it leads. */
+  /** `[slot, keys, bytes, commands per second, entries that the slowest follower lacks]` for each slot that the node leads. */
   slots: z.array(z.tuple([countSchema, countSchema, countSchema, countSchema, countSchema])).max(REDIS_SLOT_COUNT),
 });
 
@@ -75,7 +75,7 @@ const rateSchema = z.number().min(0);
 
 const keysAnswerSchema = z.object({
   kind: z.literal("keys"),
-  /** `digest` tells cut keys apart. */
+  /** `digest` distinguishes keys that are equal after truncation. */
   hot: z
     .array(z.object({ ...keyShape, digest: countSchema, opsPerSecond: rateSchema, errorPerSecond: rateSchema }))
     .max(MAX_REPORTED_HOT_KEYS),
@@ -90,15 +90,15 @@ const slowAnswerSchema = z.object({
   commands: z.array(slowEntrySchema).max(MAX_SLOW_COMMANDS),
 });
 
-/** `[key, bytes of the key with its value]`. The key is cut, and has one character a byte. */
+/** `[key, size of key and value in bytes]`. The key is truncated, and encoded as latin1. */
 const sampledKeysSchema = z.array(z.tuple([z.string().max(MAX_SPLIT_KEY_BYTES), z.int().min(1)])).max(MAX_SAMPLE_KEYS);
 
 const slotSampleSchema = z.object({
   slot: countSchema,
-  /** The keys of this slot, and of those that it stands for on a node with very many. */
+  /** The number of keys that this sample represents. On a node with very many slots, it includes slots that were not sampled. */
   keys: countSchema,
   bytes: countSchema,
-  /** At random, over all databases. Empty where time ran out. */
+  /** Randomly drawn keys from all databases. Empty if the time ran out. */
   drawn: sampledKeysSchema,
   /** Keys that are known to be large. They are not among `drawn`. */
   large: sampledKeysSchema,
@@ -107,14 +107,14 @@ export type SlotSample = z.infer<typeof slotSampleSchema>;
 
 const sampleAnswerSchema = z.object({
   kind: z.literal("sample"),
-  /** The slots that it leads, empty ones too. */
+  /** All slots that the node leads, including empty ones. */
   led: z.array(countSchema).max(REDIS_SLOT_COUNT),
   slots: z.array(slotSampleSchema).max(MAX_SAMPLE_SLOTS),
 });
 
 const positionsAnswerSchema = z.object({
   kind: z.literal("positions"),
-  /** `[table, slot, term, index, the slot's time]` of the slots that it serves. */
+  /** `[table, slot, term, index, the slot's time]` for each slot that the node serves. */
   slots: z.array(z.tuple([tableIdSchema, countSchema, countSchema, countSchema, countSchema])).max(MAX_POSITIONS),
 });
 

@@ -1,4 +1,7 @@
-/** The messages of the manager's HTTP API about who leads: grants, hand-overs, failover. They need feature level 2. */
+/**
+ * The messages of the manager's HTTP API about slot leadership: lease votes (grants), hand-overs and failover.
+ * They need feature level 2.
+ */
 
 import { z } from "zod";
 import { runningCommandSchema } from "../reports/node-busy.ts";
@@ -6,14 +9,17 @@ import { clusterIdSchema, countSchema, nodeIdSchema, startIdSchema, tableIdSchem
 
 const callerSchema = { nodeId: nodeIdSchema, startId: startIdSchema };
 
-/** `epoch`: that of the topology which the node has carried out. */
+/** A node's request for the manager's lease vote. `epoch` is that of the topology which the node has applied. */
 export const grantRequestSchema = z.object({ ...callerSchema, epoch: countSchema });
 export type GrantRequest = z.infer<typeof grantRequestSchema>;
 
-/** Counted from the sending of the request; 0: nothing is granted. */
+/** `grantMs` is the duration of the lease vote, counted from when the request was sent. 0 means that it is refused. */
 export const grantReplySchema = z.object({ grantMs: countSchema });
 
-/** Slots that are fenced at once, unless a table leads together. More would make their pause longer, fewer would need more epochs. */
+/**
+ * The most slots that a hand-over fences at once, except in a `Together` table.
+ * A larger batch would pause its slots for longer, and a smaller one would need more epochs.
+ */
 export const MAX_HANDED_SLOTS = 1024;
 
 /** `[table, slot, term]`. */
@@ -30,14 +36,14 @@ export type SteppedDownRequest = z.infer<typeof steppedDownRequestSchema>;
 export const changedReplySchema = z.object({ clusterId: clusterIdSchema, epoch: countSchema });
 
 export const handOverRequestSchema = z.object({
-  /** false: the node leads its share again, as it does after its next start. */
+  /** True evicts the node's leaders. False lets the node lead its share again, as a restart also does. */
   isRelieved: z.boolean().default(true),
-  /** Given by a node that asks for itself, so that a late request does not relieve its next start. */
+  /** Set when a node requests its own hand-over, so that a delayed request does not affect the node after its restart. */
   startId: startIdSchema.optional(),
 });
 export type HandOverRequest = z.infer<typeof handOverRequestSchema>;
 
-/** What the node still leads. The caller asks again until `pending` is 0. */
+/** Counts the slots that the node still leads. The caller polls until `pending` is 0. */
 export const handOverReplySchema = z.object({
   ...changedReplySchema.shape,
   /** Slots that are being handed over, or whose follower is catching up. */
@@ -49,19 +55,19 @@ export type HandOverReply = z.infer<typeof handOverReplySchema>;
 
 export const failoverRequestSchema = z.object({
   expectedEpoch: countSchema,
-  /** Absent: the follower that has most. */
+  /** The node that is to take over. The default is the most up-to-date follower. */
   to: nodeIdSchema.optional(),
-  /** A follower that may lack acknowledged writes may lead, and the caller vouches that silent nodes have ended. */
+  /** Allows a new leader that may lack acknowledged writes. The caller also guarantees that the unreachable nodes have stopped. */
   acceptsDataLoss: z.boolean().default(false),
 });
 export type FailoverRequest = z.infer<typeof failoverRequestSchema>;
 
 export const failoverReplySchema = z.object({
   ...changedReplySchema.shape,
-  /** Slots that were given a new leadership, and slots that were not. */
+  /** `moved` counts the slots that got a new leader, and `left` those that did not. */
   moved: countSchema,
   left: countSchema,
-  /** Why some are left, and what to do. */
+  /** Why some slots got no new leader, and what to do. */
   reason: z.string().optional(),
   /**
    * Present if the caller accepts a loss and slots of consistent tables could not elect a leader.
@@ -71,13 +77,16 @@ export const failoverReplySchema = z.object({
 });
 export type FailoverReply = z.infer<typeof failoverReplySchema>;
 
-/** What `GET /pulse` on a node's HTTP port answers, also in the middle of a long turn. */
+/** The reply to `GET /pulse` on a node's HTTP port. The node answers even while its main thread is blocked. */
 export const pulseSchema = z.object({
-  /** Its id while it answers its peers; null while it starts or stops. */
+  /** The node's id while it serves its peers, or null while it starts or stops. */
   node: nodeIdSchema.nullable(),
-  /** How long the present turn has lasted, or a longer one that ended within the last second. */
+  /** The duration of the current turn. If a longer turn ended within the last second, that duration is reported instead. */
   busyMs: countSchema,
-  /** The command that a blocked thread is executing. Absent before 0.4.0. One that cannot be read must not cause a failover. */
+  /**
+   * The command that the blocked thread is executing. Absent before 0.4.0.
+   * An invalid value is dropped, because rejecting the whole reply could cause a failover.
+   */
   running: runningCommandSchema.optional().catch(undefined),
   /** Present while the thread is in a write or a sync of the binlog. */
   isWritingLog: z.boolean().optional(),

@@ -22,7 +22,7 @@ const colocationSchema = z.object({
   reason: z.string(),
   table: tableNameSchema,
   slots: countSchema,
-  /** The cause and the remedy. It has no count that changes with each move. */
+  /** The cause and the remedy. It contains no counts that would change with each move. */
   text: z.string(),
 });
 export type Colocation = z.infer<typeof colocationSchema>;
@@ -30,11 +30,11 @@ export type Colocation = z.infer<typeof colocationSchema>;
 export const replicaSpreadSchema = z.object({
   /** The number of machines that active nodes run on. */
   machines: countSchema,
-  /** The number of known zones of these nodes. */
+  /** The number of known zones that active nodes run in. */
   zones: countSchema,
-  /** A machine that runs more than half of the nodes, while there are others. If it fails, the rest cannot fail over. */
+  /** Set if one of several machines runs more than half of the nodes. If that machine fails, no automatic failover is possible. */
   majorityMachine: machineSchema.optional(),
-  /** The same for a zone. Absent from managers before 0.4.0. */
+  /** Like `majorityMachine`, for a zone. Absent from managers before 0.4.0. */
   majorityZone: zoneSchema.optional(),
   /** At most 20 tables, the most serious first. */
   colocations: z.array(colocationSchema),

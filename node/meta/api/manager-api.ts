@@ -64,18 +64,21 @@ import { unevenRangeSchema } from "./ranges-api.ts";
 import { replaceAfterSecondsSchema } from "./replacement-api.ts";
 import { standbySpecSchema, standbyStatusSchema } from "./standby-api.ts";
 
-/** What a replica's position says beside term and index. It leads, or follows the leader's tail. */
+/** A replica state in a ReplicaPosition: the replica is the leader, or has caught up with the leader's log. */
 export const REPLICA_IN_SYNC = 0;
-/** In the middle of a snapshot: no candidate for leadership. */
+/** The replica is receiving a snapshot, so it cannot become the leader. */
 export const REPLICA_COPYING = 1;
 /** Recovering after a start, or behind the leader and catching up from the log. */
 export const REPLICA_CATCHING_UP = 2;
-/** It is not in sync, but was a moment before its leader was last heard: it may take over. From feature level 2 on. */
+/**
+ * The replica is not in sync now, but was until just before it lost contact with its leader. So it may take over.
+ * Needs feature level 2.
+ */
 export const REPLICA_ORPHANED = 3;
 
 /** A replica of a consistent table was elected in the term that it reports, and serves. */
 export const REPLICA_ELECTED = 1;
-/** Also, the voters of the topology on its disk are established: one of them may be changed. */
+/** Like REPLICA_ELECTED, and the leader's last change of voters is complete. The manager may now change one more voter. */
 export const REPLICA_SETTLED = 2;
 
 /** `[replica id, highest term, last index, state]`. An elected leader adds REPLICA_ELECTED or REPLICA_SETTLED. */
@@ -88,7 +91,7 @@ const replicaPositionSchema = z.tuple([
 ]);
 export type ReplicaPosition = z.infer<typeof replicaPositionSchema>;
 
-/** A node holds at most every slot of its tables; the limit bounds the body. */
+/** The most replicas that one node can report. It bounds the size of a request. */
 export const MAX_POSITIONS = 200_000;
 const MAX_HEARTBEAT_TABLES = 4096;
 const LAST_DATE_MS = 8.64e15;
@@ -98,24 +101,27 @@ export const registerRequestSchema = z.object({
   /** New at every process start. */
   startId: startIdSchema,
   ...topologyNodeSchema.omit({ id: true, state: true }).shape,
-  /** The machine that it runs on; absent if it was not given one. */
+  /** The machine that the node runs on. Absent if none was configured. */
   machine: machineSchema.optional(),
   /** Version of the program. */
   programVersion: z.string().max(64),
   maxFeatureLevel: z.int().min(1),
   /** The epoch of the topology that the node has; 0 for none. */
   knownEpoch: countSchema,
-  /** The highest id of a table in that topology. */
+  /** The highest table id in the node's topology. */
   knownTable: countSchema.optional(),
-  /** Every replica that it holds. */
+  /** The positions of all of the node's replicas. */
   replicas: z.array(replicaPositionSchema).max(MAX_POSITIONS),
 });
 export type RegisterRequest = z.infer<typeof registerRequestSchema>;
 
-/** The zone label of the node's machine, which the node shows to clients unless it has a zone of its own. Absent if unknown, and before 0.4.0. */
+/**
+ * The zone label of the node's machine. The node shows it to clients unless it has its own zone.
+ * Absent if unknown, and before 0.4.0.
+ */
 const machineZoneSchema = z.string().max(63).optional();
 
-/** What every reply to a node carries, so that it finds the managers. */
+/** Fields in the replies to a node that keep its list of managers up to date. */
 const managerListSchema = {
   managers: managersSchema,
   leaderUrl: urlSchema,
@@ -123,9 +129,9 @@ const managerListSchema = {
 
 export const registerReplySchema = z.object({
   clusterId: clusterIdSchema,
-  /** `retired`: this id is no member any more; set its data aside and join with a new id. */
+  /** `retired` means that this node id is no longer a member. The node must quarantine its data and join with a new id. */
   state: nodeStateSchema,
-  /** The terms for this start are in the topology of this epoch and later ones. */
+  /** The first epoch whose topology contains the new terms for this start of the node. */
   epoch: countSchema,
   heartbeatMs: z.int().min(10),
   machineZone: machineZoneSchema,
@@ -134,35 +140,35 @@ export const registerReplySchema = z.object({
 export type RegisterReply = z.infer<typeof registerReplySchema>;
 
 const nodeLoadSchema = z.object({
-  /** Commands of its own clients, wherever they run. */
+  /** Commands from the clients connected to this node, including those that it forwards. */
   opsPerSecond: z.number().min(0),
-  /** Commands that it executes, including forwarded ones. Absent before 0.4.0. */
+  /** Commands that the node executes, including those forwarded to it. Absent before 0.4.0. */
   executedPerSecond: z.number().min(0).optional(),
   connectedClients: countSchema,
   memoryBytes: countSchema,
   /** Unlike `memoryBytes`, `usedBytes` leaves out mapped files, which the kernel can drop. Absent before 0.4.0. */
   memory: z.object({ usedBytes: countSchema, limitBytes: countSchema }).optional(),
   diskBytes: countSchema,
-  /** What its disk takes before writes are refused; absent: not known. */
+  /** How much more the node can store before it refuses writes. Absent if unknown. */
   roomBytes: countSchema.optional(),
-  /** What copies may take of that, because they leave room for a compaction. Absent: all of it. */
+  /** The part of `roomBytes` that slot copies may use, which leaves room for a compaction. If absent, they may use all of it. */
   copyRoomBytes: countSchema.optional(),
   disk: diskReportSchema.optional(),
-  /** Absent while it knows the clock of no other machine. */
+  /** Absent until the node has compared its clock with another machine's. */
   clock: clockReportSchema.optional(),
-  /** Absent instead of empty. */
+  /** The slots whose time is ahead of the node's clock. Absent if there are none. */
   slotsAhead: slotsAheadSchema.optional(),
-  /** Absent instead of empty. */
+  /** The slot copies that keep failing. Absent if there are none. */
   failingCopies: failingCopiesSchema.optional(),
   storage: engineReportSchema.optional(),
   /** `[table id, keys, bytes]` of the slots that the node leads. */
   tables: z.array(z.tuple([tableIdSchema, countSchema, countSchema])).max(MAX_HEARTBEAT_TABLES),
   /** One for each table with a quota; absent if there is none. */
   quotas: z.array(quotaReportSchema).max(MAX_HEARTBEAT_TABLES).optional(),
-  /** One for each table with ordered keys of which it has replicas; absent if there is none. */
+  /** One report for each table with ordered keys that has replicas on this node. Absent if there are none. */
   orderedKeys: z.array(orderedKeysReportSchema).max(MAX_HEARTBEAT_TABLES).optional(),
   thread: threadReportSchema.optional(),
-  /** Log entries that it has set aside since its start, and when it last did, ms since 1970. */
+  /** The number of log entries saved as lost writes since the node started, and when that last happened (ms since 1970). */
   lostWrites: z.object({ entries: countSchema, atMs: countSchema.max(LAST_DATE_MS) }).optional(),
 });
 export type NodeLoad = z.infer<typeof nodeLoadSchema>;
@@ -170,11 +176,11 @@ export type NodeLoad = z.infer<typeof nodeLoadSchema>;
 const peerReportSchema = z.object({
   node: nodeIdSchema,
   isReachable: z.boolean(),
-  /** For how long there has been no link to it. */
+  /** How long there has been no link to the peer. */
   silentMs: countSchema,
-  /** Since it last answered a heartbeat; absent if it never did. */
+  /** The time since the peer last answered a heartbeat. Absent if it never did. */
   heardAgoMs: countSchema.optional(),
-  /** It has not answered for the time of detection. */
+  /** Whether the peer has been silent for the failure detection time. */
   isMissed: z.boolean().optional(),
 });
 export type PeerReport = z.infer<typeof peerReportSchema>;
@@ -197,39 +203,48 @@ export const heartbeatRequestSchema = z.object({
   nodeId: nodeIdSchema,
   startId: startIdSchema,
   knownEpoch: countSchema,
-  /** Counts the heartbeats of this start, so that a late one is not taken. Absent from 0.1.0. */
+  /**
+   * Numbers the heartbeats since the node started, so that the manager can ignore one that arrives out of order.
+   * 0.1.0 does not send it.
+   */
   sequence: countSchema.optional(),
-  /** As in the registration. */
+  /** The machine that the node runs on, as in its registration. */
   machine: machineSchema.optional(),
-  /** Whether clients are served (recovered, a topology known). */
+  /** Whether the node serves clients. That needs recovered data and a topology. */
   isReady: z.boolean(),
-  /** `positions` are all, not only those that changed. */
+  /** Whether `positions` lists all replicas, rather than only those that changed. */
   isFull: z.boolean(),
   positions: z.array(replicaPositionSchema).max(MAX_POSITIONS),
   load: nodeLoadSchema,
   peers: z.array(peerReportSchema).max(MAX_NODES),
-  /** The ids of the cluster's secrets that it accepts, the one in use first (node/base/auth/cluster-secret.ts). */
+  /** The ids of the cluster secrets that the node accepts, the one in use first (node/base/auth/cluster-secret.ts). */
   secretIds: secretIdsSchema.optional(),
-  /** Tables that it holds something of under ids that other tables have, by the names that they had. */
+  /** The original names of tables whose data the node holds, but whose ids now belong to other tables (see displaced-tables.ts). */
   displacedTables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
-  /** The epoch of the topology on its disk. */
+  /** The epoch of the topology that is stored on the node's disk. */
   keptEpoch: countSchema.optional(),
-  /** `[node, ms]` for each node that this topology bars or retires: what it granted that node runs out in so many ms. */
+  /**
+   * `[node, ms]` for each node that is retired or has its lease revoked in the topology of `keptEpoch`.
+   * `ms` is the time until the sender's last lease vote for that node expires.
+   */
   promises: z
     .array(z.tuple([nodeIdSchema, countSchema]))
     .max(MAX_NODES)
     .optional(),
   /** Replicas that may have lost acknowledged entries when the machine went down, and have not caught up since. */
   suspectReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
-  /** From feature level 4 on. */
+  /** The stop records that the node holds for its peers. Sent from feature level 4 on. */
   stopRecords: z.array(stopRecordReportSchema).max(MAX_NODES).optional(),
-  /** Followers of tables with `minInSyncReplicas` that have no link to their leader, and lack nothing that they were counted for. */
+  /**
+   * Followers that have lost the link to their leader, but still have every entry for which they counted towards
+   * `minInSyncReplicas`.
+   */
   intactReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
   /** Replicas that cannot lead, because the term that a manager gave them is already in use. */
   usedTerms: z.array(usedTermSchema).max(MAX_POSITIONS).optional(),
-  /** The loads of all slots that it leads and that have data or load. Sent with every full report, and every few seconds. */
+  /** The load of each slot that the node leads, except empty idle slots. Sent with every full report, and every few seconds. */
   slotLoads: z.array(slotLoadSchema).max(MAX_POSITIONS).optional(),
-  /** The copies that it is taking, or has failed to take. */
+  /** The slot copies that the node is receiving, or has failed to receive. */
   copies: z.array(copyReportSchema).max(MAX_POSITIONS).optional(),
 });
 export type HeartbeatRequest = z.infer<typeof heartbeatRequestSchema>;
@@ -237,24 +252,30 @@ export type HeartbeatRequest = z.infer<typeof heartbeatRequestSchema>;
 export const heartbeatReplySchema = z.object({
   epoch: countSchema,
   state: nodeStateSchema,
-  /** This manager does not know this start: register again. */
+  /** The manager does not know this `startId`, so the node must register again. */
   mustRegister: z.boolean(),
   /** Send all positions next time. */
   wantsFull: z.boolean(),
   /** Somebody watches the cluster: poll for questions (insight-relay.ts). */
   isWatched: z.boolean().optional(),
-  /** For so long from the sending of the request the manager helps nobody to replace this node. 0 from feature level 2 on. */
+  /**
+   * The duration of the manager's lease vote for this node, counted from when the request was sent.
+   * Always 0 from feature level 2 on.
+   */
   grantMs: countSchema,
   machineZone: machineZoneSchema,
   ...managerListSchema,
 });
 export type HeartbeatReply = z.infer<typeof heartbeatReplySchema>;
 
-/** A topology that a node was sent once and that the metadata do not know: an older copy of them was put back. */
+/**
+ * A node sends its topology to the manager if the metadata do not know it.
+ * That happens after the metadata are restored from an older copy.
+ */
 export const reportTopologyRequestSchema = z.object({ topology: topologyDocumentSchema });
 export type ReportTopologyRequest = z.infer<typeof reportTopologyRequestSchema>;
 
-/** What is in it and is newer is part of the topology of this epoch and later ones. */
+/** `epoch` is the first epoch whose topology includes the newer parts of the reported topology. */
 export const reportTopologyReplySchema = z.object({ epoch: countSchema });
 
 /** The longest wait of a long poll. */
@@ -267,11 +288,11 @@ export const topologyReplySchema = z.union([
 ]);
 export type TopologyReply = z.infer<typeof topologyReplySchema>;
 
-/** Who wants something: the UID of an object, or any stable text. */
+/** Identifies who declares a desired state. `owner` is the UID of a Kubernetes object, or any stable text. */
 const intentSchema = {
   owner: z.string().min(1).max(128),
   generation: countSchema,
-  /** Another owner takes over: the cluster id, to show that this cluster is meant. */
+  /** Set to the cluster id to take over from another owner. The id confirms that the caller means this cluster. */
   adopt: clusterIdSchema.optional(),
 };
 
@@ -279,22 +300,22 @@ export const clusterSpecSchema = z.object({
   /** How many nodes are expected: new tables wait for them. */
   nodes: z.int().min(1).max(256),
   adminPasswordHashes: passwordHashesSchema,
-  /** Options that nodes take over while they run; absent: none. */
+  /** Options that nodes apply without a restart. Absent if there are none. */
   nodeConfig: nodeConfigSchema.optional(),
-  /** The feature level does not rise above it; absent: it rises once every process knows a higher one. */
+  /** An upper limit for the feature level. Without it, the level rises as soon as every process supports a higher one. */
   featureLevel: z.int().min(1).optional(),
   /** Absent: Automatic, after two seconds. */
   failover: z
     .object({
       mode: z.enum(["Automatic", "Manual"]),
       detectionSeconds: z.int().min(1).max(300),
-      /** Absent: never. It needs feature level 4. */
+      /** How long a node may stay down before it is replaced. If absent, it never is. Needs feature level 4. */
       replaceAfterSeconds: replaceAfterSecondsSchema.optional(),
     })
     .optional(),
   /** Absent: DEFAULT_PLACEMENT. */
   placement: clusterPlacementSchema.optional(),
-  /** Absent: none is known. Placement uses them from feature level 3 on. */
+  /** The zone of each machine, if known. Placement uses the zones from feature level 3 on. */
   machineZones: machineZonesSchema.optional(),
   /** Absent: all clients are given the same addresses. It takes effect at feature level 3. */
   external: externalAccessSchema.optional(),
@@ -318,23 +339,26 @@ export type ClusterReply = z.infer<typeof clusterReplySchema>;
 export const tableSpecSchema = z.object({
   /** A power of two, or one more than there are `splitKeys`. */
   slots: anySlotCountSchema,
-  /** null: min(2, nodes of the cluster), and at least one more than `minInSyncReplicas`; 3 for a consistent table. */
+  /**
+   * null selects the default, which is 3 for a consistent table. Otherwise it is min(2, node count), but at least
+   * `minInSyncReplicas` + 1.
+   */
   replicas: replicaCountSchema.nullable(),
   consistency: consistencySchema,
   clientRouting: clientRoutingSchema,
   passwordHashes: passwordHashesSchema,
-  /** Absent: 0. More needs feature level 2. */
+  /** The default is 0. A higher value needs feature level 2. */
   minInSyncReplicas: minInSyncSchema.optional(),
-  /** Absent: Spread, and anywhere. Anything else needs feature level 2. */
+  /** `leaders` defaults to Spread, and `placement` to all nodes. Other values need feature level 2. */
   leaders: z.enum(["Spread", "Together"]).optional(),
   placement: tablePlacementSchema.optional(),
   /** The table is created closed to clients, until a restore ends. It needs feature level 3. */
   restore: z.literal(true).optional(),
-  /** Absent: 7.0. Like `users`, `quota` and the routing Standalone, it needs feature level 3. */
+  /** The default is 7.0. Setting it needs feature level 3, as do `users`, `quota` and `clientRouting: Standalone`. */
   redisVersion: z.literal("7.4").optional(),
-  /** The declared users. Those of ACL SETUSER stay when this changes. */
+  /** The declared users. Changing them does not affect users that ACL SETUSER created. */
   users: specUsersSchema.optional(),
-  /** Its `maxConnections` needs feature level 4. */
+  /** `quota.maxConnections` needs feature level 4. */
   quota: tableQuotaSchema.optional(),
   /** Absent: Normal. It needs feature level 4. */
   priority: storedPrioritySchema.optional(),
@@ -351,12 +375,14 @@ export const tableSpecSchema = z.object({
 });
 export type TableSpec = z.infer<typeof tableSpecSchema>;
 
-/** A spec as it may be put. The managers store it as a TableSpec. */
+/** A table's spec as a PUT request may send it. The managers store it as a TableSpec. */
 const requestedSpecSchema = tableSpecSchema
   .extend({
     /**
-     * Ignored with `splitKeys`. Send 0 then: managers that would drop `splitKeys` refuse that.
-     * With `replicaOf`, this, `splitKeys`, `distribution` and `leaders` are ignored. Send 0 and no `splitKeys` then, for the same reason.
+     * With `splitKeys`, this is ignored. Send 0, so that an older manager refuses the request instead of silently dropping
+     * `splitKeys`.
+     * With `replicaOf`, the fields `slots`, `splitKeys`, `distribution` and `leaders` are all ignored.
+     * For the same reason, send 0 and no `splitKeys`.
      */
     slots: z.int(),
     orderedKeys: z.boolean().optional(),
@@ -371,9 +397,12 @@ const requestedSpecSchema = tableSpecSchema
 export const putTableRequestSchema = z.object({
   ...intentSchema,
   spec: requestedSpecSchema,
-  /** Not applied and not stored. The manager shows it for a minute, or until the table's next PUT. */
+  /**
+   * A quota that awaits a user's confirmation. The manager neither applies nor stores it, but shows it for a minute or until the
+   * table's next PUT.
+   */
   heldQuota: heldQuotaSchema.optional(),
-  /** With `spec.restore`. It is stored from feature level 4 on, and cannot change once the restore has finished. */
+  /** What `spec.restore` restores from. It is stored from feature level 4 on, and cannot change once the restore has finished. */
   restoreSource: restoreSourceSchema.optional(),
 });
 export type PutTableRequest = z.infer<typeof putTableRequestSchema>;
@@ -385,8 +414,8 @@ export const deleteTableRequestSchema = z.object(intentSchema);
 export type DeleteTableRequest = z.infer<typeof deleteTableRequestSchema>;
 
 /**
- * True while the leader was elected a moment ago and waits to hear what this is derived from: then aliveness, leaders and
- * replicas in sync are not known yet, whatever the other fields say. Absent: they are; so too from 0.1.0 and older.
+ * `isSettling` is true while a newly elected manager is still waiting for the nodes' reports. The reply's data on liveness,
+ * leaders and in-sync replicas are unreliable then. Absent means false. Managers up to 0.1.0 never set it.
  */
 const settlingSchema = { isSettling: z.boolean().optional() };
 
@@ -397,7 +426,7 @@ const slotCountsSchema = z.object({
   underReplicated: countSchema,
   /** Slots whose data were only on nodes that are gone: no replica is left, or only empty ones. */
   lost: countSchema,
-  /** Slots that are led and have fewer followers in sync than `minInSyncReplicas`; absent: none. */
+  /** Slots that have a leader, but fewer in-sync followers than `minInSyncReplicas`. Absent if there are none. */
   refusingWrites: countSchema.optional(),
   /** Slots of a consistent table of which no majority of voters is alive; absent: none. */
   withoutMajority: countSchema.optional(),
@@ -412,20 +441,23 @@ export const tableReplySchema = z.object({
   owner: z.string(),
   generation: countSchema,
   spec: tableSpecSchema,
-  /** Members that have not taken over its passwords and declared users as they are now, by name. */
+  /** The names of the members that have not yet applied the table's current passwords and declared users. */
   behind: z.array(nodeNameSchema).max(MAX_NODES).optional(),
-  /** The number of replicas that is aimed at now. */
+  /** The current target number of replicas per slot. */
   replicas: countSchema,
   slots: slotCountsSchema,
   keys: countSchema,
   bytes: countSchema,
-  /** Every slot has a leader that was heard of lately, and every follower is in sync. */
+  /** Every slot has a leader that has reported recently, and every follower is in sync. */
   isReady: z.boolean(),
-  /** Given where `leaders` is Together: whether all slots have the same nodes and one leader by now. */
+  /** Whether all slots already share the same nodes and leader. Present only if `spec.leaders` is Together. */
   isTogether: z.boolean().optional(),
-  /** The mode that holds now, given while it is not yet the one of `spec`. */
+  /** The consistency that is in effect. Present only while it differs from `spec.consistency`. */
   presentConsistency: consistencySchema.optional(),
-  /** Given once a table with a `placement` is placed: its replicas on nodes that this does not allow. */
+  /**
+   * The number of replicas on nodes that `spec.placement` does not allow.
+   * Present once a table with a `placement` has been placed.
+   */
   misplaced: countSchema.optional(),
   /** Absent if no restore has begun. `isReady` is about the slots, and can be true during a restore. */
   restore: restoreStatusSchema.optional(),
@@ -433,15 +465,15 @@ export const tableReplySchema = z.object({
   restoreSource: restoreSourceSchema.optional(),
   /** Given if `spec` has a quota. `bytes` is what counts against `maxBytes`. It has no effect on `isReady`. */
   quota: quotaStatusSchema.optional(),
-  /** Absent if it is not known, as with nodes before 0.4.0. */
+  /** The table's highest share of a node's command thread. Absent if unknown, as with nodes before 0.4.0. */
   thread: threadShareSchema.optional(),
-  /** As in the last PUT. It has no effect on `isReady`. */
+  /** The unconfirmed quota from the last PUT. It has no effect on `isReady`. */
   heldQuota: heldQuotaSchema.optional(),
   /** Given if `spec` has `orderedKeys`: how far the index is built. It has no effect on `isReady`. */
   orderedKeys: orderedKeysStatusSchema.optional(),
   /** Given if `spec` has `readOnly`, and while its removal reaches the nodes. It has no effect on `isReady`. */
   readOnly: readOnlyStatusSchema.optional(),
-  /** Given for a standby, and for good after its promotion. It has no effect on `isReady`. A `Waiting` one has no slots. */
+  /** Present for a standby, and kept after its promotion. It has no effect on `isReady`. A `Waiting` standby has no slots. */
   standby: standbyStatusSchema.optional(),
   /** The ranges that are far larger or hotter than the others; absent: none. It has no effect on `isReady`. */
   unevenRanges: z.array(unevenRangeSchema).optional(),
@@ -465,17 +497,17 @@ const tableHoldingSchema = z.object({
 });
 export type TableHolding = z.infer<typeof tableHoldingSchema>;
 
-/** Around a restart of a node: how long what it led was not served, and when that ended, ms since 1970. */
+/** How long the slots that a node led were unavailable during its restart. `endedMs` is in ms since 1970. */
 const leadPauseSchema = z.object({ slots: countSchema, durationMs: countSchema, endedMs: countSchema });
 export type LeadPause = z.infer<typeof leadPauseSchema>;
 
 export const nodeReplySchema = z.object({
   ...topologyNodeSchema.shape,
-  /** The machine that it last reported, and the zone of that machine; each absent if unknown. */
+  /** The machine that the node last reported, and that machine's zone. Each is absent if unknown. */
   machine: machineSchema.optional(),
   machineZone: z.string().optional(),
   programVersion: z.string(),
-  /** Heard of within the last few heartbeats. */
+  /** Whether the manager has heard from the node within the last few heartbeat intervals. */
   isAlive: z.boolean(),
   isReady: z.boolean(),
   /**
@@ -488,29 +520,35 @@ export const nodeReplySchema = z.object({
   leads: countSchema,
   replicas: countSchema,
   load: nodeLoadSchema.nullable(),
-  /** Absent if its disk is not filling, or if this manager has not watched it for long enough. */
+  /** Absent if the node's disk is not filling, or if this manager has not watched it for long enough. */
   diskForecast: diskForecastSchema.optional(),
-  /** Its storage engine. Absent until this manager has heard the node, and while an empty database has none. */
+  /**
+   * The node's storage engine. Absent until the node has reported to this manager, and while its empty database has no engine
+   * yet.
+   */
   engine: z.string().max(32).optional(),
-  /** The ids of the cluster's secrets that it accepts, the one in use first. Absent if it did not report them. */
+  /** The ids of the cluster secrets that the node accepts, the one in use first. Absent if it did not report them. */
   secretIds: secretIdsSchema.optional(),
-  /** What it says of its peers. */
+  /** The peers that the node reports as unreachable. */
   unreachablePeers: z.array(nodeIdSchema),
-  /** Present while its heartbeat is overdue and its liveness probe answers that its main thread is blocked. */
+  /** Present while the node's heartbeat is overdue and its liveness probe reports a blocked main thread. */
   busy: nodeBusySchema.optional(),
-  /** It hands over what it leads, and is handed nothing until its next start. */
+  /** The node's leaders are evicted: it hands over its slots, and is handed none until it restarts. */
   isRelieved: z.boolean().optional(),
-  /** It gets no lease, because followers are about to take over from it. */
+  /** The node's lease is revoked, because followers are about to take over its slots. */
   isBarred: z.boolean().optional(),
-  /** Who had it drained; null where nobody did. Absent from managers of 0.1.0 and older. */
+  /** The owner that requested the node's drain, or null. Managers up to 0.1.0 do not send it. */
   drainedBy: z.string().nullable().default(null),
-  /** The manager is replacing it, and other nodes have all its data, so its disk may be given up. */
+  /** The node's disk may be discarded: the manager is replacing the node, and other nodes have all its data. */
   isDiskDispensable: z.literal(true).optional(),
-  /** The pause of its last restart that this manager saw; null where it led nothing, or none was seen. */
+  /** The unavailability caused by the node's last restart. It is null if the node led no slots, or if this manager saw no restart. */
   lastPause: leadPauseSchema.nullable().default(null),
-  /** When a replica of it last had all that its leader has, for the first time since the node started; ms since 1970. */
+  /**
+   * When one of the node's replicas last got in sync, in ms since 1970.
+   * Only each replica's first catch-up after the node's start counts.
+   */
   lastSyncMs: countSchema.optional(),
-  /** What it holds, by table, the largest first, at most 100: where one node alone was asked for. */
+  /** The node's replicas by table, for its 100 largest tables, largest first. Present only in a reply about a single node. */
   tables: z.array(tableHoldingSchema).optional(),
   ...settlingSchema,
 });
@@ -527,7 +565,7 @@ export const statusReplySchema = z.object({
   clusterId: clusterIdSchema,
   epoch: countSchema,
   featureLevel: countSchema,
-  /** The highest level that the leading manager knows; absent from 0.1.0, which knows 1. */
+  /** The highest feature level that the leading manager supports. 0.1.0 does not send it, and supports level 1. */
   maxFeatureLevel: countSchema.optional(),
   leader: z.object({ id: startIdSchema, url: urlSchema }),
   /** The ids of the cluster's secrets that the leader accepts, the one in use first. */
@@ -536,7 +574,10 @@ export const statusReplySchema = z.object({
   nodes: z.object({ desired: countSchema, registered: countSchema, alive: countSchema, ready: countSchema }),
   tables: z.object({ total: countSchema, ready: countSchema }),
   slots: slotCountsSchema,
-  /** Members that have not taken over the options, or the passwords of administrator and tables, as they are now. */
+  /**
+   * The members that have not yet applied the current options (`config`), or the current admin and table passwords
+   * (`credentials`).
+   */
   behind: z
     .object({ config: z.array(nodeNameSchema).max(MAX_NODES), credentials: z.array(nodeNameSchema).max(MAX_NODES) })
     .optional(),
@@ -544,17 +585,17 @@ export const statusReplySchema = z.object({
   failoverObstacles: z.array(z.string()).optional(),
   /** Absent at feature level 1, where nothing moves, and while the manager is settling. */
   moves: moveSummarySchema.optional(),
-  /** Absent without `moves`, while replicas move, and from managers before 0.4.0. */
+  /** The nodes under load. Absent if `moves` is absent, while replicas are moving, and from managers before 0.4.0. */
   pressure: z.array(nodePressureSchema).optional(),
   /** Absent while no node reports a machine. */
   spread: replicaSpreadSchema.optional(),
   /** Absent unless the desired state has `backup`. It has no effect on `isReady`. */
   backup: backupStatusSchema.optional(),
-  /** The latest of the last hour. */
+  /** The most recent incidents of the last hour. */
   incidents: z.array(incidentSchema).optional(),
-  /** Why the metadata store takes no writes; absent while it does. */
+  /** Why the metadata store refuses writes. Absent while it is writable. */
   storeFault: z.string().optional(),
-  /** Why writes fail although their slots have a leader; absent while none do. These are among the notes, too. */
+  /** The reasons why writes fail in slots that have a leader. Absent if there are none. They also appear in `notes`. */
   writeFaults: z.array(writeFaultSchema).optional(),
   /** All expected nodes are ready and have applied the desired state, every table is ready, and there is no write fault. */
   isReady: z.boolean(),

@@ -12,7 +12,10 @@ import {
 } from "../schemas.ts";
 import { changedReplySchema } from "./leadership-api.ts";
 
-/** `Manual`: replicas move for evenness only when a person asks. What the declared state demands moves all the same. */
+/**
+ * With `rebalance: Manual`, replicas are rebalanced only on request.
+ * Moves that the desired state requires still happen automatically.
+ */
 export const clusterPlacementSchema = z.object({
   rebalance: z.enum(["Automatic", "Manual"]),
   ...copyLimitsSchema.shape,
@@ -34,35 +37,35 @@ export const tablePlacementSchema = z.object({
 /** `[replica id, bytes, commands a second since the last report]` of a replica that leads. */
 export const slotLoadSchema = z.tuple([replicaIdSchema, countSchema, countSchema]);
 
-/** How far a replica that takes a copy is. */
+/** The progress of a replica that is receiving a copy of its slot. */
 export const copyReportSchema = z.object({
   replica: replicaIdSchema,
   copiedBytes: countSchema,
-  /** The last attempts have failed so often for one reason. A broken link is no failure. */
+  /** How many of the latest attempts failed for the same reason. A broken link does not count as a failure. */
   failure: z.object({ count: countSchema, reason: z.string().max(500) }).optional(),
 });
 export type CopyReport = z.infer<typeof copyReportSchema>;
 
-/** Something that the declared state asks for and that cannot be done. `text` has the numbers and the way out. */
+/** A reason why the desired placement cannot be reached. `text` gives the figures and the remedy. */
 const blockerSchema = z.object({
   /** `TooFewNodes`, `TooFewZones`, `NoRoom`, `NodeAway`, `MoveFailed`, `Cancelled` or `Restored`. Later versions may add others. */
   reason: z.string(),
   text: z.string(),
   table: tableNameSchema.optional(),
-  /** The nodes that keep replicas because of it. */
+  /** The nodes whose replicas cannot move because of this blocker. */
   nodes: z.array(nodeNameSchema),
 });
 export type Blocker = z.infer<typeof blockerSchema>;
 
 export const moveSummarySchema = z.object({
-  /** Replicas that are moving or being added, and replicas that will move without a person's word. */
+  /** `running` counts replicas that are being moved or added. `pending` counts those that will move automatically later. */
   running: countSchema,
   pending: countSchema,
-  /** What these still have to copy. */
+  /** The bytes that the running and pending moves still have to copy. */
   bytes: countSchema,
-  /** The progress of all moves since the cluster was last at rest, in steps of 5; 100 at rest. */
+  /** The progress of all moves since the last time that nothing moved, in steps of 5. It is 100 while nothing moves. */
   percent: countSchema,
-  /** When a copy last got further, ms since 1970; absent if this manager has seen none. */
+  /** When a copy last made progress, in ms since 1970. Absent if this manager has seen no progress. */
   progressedMs: countSchema.optional(),
   /** Nothing moves, and `pika rebalance` would move nothing. */
   isBalanced: z.boolean(),
@@ -96,7 +99,7 @@ export const movesReplySchema = z.object({
 });
 export type MovesReply = z.infer<typeof movesReplySchema>;
 
-/** `finishing`: moves that were past their hand-over, and go on. */
+/** `finishing` counts the moves that continue, because their hand-over had already happened. */
 export const cancelReplySchema = z.object({
   ...changedReplySchema.shape,
   cancelled: countSchema,

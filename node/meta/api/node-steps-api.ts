@@ -4,23 +4,23 @@ import { z } from "zod";
 import { clusterIdSchema, countSchema } from "../schemas.ts";
 import { nodeReplySchema } from "./manager-api.ts";
 
-/** An imperative step: done only while the cluster is at the epoch that the caller decided on. */
+/** The precondition of a one-off action: the manager performs it only if the cluster is still at `expectedEpoch`. */
 const stepSchema = { expectedEpoch: countSchema };
 
 export const drainRequestSchema = z.object({
   ...stepSchema,
   /** false: the node takes replicas again. */
   isDraining: z.boolean().default(true),
-  /** Kept with the node, so that whoever asked knows its own draining from others'. */
+  /** Who requests the drain. It is stored with the node, so that a caller can recognize its own drains. */
   owner: z.string().min(1).max(128),
 });
 export type DrainRequest = z.infer<typeof drainRequestSchema>;
 
 export const retireRequestSchema = z.object({
   ...stepSchema,
-  /** A node that is gone for good is not drained before; what it holds must be in sync elsewhere. */
+  /** Retires a permanently lost node without draining it first. Its slots must have in-sync replicas on other nodes. */
   isForced: z.boolean().default(false),
-  /** Why its data are of no use, where the node itself asks to be replaced: the status shows it for an hour. */
+  /** Describes the damage if a node asks for its own replacement. The status shows it for an hour. */
   damage: z.string().max(1000).optional(),
 });
 export type RetireRequest = z.infer<typeof retireRequestSchema>;

@@ -1,9 +1,9 @@
-/** What the manager's status says about nodes under load: whose thread stays busy, and whom more nodes would not relieve. */
+/** The part of the manager's status about nodes under load: which nodes stay busy, and where adding nodes would not help. */
 
 import { z } from "zod";
 import { countSchema, nodeNameSchema, tableNameSchema } from "../schemas.ts";
 
-/** A thread counts as busy once it has worked more than this share of every minute, for this long. */
+/** A command thread counts as busy once its utilization has exceeded BUSY_PERCENT in each of the last BUSY_MINUTES minutes. */
 export const BUSY_PERCENT = 70;
 export const BUSY_MINUTES = 15;
 
@@ -21,18 +21,18 @@ const reliefBlockerSchema = z.object({
   /** A ReliefBlockerKind. Later versions may add others. */
   kind: z.string().max(32),
   table: tableNameSchema,
-  /** With `OneSlot`. */
+  /** Present if `kind` is `OneSlot`. */
   slot: countSchema.optional(),
 });
 export type ReliefBlocker = z.infer<typeof reliefBlockerSchema>;
 
 export const nodePressureSchema = z.object({
   node: nodeNameSchema,
-  /** Present if its thread counts as busy: the share of the last minute. */
+  /** The command thread's utilization in the last minute. Present only if the thread counts as busy. */
   busyPercent: countSchema.optional(),
-  /** Only with `busyPercent`. */
+  /** Why adding nodes would not reduce the thread's load. Present only with `busyPercent`. */
   threadBlocker: reliefBlockerSchema.optional(),
-  /** However full its disk is. */
+  /** Why adding nodes would not reduce the node's disk usage. It is reported regardless of how full the disk is. */
   diskBlocker: reliefBlockerSchema.optional(),
 });
 export type NodePressure = z.infer<typeof nodePressureSchema>;

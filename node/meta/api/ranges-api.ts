@@ -10,10 +10,10 @@ import { missingSchema } from "./insight-api.ts";
 
 export const MIN_RANGES = 2;
 export const MAX_RANGES = MAX_SPLIT_KEYS + 1;
-/** The ranges of a proposal for a table that has no ranges yet. */
+/** The number of ranges that is proposed for a table that has none yet. */
 export const DEFAULT_RANGES = 16;
 
-/** What a proposal evens out. */
+/** The quantities that proposed split keys can balance between ranges. */
 export const MEASURES = ["bytes", "keys"] as const;
 export type Measure = (typeof MEASURES)[number];
 
@@ -65,14 +65,17 @@ export const proposalReplySchema = z.object({
   table: tableNameSchema,
   count: countSchema,
   by: z.enum(MEASURES),
-  /** As `spec.splitKeys` takes them: not escaped. There are fewer than `count - 1` where the data allow no more. */
+  /**
+   * The proposed keys, unescaped, as `spec.splitKeys` takes them. There are fewer than `count - 1` if the data cannot be split
+   * further.
+   */
   splitKeys: z.array(z.string()),
-  /** For each range that they make, its estimated share of the table, from 0 to 1. Empty without split keys. */
+  /** Each proposed range's estimated share of the table, from 0 to 1. Empty if there are no split keys. */
   shares: z.array(z.object({ keys: shareSchema, bytes: shareSchema })),
-  /** The keys that were drawn, and the keys of the slots whose leaders answered. */
+  /** `sampledKeys` is the size of the sample. `totalKeys` counts all keys in the slots whose leaders answered. */
   sampledKeys: countSchema,
   totalKeys: countSchema,
-  /** For people: what limits this proposal. They name no key. */
+  /** Human-readable caveats about this proposal. They contain no keys. */
   notes: z.array(z.string()),
   missing: missingSchema,
 });

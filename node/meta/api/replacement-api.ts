@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 
-/** The feature level from which managers store the field. */
+/** The feature level from which managers store `failover.replaceAfterSeconds`. */
 export const REPLACEMENT_LEVEL = 4;
 export const REPLACEMENT_FIELD = "failover.replaceAfterSeconds";
 /** `drainedBy` of a node that the manager drains because it stays down. */

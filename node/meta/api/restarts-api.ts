@@ -16,10 +16,10 @@ export const restartBatchReplySchema = z.object({
   ...changedReplySchema.shape,
   /** Names of the candidates that may restart together with the named node. */
   nodes: z.array(z.string()),
-  /** The members that keep serving meanwhile, and all members. */
+  /** `staying` counts the members that keep serving during the restart. `members` counts all members. */
   staying: countSchema,
   members: countSchema,
-  /** Why the other candidates must wait, for people. Absent if none does. */
+  /** A human-readable reason why the other candidates must wait. Absent if none has to. */
   limit: z.string().optional(),
 });
 export type RestartBatchReply = z.infer<typeof restartBatchReplySchema>;

@@ -16,21 +16,21 @@ export const promotionMomentSchema = z.object({ backup: backupNameSchema.optiona
 export type PromotionMoment = z.infer<typeof promotionMomentSchema>;
 
 const promotionSchema = promotionMomentSchema.extend({
-  /** Absent: keep. It is stored from feature level 5 on. */
+  /** What the promotion does with expiries. By default it keeps them. Stored from feature level 5 on. */
   expiries: z.enum(["shift", "drop"]).optional(),
-  /** Opens the table although it cannot advance, a follower lags, or its slots cannot be brought to one moment. */
+  /** Promotes the table even if it cannot advance, a follower lags, or its slots cannot be brought to the same moment. */
   acceptsLoss: z.literal(true).optional(),
 });
 export type Promotion = z.infer<typeof promotionSchema>;
 
-/** `replicaOf` of a table's spec. How to reach the store is the replicator's own matter. */
+/** The `replicaOf` field of a table's spec. Access to the archive's store is configured on the replicator instead. */
 export const standbySpecSchema = z.object({
-  /** For people. */
+  /** The archive's URL, for display only. */
   url: z.string().max(2048),
   table: tableNameSchema,
   delaySeconds: countSchema.max(MAX_DELAY_SECONDS),
   promote: promotionSchema.optional(),
-  /** What the manifest states. `slots` and `splitKeys` must be the source's, and `leaders` overrides the source's. */
+  /** The layout that the standby's manifest states. `slots` and `splitKeys` must match the source. `leaders` overrides the source. */
   shape: z
     .object({
       slots: anySlotCountSchema.optional(),
@@ -41,17 +41,17 @@ export const standbySpecSchema = z.object({
 });
 export type StandbySpec = z.infer<typeof standbySpecSchema>;
 
-/** The source table, from its description in the archive. The first one that is reported holds for good. */
+/** The source table, as described in the archive. The manager permanently keeps the first description that is reported. */
 const standbySourceSchema = z.object({
   clusterId: clusterIdSchema,
   /** The table's folder in the archive. */
   folder: z.string().max(128),
   slots: countSchema.min(1).max(16_384),
   hashSeed: z.string().regex(/^[0-9a-f]{16}$/),
-  /** Of a Range table: each slot's first key in base64, by slot number. */
+  /** Each slot's first key in base64, by slot number. Present only for a Range table. */
   firstKeys: z.array(z.string()).max(16_384).optional(),
   leaders: z.literal("Together").optional(),
-  /** Of a Hash table. It is stored from feature level 5 on. */
+  /** Set if the source is a Hash table with ordered keys. Stored from feature level 5 on. */
   orderedKeys: z.literal(true).optional(),
 });
 export type StandbySource = z.infer<typeof standbySourceSchema>;
@@ -60,25 +60,28 @@ export type StandbySource = z.infer<typeof standbySourceSchema>;
 const standbyProblemSchema = z.object({ reason: z.string().max(64), message: z.string().max(MAX_PROBLEM_LENGTH) });
 export type StandbyProblem = z.infer<typeof standbyProblemSchema>;
 
-/** Whether a standby can be promoted to a moment. Without a problem, an answer says that it can. */
+/** Whether a standby can be promoted to a given moment. It can if `isAnswered` is true and there is no `problem`. */
 export const momentCheckSchema = z.object({ isAnswered: z.boolean(), problem: standbyProblemSchema.optional() });
 export type MomentCheck = z.infer<typeof momentCheckSchema>;
 
 const expiredSchema = z.object({ keyCount: countSchema, fieldCount: countSchema });
 
 const promotedSchema = z.object({
-  /** The source's moment at which the table was opened. */
+  /** The point in the source's history that the table had reached when it was promoted. */
   reachedMs: countSchema,
   /** What the promotion could not apply, such as the rest of an archive that did not answer. */
   shortfall: standbyProblemSchema.optional(),
-  /** What is gone because its expiry has passed since that moment, if that was counted and is not nothing. From feature level 5 on. */
+  /**
+   * The keys and hash fields that were lost because they expired after `reachedMs`.
+   * Absent if there were none, or if they were not counted. Needs feature level 5.
+   */
   expired: expiredSchema.optional(),
 });
 
 export const standbyReportSchema = z.object({
-  /** Drawn by each replicator process at its start. */
+  /** A random id that each replicator process generates at startup. */
   run: z.string().regex(/^[0-9a-f]{16}$/),
-  /** The replicator's claim on the slots, or 0. A report with a lower one than a recent report's is ignored. */
+  /** The replicator's claim on the slots, or 0. The manager ignores the report if it has recently seen a higher claim. */
   claim: countSchema,
   /** The table whose slots the replicator has asked. A report about an earlier table of the same name is ignored. */
   tableId: countSchema.optional(),
@@ -87,7 +90,7 @@ export const standbyReportSchema = z.object({
   isFilled: z.boolean().optional(),
   /** The source's moment at which the table can be promoted without the archive. Absent while there is none. */
   reachedMs: countSchema.optional(),
-  /** While slots are copied, at first or again. */
+  /** The progress of copying slots, during the first fill or a repair. */
   copy: z
     .object({
       cause: z.enum(["Fill", "Gap", "LostWrites"]),
@@ -101,7 +104,7 @@ export const standbyReportSchema = z.object({
   promoted: promotedSchema.optional(),
   /** With `promoted`: `tagOfPromotion` of the request for which the slots were sealed. Seals of 0.4.0 have none. */
   promotionTag: countSchema.optional(),
-  /** The answer to the reply's `check`. */
+  /** The result of the `check` that the manager's previous reply requested. */
   checked: z.object({ moment: promotionMomentSchema, problem: standbyProblemSchema.optional() }).optional(),
   /** The source's newest description says `readOnly`. */
   isSourceReadOnly: z.literal(true).optional(),
@@ -110,14 +113,17 @@ export type StandbyReport = z.infer<typeof standbyReportSchema>;
 
 export const standbyReplySchema = z.object({
   epoch: countSchema,
-  /** Absent until the table has its shape. */
+  /** Absent until the manager knows the source's slot layout. */
   tableId: countSchema.optional(),
   spec: standbySpecSchema,
-  /** The recorded source, without `firstKeys`. It has only the slots and the hash seed after the metadata were rebuilt from the nodes. */
+  /**
+   * The source table as the manager has stored it, without `firstKeys`.
+   * If the metadata were rebuilt from the nodes, it has only `slots` and `hashSeed`.
+   */
   source: standbySourceSchema.partial().optional(),
-  /** The highest claim that was reported in the last few seconds, or 0. A replicator with a lower one stands back. */
+  /** The highest claim that was reported in the last few seconds, or 0. A replicator with a lower claim backs off. */
   activeClaim: countSchema.optional(),
-  /** Somebody asks whether the table can be promoted to this moment. */
+  /** Asks the replicator to check whether the table can be promoted to this moment. */
   check: promotionMomentSchema.optional(),
   /** The replicator has nothing more to do. */
   isPromoted: z.boolean(),
@@ -129,7 +135,7 @@ export const standbyStatusSchema = z.object({
   /** `Waiting`: the source is not known yet. */
   state: z.enum(["Waiting", "Filling", "Following", "Repairing", "Promoting", "Promoted"]),
   reachedMs: countSchema.optional(),
-  /** From `reachedMs` to now, so it includes the delay. Absent once the table is promoted. */
+  /** The time from `reachedMs` until now, which includes `delaySeconds`. Absent once the table is promoted. */
   lagSeconds: countSchema.optional(),
   promotedMs: countSchema.optional(),
   /** When the replicator last reported to this manager. */
@@ -150,7 +156,7 @@ export type StandbyStatus = z.infer<typeof standbyStatusSchema>;
 export const storedStandbySchema = z.object({
   /** The source is not known yet, so the table's shape is a placeholder and no topology has the table. */
   isWaiting: z.literal(true).optional(),
-  /** The rest of the source's description is the table's own shape. */
+  /** Only these fields of the source are stored here. The others, such as the slot count, equal the standby's own. */
   source: standbySourceSchema.pick({ clusterId: true, folder: true, leaders: true, orderedKeys: true }).optional(),
   promoted: promotedSchema.extend({ atMs: countSchema }).optional(),
 });

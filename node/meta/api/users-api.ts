@@ -17,7 +17,7 @@ const userChangeSchema = z.discriminatedUnion("action", [
 export type UserChange = z.infer<typeof userChangeSchema>;
 
 export const changeUsersRequestSchema = z.object({
-  /** Random, and the same in each attempt. Rules add up, so a change must not be applied twice. */
+  /** A random idempotency key, the same in each retry. ACL rules accumulate, so a change must not be applied twice. */
   id: startIdSchema,
   table: tableIdSchema,
   /** The epoch of the node's topology. */

@@ -23,7 +23,7 @@ export const verifyStepSchema = z.object({
   slot: countSchema,
   replica: replicaIdSchema,
   action: z.enum(["open", "pause", "hash", "wait", "close"]),
-  /** For `hash` on a paused follower. Without it, the replica hashes its current position. */
+  /** The log position at which a paused follower computes its hash. By default, the replica uses its current position. */
   at: positionSchema.optional(),
 });
 export type VerifyStep = z.infer<typeof verifyStepSchema>;

@@ -3,10 +3,16 @@
 import { z } from "zod";
 import { countSchema, MAX_TABLES, tableNameSchema } from "../schemas.ts";
 
-/** A clock is wrong if it is further than this from the median. A slot's time may be this far ahead of the clock. */
+/**
+ * A clock counts as wrong if it differs from the median of all machines by more than this.
+ * It also limits how far a slot's time may be ahead of the clock.
+ */
 export const MAX_CLOCK_OFFSET_MS = 5000;
 
-/** A backup fails while its newest time is further ahead than this. One clock judges that, so the limit is wider. */
+/**
+ * A backup is failing while its newest time lies more than this in the future.
+ * The limit is wider than MAX_CLOCK_OFFSET_MS, because it is checked against a single clock.
+ */
 export const MAX_ARCHIVE_LEAD_MS = 60_000;
 
 /** With fewer machines, the median does not show which clock is the wrong one. */
@@ -15,7 +21,7 @@ const DECIDING_MACHINES = 3;
 export const clockReportSchema = z.object({
   /** The node's wall clock minus the median of the machines' clocks. */
   offsetMs: z.int(),
-  /** The machines in the median, including its own. */
+  /** The number of machines in the median, including the node's own. */
   machines: countSchema,
   /** The offset is above MAX_CLOCK_OFFSET_MS, or was a moment ago. */
   isWrong: z.boolean(),
@@ -30,9 +36,9 @@ export const slotsAheadSchema = z
     z.object({
       table: tableNameSchema,
       count: countSchema,
-      /** The lowest of them. */
+      /** The lowest numbers of the slots that are ahead. */
       slots: z.array(countSchema).max(MAX_NAMED_SLOTS),
-      /** How far the furthest one is ahead. */
+      /** The most that any of these slots is ahead of the clock. */
       aheadMs: countSchema,
     }),
   )

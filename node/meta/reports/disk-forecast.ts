@@ -4,12 +4,15 @@ import { z } from "zod";
 import { countSchema } from "../schemas.ts";
 
 export const DAY_SECONDS = 86_400;
-/** A disk that is full sooner than this is a finding. It covers a weekend. The alert PikaDiskFillingUp has the same time. */
+/**
+ * A disk that will be full within this time causes a finding. Three days cover a weekend.
+ * The alert PikaDiskFillingUp uses the same threshold.
+ */
 export const NEAR_FULL_SECONDS = 3 * DAY_SECONDS;
 
 export const diskForecastSchema = z.object({
   bytesPerDay: countSchema,
-  /** Until the node refuses writes. It is 0 if it does so now. */
+  /** The time until the node refuses writes, or 0 if it already does. */
   fullInSeconds: countSchema,
   /** The length of the period in which the rate was measured. */
   basisSeconds: countSchema,

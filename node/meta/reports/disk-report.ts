@@ -21,9 +21,10 @@ export const WATERMARK_SHARE = 1 / 20;
 const LEAST_EFFECTIVE_BYTES = 10 * 1024 ** 3;
 
 /**
- * The volume size from which the default watermark and the warning are derived. On a shared disk, it leaves out most of
- * other programs' files. The data count twice, so a node's own volume counts in full despite reserved blocks, deleted files
- * that are still open, and writes since the data were measured.
+ * Returns the volume size from which the default watermark and the low-space warning are derived.
+ * On a shared disk, it excludes most of other programs' files.
+ * `dataBytes` is doubled so that a dedicated volume counts in full.
+ * That margin covers reserved blocks, deleted files that are still open, and writes since the last measurement.
  */
 export function effectiveVolumeBytes(
   dataBytes: number,
@@ -33,8 +34,9 @@ export function effectiveVolumeBytes(
 }
 
 /**
- * Disk space is low when clients may write less than this: the node's data take 80 % of the space that it can use,
- * or less than 5 % of the effective volume size is left. The second rule covers volumes that other programs fill.
+ * Returns the writable space below which a disk counts as low. That is the case if either rule applies:
+ * - The node's data take 80 % of the space that the node can use.
+ * - Less than 5 % of the effective volume size is left. This covers volumes that other programs fill.
  */
 export function lowRoomBytes(dataBytes: number, volumeBytes: number): number {
   return Math.max(dataBytes / 4, volumeBytes / 20);

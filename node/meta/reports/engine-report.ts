@@ -17,7 +17,10 @@ export const engineReportSchema = z.object({
 });
 export type EngineReport = z.infer<typeof engineReportSchema>;
 
-/** A long text is cut, because a manager would refuse the whole heartbeat. @param option the value of `--engine`. */
+/**
+ * Builds the report. Long texts are truncated, because a manager would otherwise refuse the whole heartbeat.
+ * @param option the value of `--engine`.
+ */
 export function makeEngineReport(storage: StorageReport | undefined, option: string): EngineReport {
   return {
     engine: storage?.engine,

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { countSchema, MAX_TABLES, tableNameSchema } from "../schemas.ts";
 
-/** For each table, the number of such slots, and the reason for one of them. The reason is only shown to people. */
+/** For each table, the number of slots whose copies keep failing, and the reason for one of them. The reason is for display only. */
 export const failingCopiesSchema = z
   .array(z.object({ table: tableNameSchema, count: countSchema, reason: z.string().max(500) }))
   .max(MAX_TABLES);

@@ -1,6 +1,6 @@
 /**
- * Whether a node is fit to lead, judged by what it reports of its disk and its clock. Pure.
- * The manager hands slots over by this, and a voter delays its own campaign by it. It affects no rule of safety.
+ * Judges from a node's disk and clock reports whether it is fit to lead. Pure.
+ * The manager hands an unfit node's slots over, and an unfit voter delays its own campaign. No safety rule depends on fitness.
  * Both reports already have hysteresis, so the result does not flap.
  */
 
@@ -8,11 +8,11 @@ import { type ClockReport, isOutvoted } from "./clock-report.ts";
 import type { DiskReport } from "./disk-report.ts";
 
 export const FIT = 0;
-/** The node takes writes, and normally corrects its time (shard/time/node-time.ts). */
+/** The node's clock is wrong. It still accepts writes, and normally corrects its time (shard/time/node-time.ts). */
 const WRONG_CLOCK = 1;
 /** The node refuses its clients' writes, but can still follow and vote. */
 const DISK_FULL = 2;
-/** The node cannot write its log either. */
+/** The node refuses its clients' writes, and cannot even write its log. */
 export const DISK_UNWRITABLE = 3;
 
 /** The higher the number, the worse the node is as a leader. */
@@ -26,7 +26,7 @@ export interface FitnessReports {
   readonly clock?: ClockReport | undefined;
 }
 
-/** A node that reports neither counts as fit. */
+/** Returns the node's worst fault, or FIT. A node without disk and clock reports counts as fit. */
 export function judgeFitness({ disk, clock }: FitnessReports): Unfitness {
   if (disk?.state === "WriteFailed") return DISK_UNWRITABLE;
   if (disk?.state === "Full") {

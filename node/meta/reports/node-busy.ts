@@ -3,11 +3,11 @@
 import { z } from "zod";
 import { countSchema, tableNameSchema } from "../schemas.ts";
 
-/** The probe is not authenticated, and these names are shown to people. */
+/** Command names are validated strictly, because they come from an unauthenticated probe and are shown to users. */
 const commandNameSchema = z.string().regex(/^[A-Z0-9_. -]{1,64}$/);
 
 const commandShape = {
-  /** Absent while a log entry is committed. */
+  /** The running command. Absent while the thread is committing a log entry. */
   command: commandNameSchema.optional(),
   /** EXEC, or the script command that has called `command`. */
   within: commandNameSchema.optional(),
@@ -19,7 +19,10 @@ const commandShape = {
 export const runningCommandSchema = z.object({ table: countSchema, ...commandShape });
 export type RunningCommand = z.infer<typeof runningCommandSchema>;
 
-/** It has only `durationMs` if the cause is no command, such as a garbage collection, or if the node is older than 0.4.0. */
+/**
+ * Describes a blocked node. Only `durationMs` is set if the cause is not a command (a garbage collection, for example), or if the
+ * node is older than 0.4.0.
+ */
 export const nodeBusySchema = z.object({
   durationMs: countSchema,
   table: tableNameSchema.optional(),

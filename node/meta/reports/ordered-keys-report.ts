@@ -12,11 +12,11 @@ export const orderedKeysReportSchema = z.object({
   readyReplicas: countSchema,
   /** Each replica that the node holds with an id up to this one has a complete index, unless it is in `unready`. */
   knownUpTo: countSchema,
-  /** The lowest ids of the others; absent: none. */
+  /** The lowest ids of the replicas whose index is incomplete. Absent if there are none. */
   unready: z.array(replicaIdSchema).max(MAX_LISTED_UNREADY).optional(),
   /** Keys that are indexed, or lie in a replica whose index is complete. An estimate. */
   indexedKeys: countSchema,
-  /** Keys of all its replicas. */
+  /** The total number of keys in the node's replicas of the table. */
   keys: countSchema,
 });
 export type OrderedKeysReport = z.infer<typeof orderedKeysReportSchema>;
@@ -35,7 +35,7 @@ export const orderedKeysStatusSchema = z.object({
 });
 export type OrderedKeysStatus = z.infer<typeof orderedKeysStatusSchema>;
 
-/** Why the build stands still, with the remedy; undefined if it does not. */
+/** Returns why the index build is stalled, with the remedy, or undefined if it is not stalled. */
 export function describeIndexWait({ fullNodes }: Pick<OrderedKeysStatus, "fullNodes">): string | undefined {
   return fullNodes && `the build waits for disk space on ${fullNodes.join(", ")}: enlarge the volumes or delete data`;
 }

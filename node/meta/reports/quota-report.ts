@@ -5,7 +5,7 @@ import { countSchema, tableIdSchema } from "../schemas.ts";
 import { EVICTION_POLICIES } from "../tables/table-quota.ts";
 
 const quotaStateShape = {
-  /** Writes that grow the table are refused with OOM. A cache that can evict is not full. */
+  /** Writes that grow the table are refused with OOM. A table that can still evict keys does not count as full. */
   isFull: z.boolean(),
   /** Commands were delayed in the last few seconds. */
   isThrottled: z.boolean(),
@@ -13,7 +13,7 @@ const quotaStateShape = {
   opsPerSecond: z.number().min(0),
 };
 
-/** One node's part. `evictedKeys` counts the keys that it has evicted as a leader since its start. */
+/** One node's report on a table's quota. `evictedKeys` counts the keys that it has evicted as a leader since it started. */
 export const quotaReportSchema = z.object({ table: tableIdSchema, ...quotaStateShape, evictedKeys: countSchema });
 export type QuotaReport = z.infer<typeof quotaReportSchema>;
 

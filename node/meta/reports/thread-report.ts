@@ -10,7 +10,7 @@ export const MAX_LED_SHARES = 256;
 export const threadReportSchema = z.object({
   /** The part of the last minute in which the thread worked. */
   busyPercent: countSchema,
-  /** The table that takes more than half of what all tables take. Before 0.4.0, by the number of commands. */
+  /** The table that uses more than half of all tables' thread time. Nodes before 0.4.0 go by command counts instead. */
   mainTable: tableIdSchema.optional(),
   /**
    * `[table id, percent of the last five to ten seconds]`, the highest first. A table that rounds to 0.0 is left out.
@@ -20,7 +20,10 @@ export const threadReportSchema = z.object({
     .array(z.tuple([tableIdSchema, percentSchema]))
     .max(MAX_TABLES)
     .optional(),
-  /** What the slots that it leads took in the last five seconds. Absent before 0.4.0, and in the first five seconds. */
+  /**
+   * The thread time used in the last five seconds by the slots that the node leads.
+   * Absent before 0.4.0, and in the first five seconds.
+   */
   led: z
     .object({
       percent: percentSchema,
@@ -31,10 +34,10 @@ export const threadReportSchema = z.object({
 });
 export type ThreadReport = z.infer<typeof threadReportSchema>;
 
-/** A table's share of the thread on the live node where that is highest. */
+/** A table's highest share of the command thread on any live node. */
 export const threadShareSchema = z.object({
   percent: percentSchema,
-  /** Absent with 0 %. */
+  /** The node with that share. Absent if `percent` is 0. */
   node: nodeNameSchema.optional(),
   /** A live node reports no shares, so the table may take more there. */
   isPartial: z.literal(true).optional(),

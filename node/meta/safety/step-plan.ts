@@ -1,23 +1,24 @@
 /**
- * The plan of a step that deletes, overwrites or promotes, and the one judgement of such plans
- * (docs/decisions/0077-plans-and-verdicts.md). A plan holds only what was observed. What could not be observed refuses nothing.
+ * Plans for steps that delete, overwrite or promote, and the shared check that refuses evident mistakes
+ * (docs/decisions/0077-plans-and-verdicts.md).
+ * A plan holds only observed facts. A field that could not be observed stays undefined, and causes no refusal.
  */
 
 import { OperatingError } from "../../base/errors.ts";
 
-/** What the step changes for good. */
+/** The data that the step changes irreversibly. */
 export interface Victim {
-  /** As `--overwrite` must name it. */
+  /** The name that the user must pass to `--overwrite`. */
   readonly name: string;
   /** Equal for all addresses and logins of the same data. */
   readonly identity?: string | undefined;
   readonly clusterId?: string | undefined;
   readonly keyCount?: number | undefined;
-  /** The evidence that others write to it, or false if it was watched and nobody did. */
+  /** Evidence that other clients write to the victim, or false if it was watched and no writes were seen. */
   readonly writes?: string | false | undefined;
-  /** Why a watch could not rule out that others write to it. */
+  /** Why watching the victim could not rule out writes by other clients. */
   readonly doubt?: string | undefined;
-  /** The evidence that it is no longer what an earlier run of this step filled. */
+  /** Evidence that the victim has been replaced since an earlier run of this step filled it. */
   readonly replacement?: string | undefined;
 }
 
@@ -42,9 +43,9 @@ export interface StepPlan {
   readonly spent?: string | undefined;
   /** Why the step would fail after it has destroyed the victim, with the remedy. */
   readonly blocker?: string | undefined;
-  /** The archive should have all of the victim's writes, and that could not be shown. */
+  /** Set if the archive is expected to have all of the victim's writes, but this could not be verified. */
   readonly unarchived?: Pick<Mistake, "evidence" | "remedy"> | undefined;
-  /** Standing problems. They are shown, and refuse nothing. */
+  /** Existing problems. They are printed with the plan, but cause no refusal. */
   readonly problems?: readonly string[] | undefined;
 }
 
@@ -52,7 +53,7 @@ export interface Mistake {
   readonly evidence: string;
   /** What the user most likely wants instead. */
   readonly remedy: string;
-  /** False if the step can never do any good. */
+  /** Whether `--overwrite` can force the step. False if the step could never be useful. */
   readonly canOverride: boolean;
 }
 

@@ -1,11 +1,11 @@
 /** The numbered databases of a table, and what a slot knows of them (docs/decisions/0034-numbered-databases.md). */
 
-/** Clients select the databases from 0 up to this number, without it. */
+/** Clients can select the databases 0 to DATABASE_COUNT - 1. */
 export const DATABASE_COUNT = 16;
 
 /**
- * The database of what the node stores for a table itself, such as function libraries. It is in no count, scan or event that
- * a client sees, and no flush empties it. Its records must not have an expiry.
+ * A hidden database for a table's internal records, such as function libraries.
+ * Clients never see it in counts, scans or events, and FLUSHALL does not empty it. Its records must not have an expiry.
  */
 export const INTERNAL_DATABASE = 16;
 
@@ -15,7 +15,7 @@ export interface DatabaseKey {
   readonly key: Buffer;
 }
 
-/** A text that stands for a key in its database: one character for the database, then one for each byte. */
+/** Returns a string that identifies a key and its database: one character for the database, then the key as latin1. */
 export function nameOfKey(database: number, buf: Buffer, start: number, end: number): string {
   return String.fromCharCode(database) + buf.toString("latin1", start, end);
 }
@@ -29,15 +29,15 @@ export type Keyspace = number;
 
 export interface DatabaseState {
   readonly keyspace: Keyspace;
-  /** Records, expired ones that are not collected yet included. */
+  /** The number of records, including expired ones that have not been removed yet. */
   readonly keyCount: number;
   readonly expiringCount: number;
 }
 
-/** What a slot has once it has used another database than 0. */
+/** The state of a slot's databases. It exists only once the slot has used a database other than 0. */
 export interface SlotDatabases {
   readonly nextKeyspace: Keyspace;
-  /** By database, the internal one last. */
+  /** Indexed by database number. The internal database is last. */
   readonly states: readonly DatabaseState[];
 }
 

@@ -1,6 +1,9 @@
-/** What a restore or a promotion does with the expiries of keys and hash fields. What had expired at its moment stays gone. */
+/**
+ * How a restore or a promotion treats the expiries of keys and hash fields.
+ * Data that had already expired at the restored moment never come back.
+ */
 
-/** Formats number them in this order. */
+/** Stored and wire formats encode a mode as its index in this list. */
 export const EXPIRY_MODES = ["keep", "shift", "drop"] as const;
 export type ExpiryMode = (typeof EXPIRY_MODES)[number];
 
@@ -10,10 +13,10 @@ export const EXPIRY_MODE_NAMES = { keep: "Keep", shift: "Shift", drop: "Drop" } 
 /** The feature level from which a promotion can count, shift and drop expiries. */
 export const RETIMING_LEVEL = 5;
 
-/** What the mode `keep` leaves out, because its expiry has passed since the moment. */
+/** Counts the keys and hash fields that the mode `keep` omits, because they have expired since the restored moment. */
 export interface ExpiredCounts {
   readonly keyCount: number;
-  /** Of hashes that live on. */
+  /** Expired fields in hashes that still exist. */
   readonly fieldCount: number;
 }
 

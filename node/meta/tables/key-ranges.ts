@@ -1,11 +1,11 @@
 /**
- * The ranges of a Range table, compiled for look-ups. A slot holds the keys from its first key up to the next larger first
- * key of the table, which it does not hold. Keys compare as unsigned bytes.
+ * The ranges of a Range table, compiled for look-ups. A slot holds the keys from its first key (inclusive) to the table's next
+ * larger first key (exclusive). Keys compare as unsigned bytes.
  *
  * Invariants
- * 1. The first keys differ, and one of them is empty. So every key lies in exactly one range.
- * 2. Slot numbers say nothing about the order of keys. A range's place in that order is its rank.
- * 3. It never changes. Other bounds make another object.
+ * 1. The first keys are distinct, and one of them is empty. So every key lies in exactly one range.
+ * 2. Slot numbers need not follow key order. A range's position in key order is called its rank.
+ * 3. A KeyRanges object is immutable. Different bounds need a new object.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -20,7 +20,7 @@ export interface KeyRange {
 export class KeyRanges {
   /** In key order. */
   readonly all: readonly KeyRange[];
-  /** The first keys in their order, one after the other. That of a rank lies at `#bytes[#offsets[rank], #offsets[rank + 1])`. */
+  /** All first keys, concatenated in key order. The key of a rank is at `#bytes[#offsets[rank], #offsets[rank + 1])`. */
   readonly #bytes: Uint8Array;
   readonly #offsets: Int32Array;
   readonly #slotByRank: Uint16Array;
@@ -68,7 +68,8 @@ export class KeyRanges {
     const keyBytes = end - start;
     let low = 0;
     let high = offsets.length - 1;
-    // What the key shares with the first keys at both ends, it shares with all between them, so that is not compared again.
+    // Track how long a prefix the key shares with each bound of the search.
+    // All first keys in between share the shorter prefix, so comparisons skip it.
     let sharedLow = 0;
     let sharedHigh = 0;
     while (high - low > 1) {
@@ -90,7 +91,7 @@ export class KeyRanges {
   }
 }
 
-/** The smallest key above all keys that begin with `prefix`. There is none where it is empty, or all its bytes are 0xff. */
+/** Returns the smallest key above all keys that begin with `prefix`. Returns undefined if the prefix is empty or all 0xff. */
 export function endOfPrefix(prefix: Uint8Array): Buffer | undefined {
   const last = prefix.findLastIndex((byte) => byte !== 0xff);
   if (last < 0) return undefined;

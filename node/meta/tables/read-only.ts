@@ -7,7 +7,10 @@ import type { TopologyTable } from "../topology/topology.ts";
 /** The feature level that brought `readOnly`. */
 export const READ_ONLY_LEVEL = 4;
 
-/** A standby refuses them too. A restore that is running may finish, and the table is closed to its clients meanwhile. */
+/**
+ * Whether the table refuses writes, because it is a standby or `readOnly`.
+ * `readOnly` does not apply during a restore, so that the restore can finish. Other clients are locked out meanwhile.
+ */
 export function refusesWrites({ readOnly, isRestoring, standby }: TopologyTable): boolean {
   return standby !== undefined || (readOnly === true && isRestoring !== true);
 }
@@ -18,9 +21,9 @@ export const readOnlyStatusSchema = z.object({
    * `Lifting`: the table is no longer read-only, and a node may still refuse writes.
    */
   state: z.enum(["Applying", "Enforced", "Lifting"]),
-  /** When it became `Enforced`, ms since 1970. */
+  /** When the state became `Enforced`, in ms since 1970. */
   sinceMs: countSchema.optional(),
-  /** What the other two states wait for, for people. */
+  /** A human-readable description of what `Applying` or `Lifting` is waiting for. */
   waitsFor: z.string().optional(),
 });
 export type ReadOnlyStatus = z.infer<typeof readOnlyStatusSchema>;

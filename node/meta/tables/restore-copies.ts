@@ -1,9 +1,9 @@
 /**
- * Which tables a restore may fill with copies of slots, and the form of a copy's chunks (docs/formats/standby.md,
- * "Copies in a restore"). Pure.
+ * Decides which tables a restore may fill with slot copies, and defines the chunks of a copy (docs/formats/standby.md, "Copies in
+ * a restore"). Pure.
  *
- * Grammar: chunk = items. item = tag u8 · key · value, each of the two behind its length as a varint.
- * A tag below 16 is the database of a record, whose key is the user's. PAGE_TAG marks a page, whose key is that of a snapshot.
+ * Grammar: chunk = items. item = tag u8 · key · value. Key and value are each prefixed with a varint length.
+ * A tag below 16 marks a record in that database, under the user's key. PAGE_TAG marks a page, keyed as in a snapshot.
  * Example: `SET k hi` in database 2 = `02  01 6b  03 01 68 69`.
  */
 
@@ -18,8 +18,10 @@ export const PAGE_TAG = 0xff;
 export type CopyShape = Pick<TopologyTable, "slots" | "hashSeed">;
 
 /**
- * Why the table takes its keys only as a client's writes; undefined if it takes copies. The text completes "the table".
- * A copy passes the votes, the quota and the ordered index by, and no follower is in sync until it has taken a snapshot.
+ * Returns why the table must be restored with ordinary writes, or undefined if slot copies are allowed.
+ * The text follows "the table".
+ * A copy bypasses consensus, the quota and the ordered index. It also leaves each follower out of sync until that has received a
+ * snapshot.
  */
 export function findCopyBlocker(table: TopologyTable, { slots, hashSeed }: CopyShape): string | undefined {
   if (!table.isRestoring) return "is not being restored";

@@ -1,18 +1,24 @@
-/** What a table's `spec.restore` asked for. The managers keep it, so that another request is not taken for the finished one. Pure. */
+/**
+ * The parameters of a table's `spec.restore`. The managers store them, so that a different request is not mistaken for the
+ * finished restore. Pure.
+ */
 
 import { z } from "zod";
 
-/** The feature level from which it is stored. */
+/** The feature level from which the managers store a restore's source. */
 export const RESTORE_SOURCE_LEVEL = 4;
 const MAX_FIELDS = 16;
 
-/** By the name of a field of `spec.restore`. The managers only compare the values. */
+/** Maps the field names of `spec.restore` to their values. The managers only compare the values. */
 export const restoreSourceSchema = z
   .record(z.string().regex(/^[A-Za-z]{1,32}$/), z.string().max(4096))
   .refine((source) => Object.keys(source).length <= MAX_FIELDS, `must have at most ${MAX_FIELDS} fields`);
 export type RestoreSource = z.infer<typeof restoreSourceSchema>;
 
-/** Why a table that was restored from `done` cannot stand for `wanted`. Undefined if it can, or if one is not known. */
+/**
+ * Returns an error message if the finished restore (`done`) differs from the requested one.
+ * Returns undefined if they match, or if either is unknown.
+ */
 export function findSourceFault(
   table: string,
   done: RestoreSource | undefined,

@@ -12,7 +12,7 @@ export const MAX_SPLIT_KEY_BYTES = 256;
 export const SORT_REMEDY = "sort the keys by their UTF-8 bytes, as LC_ALL=C sort does";
 
 export interface SplitKeyFault {
-  /** The index of the key at fault; absent if the fault is the whole list's. */
+  /** The index of the invalid key. Absent if the error concerns the whole list. */
   readonly index?: number;
   /** Follows the name of the field or of its element: `splitKeys.2: may not be empty…`. */
   readonly message: string;
@@ -62,7 +62,7 @@ export function splitKeysOf(firstKeys: readonly string[]): string[] {
   return decodeFirstKeys(firstKeys).sort(Buffer.compare).slice(1).map(String);
 }
 
-/** Why `firstKeys` do not give every key exactly one of `slots` slots. They may be in any order. */
+/** Checks that `firstKeys`, in any order, map every key to exactly one of `slots` slots. Returns the error, or undefined. */
 export function findFirstKeysFault(firstKeys: readonly string[], slots: number): string | undefined {
   if (firstKeys.length !== slots) return `has ${firstKeys.length} keys, and the table has ${slots} slots`;
   const distinct = new Set(decodeFirstKeys(firstKeys).map((key) => key.toString("latin1")));

@@ -17,34 +17,40 @@ export interface SourcePosition {
   readonly crc: number;
 }
 
-/** A cut is one position for each slot of the source, with whole transactions. Its mark is small enough for every slot to store. */
+/**
+ * Identifies a cut: one log position per source slot, chosen so that no transaction is split.
+ * The mark is small enough to store in every slot.
+ */
 export interface CutMark {
   /** Grows with each cut of the table. */
   readonly number: number;
-  /** The source's moment. It is 0 for a step of the first fill, which is no state that the source ever had. */
+  /** The source's time at the cut. It is 0 for an intermediate cut of the first fill, which matches no real state of the source. */
   readonly timeMs: number;
   /** A hash of the positions of all slots, 16 bytes. */
   readonly digest: Buffer;
 }
 
-/** What a slot holds ready for a cut, and applies on request. */
+/** A slot's part of a cut that has been received, and is applied when the replicator requests it. */
 export interface StagedPart {
   readonly cut: CutMark;
   /** The slot's position in that cut. */
   readonly last: SourcePosition;
-  /** `entries` are in the slot's data, on all replicas. A `copy` is at the leader only, and is lost with its leadership. */
+  /**
+   * Staged `entries` are stored in the slot's data on all replicas. A staged `copy` exists only on the leader, and is lost if the
+   * leader changes.
+   */
   readonly kind: "entries" | "copy";
 }
 
 export interface StandbySlotStatus {
-  /** The highest claim, or 0. Only its holder may change the slot. */
+  /** The highest claim of any replicator, or 0. Only the replicator with this claim may change the slot. */
   readonly claim: number;
   /** The last source entry that the data contain. Undefined before the slot is filled. */
   readonly applied: SourcePosition | undefined;
   /** The last cut of which this slot has applied its whole part. */
   readonly cut: CutMark | undefined;
-  /** It stays until all of it is applied, so `applied` may lie within it. */
+  /** The staged part is kept until it is fully applied, so `applied` may point into it. */
   readonly staged: StagedPart | undefined;
-  /** Set for good when the table is promoted, to the cut at which that happened. A sealed slot stages and applies nothing. */
+  /** The cut at which the table was promoted. Once it is set, the slot never stages or applies anything again. */
   readonly sealed: CutMark | undefined;
 }

@@ -1,4 +1,4 @@
-/** A table's `modules`: the Redis modules that it names to clients. Their commands work in every table. Pure. */
+/** A table's `modules`: the Redis modules that it advertises to clients. Their commands work in every table regardless. Pure. */
 
 export const TABLE_MODULES = ["json", "bloom"] as const;
 export type TableModule = (typeof TABLE_MODULES)[number];

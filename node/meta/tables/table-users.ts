@@ -1,4 +1,4 @@
-/** The users of a table, and the names that they log in with. Those of the spec are declared, those of ACL SETUSER dynamic. Pure. */
+/** The users of a table, and their login names. Declared users come from the spec, and dynamic users from ACL SETUSER. Pure. */
 
 /** The feature level that brought users. */
 export const USERS_LEVEL = 3;
@@ -13,17 +13,20 @@ export const MAX_USER_NAME_LENGTH = 63;
 export const USER_NAME_PATTERN = /^[0-9A-Za-z]([0-9A-Za-z.-]*[0-9A-Za-z])?$/;
 
 export interface TableUser {
-  /** Without the table's name. It has no `_`, so a login names one table and one user. */
+  /** The user's name without the table prefix. It contains no `_`, so a login `<table>_<user>` is unambiguous. */
   readonly name: string;
   /** Redis's ACL rules without passwords, as ACL LIST shows them. They include `on` or `off`, and `nopass` where it is set. */
   readonly rules: string;
   /** SHA-256 (hex) of each accepted password. */
   readonly passwordHashes: readonly string[];
-  /** A fresh follower on the connection's node answers the user's reads. Absent: leaders do. Only a declared user can have it. */
+  /**
+   * With `Local`, an up-to-date follower on the client's node answers the user's reads. By default, leaders do.
+   * Only declared users can set it.
+   */
   readonly readFrom?: "Local" | undefined;
-  /** It comes from the table's spec, so ACL SETUSER and DELUSER cannot change it. */
+  /** The user comes from the table's spec, so ACL SETUSER and DELUSER cannot change it. */
   readonly isDeclared?: true | undefined;
-  /** Set when the user is created, so it differs from that of an earlier user of the same name. A spec has none. */
+  /** Assigned at creation, to distinguish the user from an earlier one with the same name. Users in a spec have no id. */
   readonly id?: number | undefined;
 }
 
@@ -32,7 +35,7 @@ export function loginOf(table: string, user: string): string {
   return `${table}_${user}`;
 }
 
-/** What is wrong with a user's name, without the table's; undefined if nothing is. */
+/** Validates a user's name without the table prefix. Returns the error, or undefined. */
 export function findUserNameFault(name: string): string | undefined {
   if (name.length <= MAX_USER_NAME_LENGTH && USER_NAME_PATTERN.test(name)) return undefined;
   return `must be 1 to ${MAX_USER_NAME_LENGTH} letters, digits, '.' and '-', with a letter or digit at each end`;
@@ -51,7 +54,7 @@ export function withoutReadFrom(users: readonly TableUser[]): TableUser[] {
   return users.map(({ readFrom: _readFrom, ...user }) => user);
 }
 
-/** As a topology holds them: by name, and undefined instead of an empty list. */
+/** Returns the users in the topology's form: sorted by name, or undefined if there are none. */
 export function sortUsers(users: readonly TableUser[]): readonly TableUser[] | undefined {
   return users.length === 0 ? undefined : users.toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }

@@ -24,7 +24,7 @@ import { MAX_USER_WORDS, type UserStore } from "./user-store.ts";
 export const MAX_DYNAMIC_BYTES = 64 * 1024;
 
 export interface ChangedUsers {
-  /** The table's own list if nothing changed. Undefined: none. */
+  /** The users after the change, or undefined if there are none. If nothing changed, this is the same array as before. */
   readonly users: readonly TableUser[] | undefined;
   readonly deletedCount: number;
 }
@@ -68,12 +68,15 @@ function findLimitFault(dynamic: readonly TableUser[]): string | undefined {
   return undefined;
 }
 
-/** What a UserStore rejects with. */
+/** Creates the error with which a UserStore rejects a change. */
 export function userRefusal(message: string): OperatingError {
   return new OperatingError("UserRefused", message);
 }
 
-/** A store that passes on only changes which fit the API's schema. @param apply resolves with the number of deleted users. */
+/**
+ * Creates a UserStore that checks each change against the limits of the manager's API before it calls `apply`.
+ * @param apply resolves with the number of deleted users.
+ */
 export function createUserStore(apply: (table: string, change: UserChange) => Promise<number>): UserStore {
   return {
     async setUser(table, name, words) {

@@ -5,7 +5,7 @@
  */
 
 export const USER_CHANGE_TIMEOUT_MS = 5000;
-/** The limit for one table at one node. */
+/** The most user changes of one table that may be pending on one node. */
 export const MAX_WAITING_CHANGES = 256;
 
 /** The most words of one ACL SETUSER, and the most names of one ACL DELUSER. */

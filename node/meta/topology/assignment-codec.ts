@@ -21,21 +21,24 @@ import { REDIS_SLOT_COUNT } from "../slot.ts";
 import { marksOf, withMarks } from "./slot-marks.ts";
 import type { Replica, SlotAssignment } from "./topology.ts";
 
-/** A table without marks is written in version 1, so nothing newer is stored before the feature level allows marks. */
+/**
+ * The version that has slot marks. A table without marks is still written as version 1, so version 2 appears only once the
+ * feature level allows marks.
+ */
 const VERSION = 2;
 const IS_CHANGE = 1;
 const NODE_ID_BYTES = 16;
-/** A slot has at most so many replicas: what a nibble holds. */
+/** The most replicas of a slot. The count is stored in four bits. */
 export const MAX_REPLICAS = 15;
-/** Ids stay below it, so that the zigzag of a difference is a safe integer. */
+/** Replica ids stay below this, so that the zigzag encoding of a difference is a safe integer. */
 export const REPLICA_ID_LIMIT = 2 ** 48;
 
-/** The value of a table's slots, in order. Slots have at most MAX_REPLICAS replicas. */
+/** Encodes all of a table's slots, in order. Each slot may have at most MAX_REPLICAS replicas. */
 export function encodeAssignment(slots: readonly SlotAssignment[]): Buffer {
   return encode(slots, undefined);
 }
 
-/** The value of a change: those of a table's slots that have these numbers. */
+/** Encodes a change that contains only the slots listed in `numbers`. */
 export function encodeAssignmentChange(slots: readonly SlotAssignment[], numbers: readonly number[]): Buffer {
   return encode(
     numbers.map((number) => present(slots[number], "a slot of the table")),
@@ -77,8 +80,8 @@ function encode(slots: readonly SlotAssignment[], numbers: readonly number[] | u
 }
 
 /**
- * The slots of a value.
- * @throws OperatingError `BadAssignment` that names `where` (the key or path it comes from), the offset and the fault.
+ * Decodes the result of `encodeAssignment`.
+ * @throws OperatingError `BadAssignment` that names `where` (the value's key or path), the offset and the fault.
  */
 export function decodeAssignment(value: Buffer, where: string): readonly SlotAssignment[] {
   const slots: SlotAssignment[] = [];
@@ -131,7 +134,7 @@ function decodeInto(
   return slotCount;
 }
 
-/** Checks version, checksum and flags, and returns a reader of what lies between them. */
+/** Checks the version, flags and checksum. Returns a reader for the bytes between the flags and the checksum. */
 function openValue(value: Buffer, where: string, flags: number): ByteReader {
   const fault = (problem: string): OperatingError =>
     new OperatingError("BadAssignment", `${where}: assignment value, offset ${reader.at}: ${problem}`, {

@@ -1,7 +1,7 @@
 /**
- * The topology as a document (JSON, docs/formats/metadata.md "The topology document"): what nodes are sent and keep.
- * Invariants of what `decodeTopology` gives: every replica's node is among the nodes, every table has exactly its
- * number of slots, no slot has two replicas on one node. What breaks them is refused as a whole, with its path.
+ * The topology as the JSON document that nodes receive and store (docs/formats/metadata.md, "The topology document").
+ * `decodeTopology` guarantees these invariants: every replica is on a known node, every table has exactly its number of slots,
+ * and no slot has two replicas on one node. It refuses a document that breaks them, and reports the path of the fault.
  */
 
 import { z } from "zod";
@@ -58,7 +58,7 @@ export const topologyNodeSchema = z.object({
   state: nodeStateSchema,
 }) satisfies z.ZodType<TopologyNode>;
 
-/** Without the check that `slots` and `firstKeys` agree. */
+/** A table's fields. Unlike `topologyTableSchema`, it does not check that `slots` and `firstKeys` agree. */
 export const tableFieldsSchema = z.object({
   id: tableIdSchema,
   name: tableNameSchema,
@@ -89,14 +89,14 @@ export const topologyTableSchema = tableFieldsSchema.superRefine((table, context
   if (fault) context.addIssue({ code: "custom", path: [fault.field], message: fault.message });
 }) satisfies z.ZodType<TopologyTable>;
 
-/** Why a node could not determine each key's slot in this table. */
+/** Checks that `slots` and `firstKeys` map every key to a slot. Returns the faulty field and a message, or undefined. */
 export function findLayoutFault({ slots, firstKeys }: TopologyTable): { field: string; message: string } | undefined {
   if (firstKeys === undefined) return isSlotCount(slots) ? undefined : { field: "slots", message: HASH_SLOTS_FAULT };
   const message = findFirstKeysFault(firstKeys, slots);
   return message === undefined ? undefined : { field: "firstKeys", message };
 }
 
-/** 16,384 slots × 15 replicas of the longest form, in base64. */
+/** An encoded assignment in base64. The limit fits the worst case of 16,384 slots with 15 replicas each. */
 export const assignmentTextSchema = z.base64().max(4 * 1024 * 1024);
 export const managersSchema = z.array(urlSchema).max(MAX_MANAGERS);
 
@@ -122,7 +122,7 @@ export const topologyDocumentSchema = z.object({
 
 export type TopologyDocument = z.infer<typeof topologyDocumentSchema>;
 
-/** The document of a topology: nodes and tables by id. */
+/** Converts a topology to its JSON document, with nodes and tables sorted by id. */
 export function encodeTopology(topology: Topology): TopologyDocument {
   const assignments: Record<string, string> = {};
   for (const [table, slots] of topology.assignments) assignments[table] = encodeAssignment(slots).toString("base64");
@@ -145,13 +145,13 @@ export function encodeTopology(topology: Topology): TopologyDocument {
   };
 }
 
-/** As the document has it. */
+/** Returns a mutable deep copy of the history, for a topology document. */
 export function copyHistory({ epochs, tables, nextTable }: TopologyHistory): z.infer<typeof topologyHistorySchema> {
   const copy = (gaps: TopologyHistory["epochs"]) => gaps.map(([first, last]): [number, number] => [first, last]);
   return { epochs: copy(epochs), tables: copy(tables), nextTable };
 }
 
-/** Elements by id, in order. */
+/** Returns a copy sorted by id. */
 export function sortById<T extends { readonly id: string | number }>(elements: readonly T[]): T[] {
   return elements.toSorted((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
 }
@@ -160,7 +160,7 @@ export function copyTable(table: TopologyTable): TopologyTable & { passwordHashe
   return { ...table, passwordHashes: [...table.passwordHashes] };
 }
 
-/** A topology from data of outside. Never throws on bad data. */
+/** Validates and decodes a topology document. Never throws on bad data. */
 export function decodeTopology(data: unknown): Decoded<Topology> {
   const decoded = decodeWith(topologyDocumentSchema, data);
   if (!decoded.ok) return decoded;
@@ -189,7 +189,7 @@ export function decodeTopology(data: unknown): Decoded<Topology> {
   return checkTopology(topology);
 }
 
-/** The slots of a value in base64. */
+/** Decodes a table's assignment from base64. */
 export function decodeSlots(text: string, path: string): Decoded<readonly SlotAssignment[]> {
   try {
     return { ok: true, value: decodeAssignment(Buffer.from(text, "base64"), path) };
@@ -200,8 +200,9 @@ export function decodeSlots(text: string, path: string): Decoded<readonly SlotAs
 }
 
 /**
- * Whether the parts of a topology agree with one another.
- * @param checked a topology that has passed, and whose nodes are all in `topology`. The slots that both share are skipped.
+ * Checks that a topology's assignments agree with its tables and nodes.
+ * @param checked an earlier valid topology whose nodes all still exist.
+ * Slots that are unchanged since then are not checked again.
  */
 export function checkTopology(topology: Topology, checked?: Topology): Decoded<Topology> {
   for (const [table, slots] of topology.assignments) {

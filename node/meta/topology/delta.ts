@@ -1,8 +1,8 @@
 /**
- * What changed between two epochs (docs/formats/metadata.md): made by the manager, applied by nodes.
- * Invariant: apply(from, diff(from, to)) equals to. `diffTopology` compares by identity first, so whoever makes a new
- * topology keeps the objects that did not change.
- * Refuses a delta of another cluster or from another epoch than the one it is applied to.
+ * The difference between the topologies of two epochs (docs/formats/metadata.md). The manager computes it, and nodes apply it.
+ * Invariant: `applyDelta(from, diffTopology(from, to))` equals `to`.
+ * `diffTopology` compares by object identity first, so code that builds a new topology should reuse unchanged objects.
+ * Refuses a delta for another cluster or another base epoch.
  */
 
 import { z } from "zod";
@@ -64,7 +64,7 @@ export const topologyDeltaSchema = z.object({
   featureLevel: z.int().min(1).optional(),
   managers: managersSchema.optional(),
   adminPasswordHashes: passwordHashesSchema.optional(),
-  /** All of it, where any of it changed. */
+  /** The whole configuration, present if any option changed. */
   nodeConfig: nodeConfigSchema.optional(),
   nodes: z.array(topologyNodeSchema).max(MAX_NODES).optional(),
   removedNodes: z.array(nodeIdSchema).max(MAX_NODES).optional(),
@@ -76,21 +76,21 @@ export const topologyDeltaSchema = z.object({
       z.union([z.object({ slots: z.array(slotChangeSchema).max(16384) }), z.object({ whole: assignmentTextSchema })]),
     )
     .optional(),
-  /** All of it, where any of it changed. */
+  /** The whole history, present if any part of it changed. */
   history: topologyHistorySchema.optional(),
   leases: leaseRulesSchema.optional(),
   copyLimits: copyLimitsSchema.optional(),
-  /** All of it, where any of it changed; null where it was removed. */
+  /** The whole value, present if any part of it changed. It is null if external access was removed. */
   external: externalAccessSchema.nullable().optional(),
 });
 
 export type TopologyDelta = z.infer<typeof topologyDeltaSchema>;
 type AssignmentChange = NonNullable<TopologyDelta["assignments"]>[string];
 
-/** Above this share of changed slots the whole value is shorter than the list. */
+/** If more than this share of a table's slots changed, the whole encoded assignment is shorter than a list of changes. */
 const WHOLE_ABOVE_SHARE = 1 / 8;
 
-/** What takes a node from `from` to `to`, both of one cluster. */
+/** Returns the delta that turns `from` into `to`. Both must belong to the same cluster. */
 export function diffTopology(from: Topology, to: Topology): TopologyDelta {
   const delta: TopologyDelta = {
     schema: "topology-delta",
@@ -155,7 +155,7 @@ function diffAssignments(from: Topology, to: Topology): Record<string, Assignmen
   return changes;
 }
 
-/** The topology that a delta leads to. Never throws on bad data: the caller asks for the whole instead. */
+/** Applies a delta to `from`. Bad data give a failed result and never throw. The caller then fetches the whole topology. */
 export function applyDelta(from: Topology, data: unknown): Decoded<Topology> {
   const decoded = decodeWith(topologyDeltaSchema, data);
   if (!decoded.ok) return decoded;
@@ -206,7 +206,7 @@ export function applyDelta(from: Topology, data: unknown): Decoded<Topology> {
     copyLimits: delta.copyLimits ?? from.copyLimits,
     ...(external && { external }),
   };
-  // A slot that was valid stays so, unless a node was removed.
+  // Unchanged slots are still valid and need no check, unless a node was removed.
   return checkTopology(topology, delta.removedNodes === undefined ? from : undefined);
 }
 

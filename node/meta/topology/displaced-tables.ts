@@ -1,13 +1,15 @@
 /**
- * Tables whose id names another one in a new topology. A table is its id and hashSeed; managers of 0.1.0 whose metadata
- * were put back from a copy gave ids twice. What a node knows under such an id is displaced: it keeps its data, nobody
- * leads it, and the other table has no replica here, so that neither shows what is the other's. Pure.
+ * Protects a node's data when a new topology reuses a table id for a different table. Pure.
+ * Managers of 0.1.0 could assign an id twice after their metadata were restored from a copy.
+ * The `hashSeed` distinguishes such tables.
+ * The node's old table is then *displaced*: it keeps its data, but has no leader. The new table gets no replica on this node.
+ * So neither table exposes the other's data.
  */
 
 import type { NodeId, TableId } from "../ids.ts";
 import type { SlotAssignment, Topology, TopologyTable } from "./topology.ts";
 
-/** Names of tables are at most 63 characters long. */
+/** The original name is truncated to this length, so that it fits a table name's 63 characters with the `.displaced-<id>` suffix. */
 const MAX_KEPT_NAME = 40;
 
 function displacedNameOf({ id, name }: TopologyTable): string {
@@ -22,12 +24,12 @@ function suffixOf(id: TableId): string {
   return `.displaced-${id}`;
 }
 
-/** Ids under which a node has what is of displaced tables: no peer may take it for the other ones'. */
+/** Returns the ids of the displaced tables. Peers must not mistake their data for those of the new tables with the same ids. */
 export function displacedIds({ tables }: Topology): ReadonlySet<TableId> {
   return new Set([...tables.values()].filter(isDisplaced).map(({ id }) => id));
 }
 
-/** Tables of a node's topology that are displaced, by the names that they had. */
+/** Returns the original names of the displaced tables of which the node holds replicas. */
 export function listDisplaced({ tables, assignments }: Topology): string[] {
   const held = [...tables.values()].filter((table) => isDisplaced(table) && assignments.has(table.id));
   return held.map(formerNameOf);
@@ -37,14 +39,17 @@ function formerNameOf({ id, name }: TopologyTable): string {
   return name.slice(0, -suffixOf(id).length);
 }
 
-/** What a node sends to managers whose metadata have no other table of those ids: its tables, the displaced ones last. */
+/** Returns all tables of a node's topology, for adoption by a manager. Displaced tables come last, under their original names. */
 export function listFormerTables({ tables }: Topology): TopologyTable[] {
   const all = [...tables.values()];
   const displaced = all.filter(isDisplaced).map((table) => ({ ...table, name: formerNameOf(table) }));
   return [...all.filter((table) => !isDisplaced(table)), ...displaced];
 }
 
-/** `next` as a node may follow it that knows `known`; the same one where no id changed its meaning. */
+/**
+ * Returns `next`, adjusted so that each table of `known` whose id was reused stays as a displaced table.
+ * Returns `next` itself if no id was reused.
+ */
 export function keepDisplaced(known: Topology | undefined, next: Topology, self: NodeId): Topology {
   const displaced = [...next.tables.values()].flatMap(({ id, hashSeed }) => {
     const before = known?.tables.get(id);
@@ -61,7 +66,7 @@ export function keepDisplaced(known: Topology | undefined, next: Topology, self:
   return { ...next, tables, assignments };
 }
 
-/** Where the replicas are, without leaders; undefined where the node holds none of them. */
+/** Returns the assignments without leaders, or undefined if node `self` holds none of the replicas. */
 function heldSlots(
   slots: readonly SlotAssignment[] | undefined,
   { self, nodes }: { readonly self: NodeId; readonly nodes: Topology["nodes"] },
@@ -72,7 +77,10 @@ function heldSlots(
   });
 }
 
-/** What a node knows at its start: clients of displaced tables are gone, so those that it holds nothing of are, too. */
+/**
+ * Drops the displaced tables of which the node holds no replicas. It is for startup, when no client of such a table is connected
+ * any more.
+ */
 export function forgetUnheld(topology: Topology): Topology {
   const gone = [...topology.tables.values()].filter(
     (table) => isDisplaced(table) && !topology.assignments.has(table.id),

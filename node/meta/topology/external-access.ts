@@ -1,13 +1,13 @@
 /**
- * The addresses of nodes for clients outside the cluster's network (docs/operations/external-access.md). Such clients arrive on
- * a port of their own, so each connection is given the addresses of its own side.
+ * The addresses of nodes for clients outside the cluster's network (docs/operations/external-access.md).
+ * External clients use a separate port, so a node knows whether to give a connection internal or external addresses.
  */
 
 import { z } from "zod";
 import { hostSchema, MAX_NODES, nodeNameSchema, portSchema } from "../schemas.ts";
 import type { TopologyExternal } from "./topology.ts";
 
-/** The feature level from which the topology has these addresses. An older node would store it without them. */
+/** The feature level from which the topology has external addresses. An older node would drop them when it stores the topology. */
 export const EXTERNAL_ACCESS_LEVEL = 3;
 
 const addressSchema = z.object({ host: hostSchema, port: portSchema });

@@ -1,21 +1,22 @@
 /**
- * Which numbers a cluster's metadata never gave, though later ones are given (docs/operations/metadata.md). Each manager
- * that is elected begins above all numbers that can have been given before. Where it went on from an older copy, the numbers
- * in between are those of what was lost: whoever knows one of them knows something that the metadata do not.
- * Invariants: gaps are in order, apart from one another, and at most MAX_GAPS. Where there would be more the two oldest
- * are joined: the numbers between them count as lost again, and what nodes report about those times is compared once more.
+ * Gaps are the ranges of epochs and table ids that the metadata have skipped (docs/operations/metadata.md).
+ * A newly elected manager continues above all numbers that may have been assigned before. If the metadata were restored from an
+ * older copy, the skipped range covers the lost changes. So a node that knows a number in a gap has state that the metadata lack.
+ * Invariants: gaps are sorted, do not overlap, and number at most MAX_GAPS.
+ * Beyond that limit, the two oldest gaps are merged. The numbers between them then count as lost, so nodes' reports about them
+ * are compared again.
  */
 
-/** The first and the last number that are missing. */
+/** An inclusive range of skipped numbers. */
 export type Gap = readonly [first: number, last: number];
 
-/** What the metadata never gave. */
+/** The epochs and table ids that these metadata never assigned. */
 export interface Gaps {
   readonly epochs: readonly Gap[];
   readonly tables: readonly Gap[];
 }
 
-/** Some years of managers that are elected every month, or months of daily ones; 30 bytes each. */
+/** Enough for years of monthly manager elections, or months of daily ones. A gap takes 30 bytes. */
 export const MAX_GAPS = 100;
 
 export const NO_GAPS: Gaps = { epochs: [], tables: [] };
@@ -24,18 +25,18 @@ export function isInGap(gaps: readonly Gap[], number: number): boolean {
   return gaps.some(([first, last]) => first <= number && number <= last);
 }
 
-/** Gaps with one more behind them; the same ones where `last` is below `first`. */
+/** Returns `gaps` with `[first, last]` appended, or unchanged if that range is empty. */
 export function addGap(gaps: readonly Gap[], first: number, last: number): readonly Gap[] {
   return last < first ? gaps : limitGaps([...gaps, [first, last]]);
 }
 
-/** The gaps with these numbers missing too. */
+/** Returns `gaps`, extended to cover `numbers`. */
 export function withMissing(gaps: readonly Gap[], numbers: readonly number[]): readonly Gap[] {
   const added = numbers.filter((number) => !isInGap(gaps, number)).map((number): Gap => [number, number]);
   return added.length === 0 ? gaps : limitGaps([...gaps, ...added].sort(([a], [b]) => a - b));
 }
 
-/** The numbers that are missing in both. */
+/** Returns the intersection of two lists of gaps. */
 export function commonGaps(a: readonly Gap[], b: readonly Gap[]): readonly Gap[] {
   const common = a.flatMap(([first, last]) =>
     b.flatMap(([otherFirst, otherLast]): Gap[] => {

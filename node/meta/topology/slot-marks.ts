@@ -29,7 +29,10 @@ export function marksOf({ replicas, successor, acceptsLoss, move, consensus }: S
   return marks;
 }
 
-/** A slot without marks, with these. Undefined where they name a replica that it does not have. */
+/**
+ * Returns `slot`, which must have no marks yet, with `marks` applied.
+ * Returns undefined if they name a replica that the slot lacks.
+ */
 export function withMarks(slot: SlotAssignment, marks: number): SlotAssignment | undefined {
   if (marks === 0) return slot;
   const [successor, from, to] = [0, FROM_SHIFT, TO_SHIFT].map(

@@ -6,13 +6,13 @@
 import type { Topology } from "./topology.ts";
 
 export interface TopologySource {
-  /** The newest topology that is known: from a manager, or the one persisted by an earlier start. Undefined before. */
+  /** Returns the newest known topology, from a manager or from the node's disk. Returns undefined if there is none yet. */
   current(): Topology | undefined;
   /**
-   * Whether `current` has the terms that a manager gave to this process start. Before that a replica leads in no term
-   * of the topology: after every start a replica leads only in a new term.
+   * Whether `current` contains the new terms that a manager assigned after this process started.
+   * Until then, no replica may lead in the topology's terms, because a restarted replica must lead in a new term.
    */
   readonly isConfirmed: boolean;
-  /** Calls `changed` after each change of `current` or `isConfirmed`. Returns how to stop that. */
+  /** Calls `changed` after each change of `current` or `isConfirmed`. Returns a function that unsubscribes. */
   onChange(changed: () => void): () => void;
 }

@@ -5,8 +5,9 @@ import { NEW_COMMANDS_LEVEL } from "../protocol-version.ts";
 import type { SlotAssignment, Topology } from "./topology.ts";
 
 /**
- * The table must say so, and all its slots must be on the same nodes: only then does a failover give them one successor.
- * Their leaders may differ for the moment of a hand-over, and a transaction waits for that.
+ * Whether the table has `leaders: Together` and all its slots are on the same nodes.
+ * Only then does a failover give them all one successor.
+ * The slots' leaders may differ briefly during a hand-over. A transaction then waits for the hand-over to finish.
  */
 export function isTogether({ tables, assignments, featureLevel }: Topology, table: TableId): boolean {
   if (tables.get(table)?.leaders !== "Together" || featureLevel < NEW_COMMANDS_LEVEL) return false;

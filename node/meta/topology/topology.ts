@@ -1,6 +1,6 @@
 /**
- * The cluster as a node sees it at one epoch: an immutable value, replaced as a whole.
- * Selection over it is pure and lives here; I/O only feeds it. Persisted and sent as docs/formats/metadata.md says.
+ * The cluster as a node sees it at one epoch. A topology is immutable, and is replaced as a whole. Pure.
+ * docs/formats/metadata.md describes how it is stored and sent.
  */
 
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../ids.ts";
@@ -22,7 +22,7 @@ export interface TopologyNode {
   readonly host: string;
   readonly peerPort: number;
   readonly httpPort: number;
-  /** What clients are given (CLUSTER SLOTS, MOVED). */
+  /** The address that is advertised to clients, as in CLUSTER SLOTS and MOVED. */
   readonly announceHost: string;
   readonly announcePort: number;
   /** "" where the cluster has no zones. */
@@ -41,20 +41,20 @@ export interface TopologyTable {
   readonly slots: number;
   /** Wanted number of replicas of each slot. */
   readonly replicas: number;
-  /** What is wanted. What holds now is in the slots: `SlotAssignment.consensus`. */
+  /** The desired consistency. `SlotAssignment.consensus` shows the one in effect. */
   readonly consistency: Consistency;
   readonly clientRouting: ClientRouting;
   /** Key of the hash that orders records and elements: 16 hex digits, two big-endian 32-bit words k0, k1. Never changes. */
   readonly hashSeed: string;
   /** SHA-256 (hex) of each accepted password; empty: no password wanted. Two during a rotation. */
   readonly passwordHashes: readonly string[];
-  /** The reply to a write waits until so many followers have its entry. Absent: 0. */
+  /** The reply to a write waits until this many followers have its entry. The default is 0. */
   readonly minInSyncReplicas?: number | undefined;
   /** All slots are to have the same nodes and one leader. Absent: they are spread. */
   readonly leaders?: "Together" | undefined;
-  /** An archiver reads its log, so every replica keeps the log for it. */
+  /** An archiver reads the table's log, so every replica retains the log for it. */
   readonly isArchived?: true | undefined;
-  /** A restore is filling it, and other clients are refused. */
+  /** A restore is filling the table, and other clients are refused. */
   readonly isRestoring?: true | undefined;
   /** The version that the table reports, and whose reply forms it uses. Absent: 7.0. */
   readonly redisVersion?: "7.4" | undefined;
@@ -63,13 +63,13 @@ export interface TopologyTable {
   readonly quota?: TableQuota | undefined;
   /** Absent: Normal. */
   readonly priority?: StoredPriority | undefined;
-  /** Its slots refuse the writes of clients. */
+  /** The table refuses writes from clients. */
   readonly readOnly?: true | undefined;
   /** The modules that MODULE LIST, HELLO and INFO name. Absent: none. */
   readonly modules?: readonly TableModule[] | undefined;
-  /** Only a replicator changes its slots. Absent once the table is promoted. */
+  /** Set while the table is a standby, which only a replicator may change. Absent once the table is promoted. */
   readonly standby?: StandbyState | undefined;
-  /** It was a standby. Nodes only store this, so that restored or rebuilt metadata learn of the promotion. */
+  /** The table was a standby. Nodes do not act on this, but store it so that restored or rebuilt metadata learn of the promotion. */
   readonly isPromoted?: true | undefined;
   /** Every replica keeps an ordered index of its keys, or is building one. Always set with `firstKeys`. */
   readonly orderedKeys?: true | undefined;
@@ -83,18 +83,18 @@ export interface TopologyTable {
 export interface Replica {
   readonly id: ReplicaId;
   readonly node: NodeId;
-  /** It was added to a slot that had data, and the manager has not seen it in sync yet. */
+  /** The replica was added to a slot that had data, and the manager has not seen it in sync yet. */
   readonly isLearner?: true;
 }
 
-/** A replica is on its way out (slot-moves.ts). */
+/** A move in progress, which will remove the replica `from` (slot-moves.ts). */
 export interface SlotMove {
   readonly from: ReplicaId;
-  /** The replica that takes its place; absent where the slot is to have one fewer. */
+  /** The replica that replaces `from`. Absent if the move only removes a replica. */
   readonly to?: ReplicaId;
 }
 
-/** What the copies to learners may take. */
+/** The limits for copying slots to learners. */
 export interface CopyLimits {
   /** For all nodes together. */
   readonly bandwidthMiBps: number;
@@ -102,9 +102,10 @@ export interface CopyLimits {
 }
 
 /**
- * How far a table is in electing its own leaders (docs/decisions/0037-consistent-tables.md). All its slots have the same.
- * - `joining`: it was asynchronous, and no elected leader is known yet.
- * - `leaving`: it is to be asynchronous again, and its voters promise nothing.
+ * A table's stage in switching to or from elected leaders (docs/decisions/0037-consistent-tables.md).
+ * All its slots have the same value.
+ * - `joining`: the table was asynchronous, and no elected leader is known yet.
+ * - `leaving`: the table is becoming asynchronous again, and its voters make no more election promises.
  */
 export type Consensus = "joining" | "on" | "leaving";
 
@@ -115,18 +116,24 @@ export interface SlotAssignment {
   /** Index into `replicas`, or -1 while no replica leads. */
   readonly leader: number;
   readonly replicas: readonly Replica[];
-  /** The replica that the leader is to hand the slot over to. The mark goes only with a new term. */
+  /** The replica to which the leader must hand the slot over. This field is cleared only when the term changes. */
   readonly successor?: ReplicaId;
-  /** A person chose the leader, so it leads even if it cannot hear the replicas that `minInSyncReplicas` asks for. */
+  /** A user chose this leader, so it leads even if it cannot reach as many replicas as `minInSyncReplicas` requires. */
   readonly acceptsLoss?: true;
   readonly move?: SlotMove;
-  /** The replicas that are no learners vote, and `term` and `leader` only record their last known election. */
+  /**
+   * Set if the replicas elect their leader. All but the learners vote.
+   * `term` and `leader` then only record the last known election.
+   */
   readonly consensus?: Consensus;
 }
 
-/** What distinguishes a topology's history from others of the same cluster: a copy of the metadata may have been put back. */
+/**
+ * Records which epochs and table ids the metadata have assigned. It reveals diverged topologies after the metadata are restored
+ * from an older copy.
+ */
 export interface TopologyHistory extends Gaps {
-  /** The id that the next table gets. Those below it and in no gap were given. */
+  /** The id for the next table. All lower ids have been assigned, except those in a gap. */
   readonly nextTable: number;
 }
 
@@ -146,11 +153,11 @@ export interface Topology {
   readonly assignments: ReadonlyMap<TableId, readonly SlotAssignment[]>;
   /** SHA-256 (hex) of the admin passwords; empty: none is set (the local default). */
   readonly adminPasswordHashes: readonly string[];
-  /** Live options of all nodes by name; what is not there is as the node was started. */
+  /** The live options for all nodes, by name. An option that is not listed has the value with which the node was started. */
   readonly nodeConfig: Readonly<Record<string, string>>;
-  /** The layout level that new log entries are made at. */
+  /** The cluster's feature level, at which new log entries are written. */
   readonly featureLevel: number;
-  /** Base URLs of the managers, the leader in no particular place. */
+  /** The base URLs of the managers. The order does not show which one leads. */
   readonly managers: readonly string[];
   /** Absent from managers of 0.1.0 and older. */
   readonly history?: TopologyHistory | undefined;

@@ -1,12 +1,12 @@
 /**
- * The handshake of a peer link as a pure state machine, one class a side (docs/formats/peer-wire.md).
- * Input: the frames of the other side, one at a time. Output: steps to carry out in order. Nonces and the HMAC are
- * given, so that every path can be tested without sockets.
+ * The handshake of a peer link as a pure state machine, with one class for each side (docs/formats/peer-wire.md).
+ * Input: the other side's frames, one at a time. Output: steps to carry out in order.
+ * Nonces and the HMAC are injected, so that every path can be tested without sockets.
  *
  * Invariants
- * 1. No step `open` before the other side's proof has been checked.
- * 2. After `close` nothing more is taken or said.
- * 3. Only the one next frame is accepted; every other type, and every malformed payload, closes.
+ * 1. The step `open` comes only after the other side's proof has been verified.
+ * 2. After `close`, all frames are ignored and nothing is sent.
+ * 3. Only the expected next frame is accepted. Any other type, or a malformed payload, closes the link.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -19,7 +19,7 @@ import { HANDSHAKE_MESSAGES, type LinkRole } from "../../wire/messages.ts";
 import { readWhole } from "../../wire/pieces.ts";
 import { chooseVersion, NEWEST_PROTOCOL_VERSION, OLDEST_PROTOCOL_VERSION } from "../../wire/protocol-version.ts";
 
-/** Why a link was closed before it was open: what the acceptor refused, or what this side found. */
+/** Why a handshake failed: the acceptor's refusal code, or a fault that this side detected. */
 export type HandshakeFailure = HandshakeRefusalCode | "malformed" | "badNonce";
 
 export type HandshakeStep =
@@ -129,13 +129,13 @@ export class DialerHandshake implements Handshake {
 }
 
 export interface AcceptorHandshakeOptions extends HandshakeOptions {
-  /** A reason to refuse whoever dials: `stopping`, `busy`. */
+  /** If set, every dialer is refused with this code, such as `stopping` or `busy`. */
   readonly refuseAll?: HandshakeRefusalCode | undefined;
-  /** What is wrong with the dialer's certificate: it gets that error and nothing else. */
+  /** If set, the dialer's certificate is invalid, and the dialer is refused with this message. */
   readonly badCertificate?: string | undefined;
   /** Whether the topology says that a node id is retired. */
   readonly isRetired: (node: NodeId) => boolean;
-  /** HMACs under other secrets that are accepted, during a rotation: the dialer is answered by the one that it used. */
+  /** HMACs for the other secrets that are accepted during a rotation. The acceptor replies with the secret that the dialer used. */
   readonly otherHmacs?: readonly HandshakeOptions["hmac"][];
 }
 

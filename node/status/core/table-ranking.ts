@@ -1,32 +1,35 @@
 /**
  * Chooses the tables that get their own series in the metrics. Pure.
  *
- * A table's score is its largest share of any one measure, such as commands or bytes. A score rises at once and falls slowly.
- * So a table that starts to cause trouble is chosen in the next round, and tables with similar loads do not take turns.
+ * A table's score is its largest share of any one measure, such as commands or bytes. A score rises at once and decays slowly.
+ * So a table whose load spikes is chosen in the next round, and the choice does not flap between tables with similar loads.
  */
 
 export const HALF_LIFE_MS = 30 * 60_000;
-/** A table replaces a chosen one if its score exceeds that one's times the factor, plus the margin. */
+/** To displace a chosen table, a table needs a score above REPLACE_FACTOR × the chosen table's score + REPLACE_MARGIN. */
 const REPLACE_FACTOR = 2;
 const REPLACE_MARGIN = 0.001;
 
 export interface RankedTable {
   /** The measures of the present round, in the order of `leastTotals`. */
   readonly measures: readonly number[];
-  /** Both are kept by `rankTables`. A new table has 0 and false. */
+  /** `rankTables` maintains `score` and `isChosen`. A new table starts with 0 and false. */
   score: number;
   isChosen: boolean;
 }
 
 export interface RankingRound {
   readonly limit: number;
-  /** Since the last round. */
+  /** The time since the last round. */
   readonly elapsedMs: number;
-  /** For each measure, the least total that shares refer to. It keeps a single command on an idle node from counting as all the load. */
+  /**
+   * For each measure, the minimum denominator of a table's share. It keeps a single command on an idle node from counting as all
+   * the load.
+   */
   readonly leastTotals: readonly number[];
 }
 
-/** Afterwards exactly `limit` tables are chosen, or all. Of tables with equal scores, the earlier one is preferred. */
+/** Updates the scores, and chooses the top `limit` tables. In a tie, the earlier table wins. */
 export function rankTables(tables: readonly RankedTable[], { limit, elapsedMs, leastTotals }: RankingRound): void {
   const decay = 0.5 ** (elapsedMs / HALF_LIFE_MS);
   for (const table of tables) table.score *= decay;

@@ -1,6 +1,6 @@
 /**
- * BusMessage and BusAnswer: what a node sends to or asks of another one by topic (docs/formats/peer-wire.md). The payload
- * is the topic's own.
+ * BusMessage and BusAnswer carry notifications and requests between nodes, by topic (docs/formats/peer-wire.md).
+ * Each topic defines its own payload.
  *
  * Example: `ab cd` of topic 2 = `02  ab cd`.
  */
@@ -9,7 +9,7 @@ import type { MessageCodec } from "../message-codec.ts";
 
 /** Numbers are never reused. */
 export const TOPICS = {
-  /** The receiver forgets what it was sent by the sender, whose state follows. */
+  /** The receiver discards its state from this sender, which then sends its full state again. */
   greetingBegins: 0,
   greetingEnds: 1,
   interest: 2,
@@ -38,7 +38,7 @@ export const busMessageCodec: MessageCodec<BusMessage> = {
   read: (input) => ({ topic: input.u8(), payload: input.raw(input.remaining) }),
 };
 
-/** A payload as it is. */
+/** Passes a payload through unchanged. */
 export const rawCodec: MessageCodec<Buffer> = {
   write: (out, payload) => out.raw(payload, 0, payload.length),
   read: (input) => input.raw(input.remaining),

@@ -10,7 +10,7 @@ const EVENT_SETTING = record({
   table: U32,
   /** Bits of meta/event-classes.ts. */
   classes: U16,
-  /** Milliseconds since 1970 when it was set, and above that of the setting before. */
+  /** When the setting was made, in ms since 1970. It is always greater than the previous setting's version. */
   version: U64,
 });
 export type EventSetting = ValueOf<typeof EVENT_SETTING>;

@@ -20,7 +20,7 @@ export type MonitorInterest = { readonly kind: "interest" } & ValueOf<typeof INT
 const LINE = record({
   /** 0 for a command that only the administrator sees. */
   table: TABLE_ID,
-  /** Since 1970. */
+  /** Microseconds since 1970. */
   micros: U64,
   database: U8,
   /** The client's address, or `lua`. */

@@ -9,11 +9,11 @@ import { BOOLEAN, LATIN1, type Layout, list, oneOf, record, U32, untilEnd, VARIN
 import type { MessageCodec } from "../message-codec.ts";
 import { protocolError } from "../protocol-error.ts";
 
-/** By their numbers. */
+/** A kind's index is its number on the wire. */
 export const SUBSCRIPTION_KINDS = ["channel", "shard", "pattern"] as const;
 export type SubscriptionKind = (typeof SUBSCRIPTION_KINDS)[number];
 
-/** V8 hashes a longer string by its length alone, which would make a table of such names slow. */
+/** The longest channel name or pattern. V8 hashes longer strings only by their length, which would make a Map of them slow. */
 export const MAX_NAME_BYTES = 16_383;
 
 const NAME: Layout<string> = {
@@ -29,7 +29,7 @@ const INTEREST = record({
   table: U32,
   kind: oneOf("kind of subscription", SUBSCRIPTION_KINDS),
   name: NAME,
-  /** The sender's listeners now. */
+  /** The current number of subscribers on the sending node. */
   count: VARINT,
 });
 export type Interest = ValueOf<typeof INTEREST>;

@@ -18,17 +18,17 @@ const QUOTA_MESSAGE = record({
   flags: flags(["wantsSizes", "canEvict"]),
   /** Slots that the sender leads, and whose size has changed. */
   sizes: list(record({ slot: U16, usedBytes: U64, isVerified: BOOLEAN }), MAX_SLOTS),
-  /** How cold the sender's next victims are: see node/quota/core/size-ledger.ts. 0 where it does not know. */
+  /** How cold the sender's next eviction candidates are (node/quota/core/size-ledger.ts), or 0 if unknown. */
   coldness: U16,
-  /** Since the sender's start. */
+  /** The keys that the sender has evicted since it started. */
   evictedKeys: U64,
   /** Hashes of keys that the sender has read as a follower, in slots that the receiver leads. */
   readKeys: list(U32, MAX_READ_KEYS),
   /** Commands since the sender's last report. */
   opCount: U32,
-  /** The mean number of its throttled connections, in hundredths. */
+  /** The mean number of throttled connections at the sender, in hundredths. */
   waiting: U32,
-  /** How far its mean balance of commands is below the maximum, in milliseconds of the limit. */
+  /** How far the sender's mean balance of allowed commands is below its maximum, in milliseconds at the table's rate limit. */
   debtMs: U32,
 });
 export type QuotaMessage = ValueOf<typeof QUOTA_MESSAGE>;

@@ -8,7 +8,7 @@
 
 import { LATIN1, list, oneOf, record, TABLE_ID, VARINT, type ValueOf } from "../layout.ts";
 
-/** By their numbers, which are never reused. */
+/** A kind's index is its number on the wire. Numbers are never reused. */
 const KINDS = ["keep", "flush", "find", "exists", "functionsChanged", "running", "ended", "kill"] as const;
 
 export const scriptMessageCodec = record({

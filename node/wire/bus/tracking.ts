@@ -10,7 +10,7 @@ import { LATIN1, list, oneOf, record, TABLE_ID, U64, type ValueOf } from "../lay
 
 /** A kind's number is its position, so this is append only. */
 const KINDS = [
-  // The node of the clients sends these to the leaders.
+  // A tracking client's node sends these to the leaders.
   "begin",
   "read",
   "end",
@@ -20,7 +20,7 @@ const KINDS = [
   "scriptRead",
   "flushed",
   "lost",
-  // These go to the node of a connection that invalidations are redirected to, which sends the last one back.
+  // These go to the node that has a REDIRECT target's connection. Only `gone` travels in the other direction.
   "find",
   "attach",
   "detach",
@@ -31,7 +31,10 @@ const KINDS = [
 
 export type TrackingKind = (typeof KINDS)[number];
 
-/** Lanes with numbers from here on belong to clients that track keys. A leader says which of them made a change. */
+/**
+ * Lane numbers from this value on belong to clients that track keys.
+ * A leader's invalidation names the writer's lane if it is one of these.
+ */
 export const FIRST_TRACKED_LANE = 2 ** 30;
 
 export const trackingCodec = record({

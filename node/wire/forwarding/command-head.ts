@@ -1,10 +1,11 @@
 /**
- * How a forwarded command begins (docs/formats/peer-wire.md): the count of its arguments as a varint. A command of another
- * database than 0 has the count 0 and its database u8 before that. Such a command exists from feature level 2 on, at which
- * every peer can read it.
+ * The head of a forwarded command (docs/formats/peer-wire.md). Normally it is just the argument count, as a varint.
+ * For a database other than 0, the count is preceded by a zero byte and the database as u8.
+ * This form is used from feature level 2 on, when every peer can read it.
  *
- * A user's script adds 0x80 to the database, which may then be 0, and has its caller behind it: text login, text rules,
- * u64 client id. Users exist from feature level 3 on. An older peer takes that byte for a protocol error and runs nothing.
+ * A user's script uses that form for any database, and adds 0x80 to the database byte. The caller follows: text login, text
+ * rules, u64 client id. Users exist from feature level 3 on. An older peer treats that byte as a protocol error, and runs
+ * nothing.
  *
  * Example: a command of two arguments in database 9 begins with `00 09 02`.
  */

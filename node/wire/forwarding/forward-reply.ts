@@ -20,12 +20,12 @@ const REFUSED_BLOCKED = 5;
 export type ForwardReply =
   /** RESP bytes `buf[start, end)`. */
   | { readonly kind: "reply"; readonly buf: Buffer; readonly start: number; readonly end: number }
-  /** The same message where it came in several frames. */
+  /** A `reply` that arrived in several frames. */
   | { readonly kind: "longReply"; readonly pieces: readonly Buffer[] }
-  /** `hasBlocked`, from protocol 10: the command is a pop that was tried and had blocked. */
+  /** `hasBlocked` marks a blocking pop that was already waiting when it was refused. It needs protocol 10. */
   | { readonly kind: "refused"; readonly epoch: number; readonly hasBlocked?: true }
   | { readonly kind: "watchBroken" }
-  /** Not executed. */
+  /** The command was not executed. */
   | { readonly kind: "unreachable"; readonly error: string }
   | { readonly kind: "unknown"; readonly error: string };
 
@@ -78,7 +78,7 @@ export const forwardReplyCodec: MessageCodec<ForwardReply> = {
   },
 };
 
-/** The payload of the message that has the reply, in pieces. */
+/** Returns the payload of a ForwardReply for these RESP bytes, as pieces. */
 export function forwardReplyPieces(reply: readonly Buffer[]): Buffer[] {
   return [Buffer.of(REPLY), ...reply];
 }

@@ -1,7 +1,7 @@
 /**
- * ForwardRun: commands of many clients in one frame, each for one slot, and ForwardRunReply: the replies to some of
- * them that follow each other (docs/formats/peer-wire.md). A command costs no frame, no CRC and no id of its own.
- * Invariant: what is read is valid until the next run is read: its objects are used again; nothing is copied.
+ * ForwardRun batches single-slot commands of many clients into one frame, so a command needs no frame, CRC or id of its own.
+ * ForwardRunReply carries the replies to consecutive commands of a run (docs/formats/peer-wire.md).
+ * Invariant: decoding copies nothing and reuses its objects, so a result is valid only until the next run is decoded.
  *
  * Example: `GET k` for slot 3, as the only command for table 1 at epoch 9, RESP2:
  * `00 00 00 01  00 00 00 00 00 00 00 09  00  01  00 03 02 03 47 45 54 01 6b`; its reply `+OK` by a node of epoch 9:
@@ -18,9 +18,9 @@ import { readArgumentCount, readCommandContext, writeCommandHead } from "./comma
 
 const FLAG_RESP3 = 1;
 const FLAG_LANES = 2;
-/** The most that stands in front of the only reply of a message. */
+/** The largest header of a ForwardRunReply that has a single reply. */
 const MAX_HEADER_BYTES = 32;
-/** Most commands of a run. */
+/** The most commands in one ForwardRun. */
 export const MAX_RUN_COMMANDS = 1024;
 
 export interface ForwardRunHeader {
@@ -29,19 +29,25 @@ export interface ForwardRunHeader {
   readonly protocol: 2 | 3;
 }
 
-/** A run as it is made: its commands are written one by one, by `writeRunCommand`. */
+/**
+ * A batch of forwarded commands. The sender writes them to `body` with `writeRunCommand`, and the receiver gets them in
+ * `commands`.
+ */
 export interface ForwardRun extends ForwardRunHeader {
   readonly count: number;
-  /** Command i is `commands[i]`, for slot `slots[i]`. Given when it was read. */
+  /** `commands[i]` is for slot `slots[i]`. Both are filled only by decoding. */
   readonly slots: readonly number[];
   readonly commands: readonly Argv[];
-  /** The lane of each command; absent before protocol 4. In a run that is written it only says that the body has them. */
+  /**
+   * The lane of each command. Absent before protocol 4. For encoding, only its presence matters: it says that `body` includes
+   * lanes.
+   */
   readonly lanes?: readonly number[] | undefined;
-  /** The commands' bytes. Given when it is written. */
+  /** The encoded commands. Set only for sending. */
   readonly body: ByteWriter | undefined;
 }
 
-/** In a run that has lanes this comes before each command. */
+/** Writes a command's lane. In a run with lanes, call it before each `writeRunCommand`. */
 export function writeRunLane(body: ByteWriter, lane: number): void {
   body.u32(lane);
 }
@@ -97,17 +103,17 @@ function readCommand(input: ByteReader): Argv {
   return argv;
 }
 
-/** The replies to the commands `first` and on of a run: one behind the other from `buf[start]` on. */
+/** The replies to `count` consecutive commands of a run, from index `first` on. They are concatenated at `buf[start]`. */
 export interface ForwardRunReply {
   readonly first: number;
-  /** The answerer's epoch, for those that it refused. */
+  /** The replying node's epoch, which is needed for refused commands. */
   readonly epoch: number;
   readonly count: number;
-  /** Bytes of each reply; 0: refused, not executed. */
+  /** The size of each reply in bytes. 0 means that the command was refused and not executed. */
   readonly lengths: readonly number[];
   readonly buf: Buffer;
   readonly start: number;
-  /** In place of `buf`: the only reply, where it came in several frames. */
+  /** Replaces `buf` if the message has a single reply that arrived in several frames. */
   readonly pieces?: readonly Buffer[];
 }
 
@@ -154,7 +160,7 @@ export const forwardRunReplyCodec: MessageCodec<ForwardRunReply> = {
   },
 };
 
-/** The payload of the message that has only the reply to command `first`, in pieces. */
+/** Returns the payload of a ForwardRunReply that answers only command `first`, as pieces. */
 export function runReplyPieces(first: number, epoch: number, reply: readonly Buffer[]): Buffer[] {
   const out = new ByteWriter(MAX_HEADER_BYTES);
   out.varint(first);

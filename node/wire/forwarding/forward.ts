@@ -21,7 +21,7 @@ const FLAG_WATCH = 4;
 const FLAG_LANE = 8;
 const FLAG_SINCE = 16;
 const KNOWN_FLAGS = FLAG_RESP3 | FLAG_EXEC | FLAG_WATCH | FLAG_LANE | FLAG_SINCE;
-/** A longer argument of a large message is a piece of its own, and is not copied. */
+/** `forwardPieces` copies arguments up to this size. A longer argument becomes its own piece, without a copy. */
 const COPIED_ARGUMENT_BYTES = 4096;
 
 export interface Forward {
@@ -30,13 +30,13 @@ export interface Forward {
   readonly scope: { readonly slot: number | "leading" };
   readonly epoch: number;
   readonly protocol: 2 | 3;
-  /** One, or those of an EXEC, which may be none. */
+  /** A single command, or all commands of an EXEC, which may be empty. */
   readonly commands: readonly Argv[];
   readonly isExec: boolean;
   readonly watchId: number | undefined;
   /** Absent before protocol 4. */
   readonly lane?: number | undefined;
-  /** In place of `watchId`, from protocol 5 on. */
+  /** Replaces `watchId` if the acceptor does not hold the watch. Needs protocol 5. */
   readonly since?: WatchSince | undefined;
 }
 

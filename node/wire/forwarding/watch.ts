@@ -1,8 +1,8 @@
 /**
- * WATCH of keys whose slot the acceptor leads (docs/formats/peer-wire.md): Watch and WatchReply, from protocol 5 on
- * LaneWatch and WatchMade in their place, Unwatch, and the marks that a Forward carries to a new leader.
+ * The messages for a WATCH on a slot that the acceptor leads (docs/formats/peer-wire.md): Watch, WatchReply and Unwatch.
+ * From protocol 5 on, LaneWatch and WatchMade replace the first two, and a Forward can carry a watch's marks to a new leader.
  *
- * Example: watch `k` in slot 3 of table 1 = `00 00 00 01  00 03  01  01 6b`; made as 7 = `01 00 00 00 07`.
+ * Example: watch `k` in slot 3 of table 1 = `00 00 00 01  00 03  01  01 6b`; the reply with watch id 7 = `01 00 00 00 07`.
  */
 
 import { DATABASE_COUNT, type DatabaseKey } from "../../meta/tables/databases.ts";
@@ -12,7 +12,10 @@ import type { MessageCodec } from "../message-codec.ts";
 import { protocolError } from "../protocol-error.ts";
 import { POSITION } from "../replication/binlog-sync.ts";
 
-/** There is at least one key. So a count of 0 can say that the true one follows, and that each key has its database before it. */
+/**
+ * A non-empty list of keys. If any key is outside database 0, the list starts with a 0 before its count, and each key is preceded
+ * by its database.
+ */
 const KEYS: Layout<readonly DatabaseKey[]> = {
   leastBytes: 2,
   write(out, keys) {
@@ -41,7 +44,7 @@ const MARK: Layout<WatchMark> = record({ position: POSITION, lastExpiredMs: U64,
 export const watchCodec = record({ table: U32, slot: U16, keys: KEYS });
 export type Watch = ValueOf<typeof watchCodec>;
 
-/** A Watch that keeps its place among the forwards of its client, and waits or is refused as they are. */
+/** A Watch that is ordered with its client's forwarded commands. It can wait or be refused, just like them. */
 export const laneWatchCodec = joined(record({ epoch: U64, lane: U32 }), watchCodec);
 export type LaneWatch = ValueOf<typeof laneWatchCodec>;
 
@@ -78,7 +81,7 @@ export const watchMadeCodec: MessageCodec<WatchMade> = {
   read: (input) => ({ ...watchReplyCodec.read(input), mark: BOOLEAN.read(input) ? MARK.read(input) : undefined }),
 };
 
-/** A watch that the acceptor does not keep, as part of a Forward. */
+/** The marks of a watch, which a Forward carries if the acceptor does not hold that watch. */
 export const WATCH_SINCE = record({
   /** The dialer's epoch at the first WATCH. */
   epoch: U64,

@@ -24,38 +24,46 @@ import {
 import type { MessageCodec } from "../message-codec.ts";
 import { POSITION } from "./binlog-sync.ts";
 
-/** Slots in one message, so that a node works on it for a few milliseconds at most. */
+/** The most slots in one message, so that a node handles it within a few milliseconds. */
 export const MAX_ARCHIVE_SLOTS = 1024;
 const MAX_KNOWN_POSITIONS = 32;
 
-/** Restored metadata can give an id to a second table, but not with the same hash seed. */
+/** Identifies a table by id and hash seed. Restored metadata can reuse an id, but never with the same seed. */
 const TABLE = record({ table: TABLE_ID, hashSeed: fixedBytes(8) });
 export type ArchiveTable = ValueOf<typeof TABLE>;
 
 export const archiveFetchCodec = joined(
   TABLE,
   record({
-    /** A replica that does not lead may answer, too. */
+    /** Whether a follower may answer, and not only the leader. */
     acceptsFollower: BOOLEAN,
-    /** `known` has archived positions, newest first. Without any, the archive starts where the log ends. */
+    /** `known` lists the positions that the archive has, newest first. If it is empty, archiving starts at the end of the log. */
     slots: list(record({ slot: U16, known: list(POSITION, MAX_KNOWN_POSITIONS) }), MAX_ARCHIVE_SLOTS),
   }),
 );
 export type ArchiveFetch = ValueOf<typeof archiveFetchCodec>;
 
 const SLOT_ANSWER = record({
-  /** `refused`: ask another replica. `unknown`: this log continues none of the positions. `all`: nothing follows `entries`. */
+  /**
+   * - `refused`: ask another replica.
+   * - `unknown`: this log continues none of the `known` positions.
+   * - `more`: the log continues after `entries`.
+   * - `all`: `entries` reach the end of the log.
+   */
   state: oneOf("state of an archived slot", ["refused", "unknown", "more", "all"]),
   /** The position that `entries` follow. */
   from: POSITION,
-  /** The slot's time at its leader: no earlier entry is later, and no future one is earlier. 0 from a follower. */
+  /**
+   * The slot's current time at its leader, or 0 from a follower. No existing entry has a later time, and no future entry an
+   * earlier one.
+   */
   nowMs: U64,
   entries: list(BYTES),
 });
 export type SlotAnswer = ValueOf<typeof SLOT_ANSWER>;
 
 const ENTRIES = record({
-  /** For the first slots of the request, in its order. At least one is answered. */
+  /** The answers for a prefix of the requested slots, in the request's order. There is at least one. */
   slots: list(SLOT_ANSWER, MAX_ARCHIVE_SLOTS),
 });
 export type ArchiveEntries = ValueOf<typeof ENTRIES>;
@@ -65,7 +73,7 @@ export const archiveEntriesCodec: MessageCodec<ArchiveEntries> = {
   isLarge: ({ slots }) => slots.some(({ entries }) => entries.some((entry) => entry.length >= PART_BYTES)),
 };
 
-/** Is answered with a snapshot at `leastIndex` or later, or with SnapshotAbort. */
+/** Requests a snapshot of a slot at `leastIndex` or later. The node answers with the snapshot, or with SnapshotAbort. */
 export const archiveCopyCodec = joined(TABLE, record({ slot: U16, leastIndex: U64 }));
 export type ArchiveCopy = ValueOf<typeof archiveCopyCodec>;
 
@@ -75,9 +83,9 @@ export const archiveKeepCodec = joined(
 );
 export type ArchiveKeep = ValueOf<typeof archiveKeepCodec>;
 
-/** In place of a table's id: the node stops. */
+/** The table id in an ArchiveEnding that announces that the whole node is stopping. */
 export const ALL_TABLES = 0;
-/** The longest time for which a node keeps a final log for an archiver. */
+/** The longest that a node waits for an archiver to read a log's last entries, before it stops or drops the table. */
 export const ARCHIVE_END_MS = 10_000;
 
 export const archiveEndingCodec = record({

@@ -18,9 +18,9 @@ export type LogPosition = ValueOf<typeof POSITION>;
 const OPENED_SLOT = record({ table: U32, slot: U16, replica: U64, term: U64, epoch: U64 });
 
 const OPEN_FLAGS = flags([
-  // The follower's log cannot be gone on with.
+  // The follower cannot continue from its log, and needs a snapshot.
   "wantsSnapshot",
-  // The opener is about to lead and fetches what this replica, which does not lead, has more.
+  // The sender is about to lead, and fetches the entries that it lacks from a replica that is not the leader.
   "isFetch",
   // The follower has kept a part of an earlier snapshot. This is sent only from feature level 2 on.
   "canResume",
@@ -29,7 +29,7 @@ const OPEN_FLAGS = flags([
 export const binlogSyncOpenCodec = joined(
   joined(OPENED_SLOT, OPEN_FLAGS),
   record({
-    /** Bytes of entries that may be on their way without an acknowledgement. */
+    /** The most bytes of entries that may be in flight without an acknowledgement. */
     windowBytes: U32,
     last: POSITION,
   }),
@@ -79,7 +79,7 @@ export interface StreamAck {
   readonly durableIndex: number;
 }
 
-/** The positions of all streams of a link whose position moved in a turn. */
+/** Acknowledges all streams of a link whose position advanced during one turn. */
 export interface BinlogSyncAck {
   readonly streams: readonly StreamAck[];
 }

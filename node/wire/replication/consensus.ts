@@ -14,11 +14,11 @@ export type GroupTerm = ValueOf<typeof GROUP_TERM>;
 export const voteAskCodec = joined(
   GROUP_TERM,
   record({
-    /** The candidate's replica of the first slot. */
+    /** The id of the candidate's replica of the group's first slot. */
     replica: U64,
-    /** False: it only asks whether the promise would be made. */
+    /** False for a pre-vote, which only asks whether the voter would give its vote. */
     isBinding: BOOLEAN,
-    /** The epoch of the topology on its disk, and of the group's voters in that. */
+    /** The epoch of the topology on the candidate's disk. `fingerprint` identifies the group's voters in that topology. */
     epoch: U64,
     fingerprint: U32,
     /** The last term whose leader has said that it stopped leading. */
@@ -30,11 +30,14 @@ export type VoteAsk = ValueOf<typeof voteAskCodec>;
 const VOTER_LOG = record({ replica: VARINT, firstIndex: VARINT, commitIndex: VARINT, last: POSITION });
 export type VoterLog = ValueOf<typeof VOTER_LOG>;
 
-/** `term` is the highest that the voter has seen. `logs` has one for each slot of the group, and none in a refusal. */
+/**
+ * `term` is the highest that the voter has seen. `logs` describes the voter's log of each slot in the group, and is empty in a
+ * refusal.
+ */
 export const voteAnswerCodec = joined(GROUP_TERM, record({ logs: list(VOTER_LOG, 16_384) }));
 export type VoteAnswer = ValueOf<typeof voteAnswerCodec>;
 
-/** `successor`: the replica of the first slot that is to campaign first, or 0. */
+/** `successor` names the voter that should campaign first, by its replica of the group's first slot. It is 0 if there is none. */
 const LEADER_ANNOUNCEMENT = joined(GROUP_TERM, record({ hasEnded: BOOLEAN, successor: U64 }));
 export type LeaderAnnouncement = ValueOf<typeof LEADER_ANNOUNCEMENT>;
 
@@ -44,7 +47,10 @@ export type Leading = ValueOf<typeof leadingCodec>;
 /** The sender cannot follow, because it has seen this higher term. */
 export const outrankedCodec = GROUP_TERM;
 
-/** It covers the open streams of the link up to `lastStream`. `keptEpoch`: of the topology on the sender's disk. */
+/**
+ * A follower's grant to the leader, for all open streams of the link up to `lastStream`.
+ * `keptEpoch` is the epoch of the topology on the follower's disk.
+ */
 export const streamGrantCodec = record({ lastStream: U32, keptEpoch: U64 });
 export type StreamGrant = ValueOf<typeof streamGrantCodec>;
 
@@ -53,6 +59,11 @@ export type Commits = ValueOf<typeof commitsCodec>;
 
 const LOG_PLACE = record({ segment: U64, offset: U64 });
 
-/** `start` differs between the sender's processes. `recovered`: where its log ended when this one began. `isAware`: it was sent LogLost. */
+/**
+ * Reports how far the sender's binlog is durable.
+ * - `start` identifies the sender's process, and changes at each restart.
+ * - `recovered` is where the binlog ended when that process started.
+ * - `isAware` says that the sender has received LogLost.
+ */
 export const logMarkCodec = record({ start: U64, recovered: LOG_PLACE, durable: LOG_PLACE, isAware: BOOLEAN });
 export type LogMark = ValueOf<typeof logMarkCodec>;

@@ -1,7 +1,7 @@
 /**
- * PositionsAsk, PositionsAnswer: before a replica leads it asks the others of its slots where their logs stand
- * (docs/formats/peer-wire.md). One message for all slots of a pair of nodes; the answer lists only the slots
- * where something differs from what the asker said of itself, so idle slots cost nothing.
+ * PositionsAsk and PositionsAnswer: before a replica starts to lead, it asks the slot's other replicas where their logs end
+ * (docs/formats/peer-wire.md). One message covers all slots that two nodes share.
+ * The answer lists only the slots that differ from the candidate's own state, so idle slots cost nothing.
  *
  * Example: an answer that lists slot 3 of table 1, copying, highest term 4, with nothing in its log =
  * `01  00 00 00 01  00 03  01  00 00 00 00 00 00 00 04` and 20 bytes 00.
@@ -10,15 +10,15 @@
 import { BOOLEAN, joined, list, oneOf, record, U16, U32, U64, type ValueOf } from "../layout.ts";
 import { POSITION } from "./binlog-sync.ts";
 
-/** A slot that the asker means to lead. */
+/** A slot that the sender intends to lead. */
 const ASKED_SLOT = record({
   table: U32,
   slot: U16,
-  /** The asker's replica. */
+  /** The id of the sender's replica. */
   replica: U64,
-  /** The term that it means to lead in. */
+  /** The term in which the sender intends to lead. */
   term: U64,
-  /** Where its own log ends. */
+  /** The end of the sender's log. */
   last: POSITION,
 });
 export type AskedSlot = ValueOf<typeof ASKED_SLOT>;
@@ -33,25 +33,25 @@ export const positionsAskCodec = record({
 export type PositionsAsk = ValueOf<typeof positionsAskCodec>;
 
 const STANDING_KIND = oneOf("standing of a replica", [
-  // It follows nobody in an older term than the asked one; the promise is made where one was asked for.
+  // The replica follows no leader of a term below the requested one. If a promise was requested, it has made it.
   "standing",
-  // As `standing`, but it is in the middle of a copy, so its position says nothing.
+  // Like `standing`, but the replica is receiving a snapshot, so its position is meaningless.
   "copying",
-  // It leads the slot in a term that it holds to be valid.
+  // The replica leads the slot, in a term that it considers valid.
   "leading",
   // The node has no replica of the slot.
   "absent",
-  // It does not promise, because it knows this term or a higher one, or another leader.
+  // The replica refuses the promise. It already knows the requested term or a higher one, or it knows another leader.
   "refusing",
   // As `standing`, but its log may have lost entries that it had acknowledged. From protocol 7 on.
   "suspect",
 ]);
 export type StandingKind = ValueOf<typeof STANDING_KIND>;
 
-/** What a replica says of itself. */
+/** A replica's state, as reported in a PositionsAnswer. */
 const STANDING = record({
   kind: STANDING_KIND,
-  /** The highest term that it has seen. */
+  /** The highest term that the replica has seen. */
   term: U64,
   last: POSITION,
 });
@@ -60,6 +60,9 @@ export type Standing = ValueOf<typeof STANDING>;
 const SLOT_STANDING = joined(record({ table: U32, slot: U16 }), STANDING);
 export type SlotStanding = ValueOf<typeof SLOT_STANDING>;
 
-/** Asked slots that are not listed stand where the asker's do, and have seen no higher term than the asked one. */
+/**
+ * A requested slot is omitted if its log ends where the candidate's does, and its replica has seen no term above the requested
+ * one.
+ */
 export const positionsAnswerCodec = record({ slots: list(SLOT_STANDING) });
 export type PositionsAnswer = ValueOf<typeof positionsAnswerCodec>;

@@ -1,6 +1,7 @@
 /**
- * SnapshotBegin, Chunk, End, Abort, Ack, Offer, Wants: the whole state of a slot, where the leader's log cannot bring a
- * follower up (docs/formats/peer-wire.md). Keys and values are those of docs/formats/keys.md without the generation.
+ * The snapshot messages: SnapshotBegin, Chunk, End, Abort, Ack, Offer and Wants (docs/formats/peer-wire.md).
+ * They transfer a slot's whole state when a follower cannot catch up from the leader's log.
+ * Keys and values are as in docs/formats/keys.md, without the generation.
  *
  * Example: chunk 0 with `01` → `ff` = `00 00 00 00  01  01 01  01 ff`.
  */
@@ -21,14 +22,14 @@ export type SnapshotCause = ValueOf<typeof CAUSE>;
 /** What every SnapshotBegin has. */
 const BEGIN = record({
   term: U64,
-  /** The log's position that the snapshot is the state at. */
+  /** The log position at which the snapshot was taken. */
   position: POSITION,
-  /** The slot's nowMs there. */
+  /** The slot's time at `position`. */
   nowMs: U64,
   keyCount: U64,
   /** Keys that have an expiry. */
   expiringCount: U64,
-  /** Estimated. */
+  /** The estimated size of the snapshot. */
   sizeBytes: U64,
   cause: CAUSE,
 });
@@ -38,7 +39,7 @@ const DATABASE_STATE = record({ keyspace: U32, keyCount: U64, expiringCount: U64
 export interface SnapshotBegin extends ValueOf<typeof BEGIN> {
   /** Where earlier terms ended. Slots have these only from feature level 2 on, at which every peer can read them. */
   readonly termEnds?: ValueOf<typeof TERM_ENDS> | undefined;
-  /** Like term ends, these exist only from feature level 2 on. */
+  /** The state of the slot's numbered databases. Like `termEnds`, it exists only from feature level 2 on. */
   readonly databases?: SlotDatabases | undefined;
 }
 
@@ -76,22 +77,22 @@ export interface SnapshotEntry {
 }
 
 export interface SnapshotChunk {
-  /** From 0, without a gap. */
+  /** The chunk's sequence number, counted from 0 without gaps. */
   readonly number: number;
-  /** `sizeBytes` is that of all keys and values, where it is known without a walk. */
+  /** `sizeBytes` is the total size of all keys and values, if it is known without iterating. */
   readonly entries: Iterable<SnapshotEntry> & { readonly length: number; readonly sizeBytes?: number };
 }
 
 /**
- * Entries that stay in their frame until they are walked. A window of small ones would be a hundred thousand objects that
- * wait long enough to be moved by each collection of the young ones, and to need a full one.
+ * A chunk's entries, which are decoded only while they are iterated. Decoded eagerly, the small entries in flight would be about
+ * 100,000 objects. Each young garbage collection would have to move them, and only a full one would free them.
  */
 class ReceivedEntries {
   readonly length: number;
   readonly sizeBytes: number = 0;
   readonly #bytes: Buffer;
 
-  /** Reads past the entries, so that walking them cannot fail. */
+  /** Validates all entries while skipping over them, so that iterating later cannot fail. */
   constructor(input: ByteReader) {
     this.length = input.count(2);
     const start = input.at;
@@ -117,7 +118,8 @@ function hasLargeEntry(entries: Iterable<SnapshotEntry>): boolean {
 export const snapshotChunkCodec: MessageCodec<SnapshotChunk> = {
   isLarge: (m) => hasLargeEntry(m.entries),
   write(out, m) {
-    // Growing by doubling would copy the chunk twice more. A number, a count and a pair of lengths take at most 8 bytes each.
+    // Reserve the space first, because growing by doubling would copy the chunk twice more.
+    // The chunk number, the count and each pair of lengths take at most 8 bytes.
     let sizeBytes = 16;
     for (const entry of m.entries) sizeBytes += sizeOfEntry(entry) + 8;
     out.reserve(Math.min(sizeBytes, PART_BYTES));
@@ -141,17 +143,20 @@ export type SnapshotAck = ValueOf<typeof snapshotAckCodec>;
 const RANGE_DIGEST_BYTES = 16;
 
 export const snapshotOfferCodec = record({
-  /** Each stands for the snapshot's entries behind the range before, up to and with `lastKey`. */
+  /** Each range covers the snapshot's keys after the previous range, up to and including `lastKey`. */
   ranges: list(record({ lastKey: BYTES, digest: fixedBytes(RANGE_DIGEST_BYTES) })),
 });
 export type SnapshotOffer = ValueOf<typeof snapshotOfferCodec>;
 
-/** An offer stands for a chunk's bytes, which make far fewer ranges. */
+/** A generous bound: one offer covers about one chunk of data, which has far fewer ranges. */
 const MAX_ANSWERED_RANGES = 65_536;
 
-/** The answer to the oldest offer that has none. Example: the second of two ranges, and no more offers = `00  02  00 01`. */
+/**
+ * Answers the oldest unanswered SnapshotOffer.
+ * Example: the follower wants the second of two ranges, and needs no more offers = `00  02  00 01`.
+ */
 export const snapshotWantsCodec = record({
-  /** Whether the follower holds anything behind these ranges. */
+  /** Whether the follower holds any keys after these ranges. */
   hasMore: BOOLEAN,
   isWanted: list(BOOLEAN, MAX_ANSWERED_RANGES),
 });

@@ -28,7 +28,7 @@ import type { MessageCodec } from "../message-codec.ts";
 import { POSITION } from "./binlog-sync.ts";
 import { type SnapshotBegin, type SnapshotChunk, snapshotBeginCodec, snapshotChunkCodec } from "./snapshot.ts";
 
-/** A replicator has at most so many calls in flight on a link, and sends no data while so many bytes are. */
+/** The most calls that a replicator has in flight on one link. It also stops sending data while MAX_STANDBY_BYTES are in flight. */
 export const MAX_STANDBY_CALLS = 256;
 export const MAX_STANDBY_BYTES = 16 * 1024 * 1024;
 
@@ -65,7 +65,7 @@ export const standbyRetimedCodec = record({ wasDone: BOOLEAN, keyCount: U64, fie
 export const standbyConfirmCodec = joined(standbySlotCodec, record({ timeoutMs: U32 }));
 export type StandbyConfirm = ValueOf<typeof standbyConfirmCodec>;
 
-/** Its id names the copy in the three messages that follow. */
+/** Starts a slot copy. StandbyCopyChunk, StandbyCopyEnd and StandbyCopyAbort refer to the copy by this message's id. */
 export interface StandbyCopyBegin extends StandbyClaim {
   readonly state: Omit<SnapshotBegin, "term" | "cause">;
 }

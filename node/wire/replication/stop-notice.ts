@@ -1,14 +1,15 @@
 /**
- * What a node sends to its peers while it stops (docs/formats/peer-wire.md, Stopping). Stopping says how far its stop has come.
- * FinalPositions says where its logs end. FinalPositionsKept, which has no fields, answers the last part.
+ * The messages that a node sends to its peers while it shuts down (docs/formats/peer-wire.md, Stopping).
+ * `Stopping` reports the progress of the shutdown. `FinalPositions` reports where the node's logs end, possibly in several parts.
+ * `FinalPositionsKept` has no fields, and acknowledges the last part.
  *
- * Example: a Stopping of a node that makes no more entries = `01`.
+ * Example: a `Stopping` from a node that appends no more entries = `01`.
  */
 
 import { BOOLEAN, ID128, list, record, TABLE_ID, U16, U64, type ValueOf } from "../layout.ts";
 import { POSITION } from "./binlog-sync.ts";
 
-/** Slots in one message. Each takes 34 bytes, so a message stays within a frame. */
+/** The most slots in one FinalPositions message. At 34 bytes each, they fit into one frame. */
 export const MAX_FINAL_POSITIONS = 20_000;
 
 export const stoppingCodec = record({
@@ -27,7 +28,7 @@ const FINAL_POSITION = record({
 export type FinalPosition = ValueOf<typeof FINAL_POSITION>;
 
 export const finalPositionsCodec = record({
-  /** The sender's process, as it has registered with the managers. */
+  /** The id of the sender's process, as registered with the managers. */
   startId: ID128,
   /** No further part follows. */
   isLast: BOOLEAN,
