@@ -19,7 +19,7 @@ import type { CommandCall, SlotCall } from "./slot-call.ts";
 
 /** A client that closes sooner after its last command has not timed out. Common libraries wait for 3 or 5 s. */
 export const GIVE_UP_MS = 2_000;
-/** Each call that has to wait is compared with all of them. */
+/** Limits the abandoned calls that are tracked, because each call that has to wait is compared with all of them. */
 const MAX_ABANDONED = 64;
 export const REPEATED =
   "ERR this connection stopped sending while the command waited, and another connection has repeated the command: it gets the reply";
@@ -42,7 +42,7 @@ export class AbandonedCalls<Open extends { readonly call: SlotCall; readonly isI
     this.#calls.delete(open);
   }
 
-  /** The abandoned call that this one repeats, if any. */
+  /** Returns the abandoned write that `call` repeats, or undefined. */
   findRepeated(call: SlotCall): Open | undefined {
     if (call.kind !== "command" || !call.isWrite) return undefined;
     return this.#calls.values().find((open) => open.isInSteps && isSame(open.call as CommandCall, call));

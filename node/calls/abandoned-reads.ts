@@ -23,25 +23,25 @@ export const MAX_SHARED_WAIT_MS = 10_000;
 export interface SharedRead {
   readonly call: SlotCall;
   readonly outputLimitBytes: number;
-  /** From `nextNumber`, when its execution began. */
+  /** The number that `nextNumber` gave the read when its execution began. A newer read has a higher number. */
   readonly readNumber: number;
   /** Whether its client has stopped sending, and waits for no other call. */
   readonly isAbandoned: boolean;
-  /** Ends its execution, and keeps its place in the lane. */
+  /** Stops executing the read. The read keeps its place in its lane. */
   stop(): StoppedRead;
 }
 
 export interface StoppedRead {
-  /** Does nothing if its connection is gone. */
+  /** Gives the stopped read its reply. Does nothing if its connection is gone. */
   answer(reply: Reply): void;
-  /** Executes it after all. Undefined if its connection is gone. */
+  /** Executes the stopped read again. Returns the new execution, or undefined if the read's connection is gone. */
   restart(): SharedRead | undefined;
 }
 
 interface Group {
   readonly name: string;
   readonly sinceMs: number;
-  /** At most one for each connection. */
+  /** The reads that wait for the runner's reply. Each connection has at most one. */
   readonly stopped: StoppedRead[];
   runner: SharedRead;
 }
@@ -55,9 +55,9 @@ export function isShareable(call: SlotCall): boolean {
 
 export class AbandonedReads {
   readonly #clock: Clock;
-  /** The groups whose runner a newer read replaces, by name. */
+  /** The groups in which a newer identical read may still become the runner, by name. */
   readonly #joinable = new Map<string, Group>();
-  /** The groups that keep their runner, by name. */
+  /** The groups that have waited for `MAX_SHARED_WAIT_MS`, by name. A newer read no longer replaces their runner. */
   readonly #finishing = new Map<string, Group>();
   readonly #byRunner = new Map<SharedRead, Group>();
   #lastNumber = 0;
@@ -91,7 +91,10 @@ export class AbandonedReads {
     }
   }
 
-  /** A shareable read has its reply. That is empty if the read was cancelled, and another of its group then runs instead. */
+  /**
+   * Passes a runner's reply on to the stopped reads of its group. An empty reply means that the runner was cancelled.
+   * One of the stopped reads is then restarted as the new runner.
+   */
   onReply(read: SharedRead, reply: Reply): void {
     const group = this.#byRunner.get(read);
     if (group === undefined) return;
@@ -126,7 +129,10 @@ export class AbandonedReads {
   }
 }
 
-/** A reply counts as its client's memory until the socket turns out to be closed, so large ones are spread over several turns. */
+/**
+ * Gives the reply to each read. Large replies are spread over several turns, because each counts as its client's memory until the
+ * node finds the socket closed.
+ */
 async function deliver(reads: readonly StoppedRead[], reply: Reply): Promise<void> {
   const countPerTurn = Math.ceil(LARGE_BYTES / Math.max(1, sizeOfPieces(reply)));
   for (const [i, read] of reads.entries()) {

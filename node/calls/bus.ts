@@ -1,11 +1,12 @@
 /**
- * Notifies or asks the other nodes by topic, for state that every node keeps in memory: who listens to what, scripts.
- * A node's own part is not sent to itself. Without peers every question is settled at once, with no answers.
+ * Sends notifications and requests to the other nodes, by topic. The bus carries state that every node keeps in memory,
+ * such as subscriptions and scripts. A node sends nothing to itself. Without peers, a request resolves at once with no answers.
+ * A greeting is the sequence of messages in which a node sends its whole state to a peer.
  *
  * Invariants
- * 1. What one node sends to another arrives in its order over all topics, and without gaps since the last greeting.
- * 2. A greeting follows each new link and each gap: the receiver's topics `forget` the sender, and the sender's `greet`.
- * 3. Nobody waits for a peer that has no link, is missed, or speaks a protocol without the bus.
+ * 1. Messages from one node to another arrive in order across all topics, and without gaps since the last greeting.
+ * 2. A greeting follows each new link and each gap. The receiver calls `forget` on its topics, and the sender calls `greet`.
+ * 3. No request waits for a peer that has no link, has stopped answering, or speaks a protocol without the bus.
  */
 
 import { ByteWriter } from "../base/bytes/byte-writer.ts";
@@ -17,32 +18,50 @@ import { APPLICATIONS_VERSION } from "../wire/protocol-version.ts";
 import { type BusLink, OutboundPeer } from "./outbound-peer.ts";
 
 const NO_BYTES: Buffer = Buffer.alloc(0);
-/** What is sent back is never dropped, so a link on which more waits is closed. It is twice what a link queues. */
+/**
+ * `sendBack` never drops a message, so it closes a link that has more than this many bytes queued.
+ * The value is twice a link's normal queue limit.
+ */
 const MAX_BACK_QUEUED_BYTES = 128 * 1024 * 1024;
 
 export interface TopicHandler<M> {
-  /** A message has come, whose buffers are views of the link's chunk. What is returned is the answer, if one is wanted. */
+  /**
+   * Handles a message from a peer. The message's buffers are views of the link's receive chunk.
+   * Returns the answer, if the peer expects one.
+   */
   take(from: NodeId, message: M): Buffer | undefined | void;
-  /** As `take`, for what the peer has sent back. */
+  /** Like `take`, for a message that the peer has sent with `sendBack`. */
   takeBack?(from: NodeId, message: M): void;
-  /** The link on which the peer was sent messages has ended. */
+  /** Called when this node's outbound link to the peer has closed. */
   part?(peer: NodeId): void;
-  /** The peer knows nothing of this node: `send` it the state now. */
+  /** Called when the peer has none of this node's state. The handler must `send` the state now. */
   greet?(peer: NodeId): void;
-  /** What the peer has sent is void, and some of its messages may be lost. If it lives, its greeting follows. */
+  /**
+   * Called when the state received from the peer must be discarded. Some of its messages may have been lost.
+   * If the peer is alive, it sends its state again in a greeting.
+   */
   forget?(peer: NodeId): void;
 }
 
-/** Messages are encoded before these return, and leave with the link's next write. */
+/**
+ * Sends the messages of one topic. Each method encodes its message before it returns.
+ * The message leaves with the link's next write.
+ */
 export interface Topic<M> {
-  /** False where the message was dropped: the peer has no link, or is far behind. */
+  /** Returns false if the message was dropped, because the peer has no link or is far behind. */
   send(peer: NodeId, message: M): boolean;
   broadcast(message: M): void;
-  /** Sends on the link that the peer sends on, in order with the replies to its forwards. It is lost only with that link. */
+  /**
+   * Sends on the link that the peer has dialled, in order with the replies to its forwarded calls.
+   * The message is lost only if that link closes.
+   */
   sendBack(peer: NodeId, message: M): void;
-  /** The answer; undefined where the peer is not waited for. It never rejects. */
+  /** Resolves with the peer's answer, or with undefined if the peer is unavailable (invariant 3). Never rejects. */
   ask(peer: NodeId, message: M): Promise<Buffer | undefined>;
-  /** Resolves when every living peer has taken the message or one answer `isEnough`, with the answers. It never rejects. */
+  /**
+   * Asks all peers, and resolves with their answers. Resolves when every live peer has answered, or as soon as one answer
+   * satisfies `isEnough`. Never rejects.
+   */
   askAll(message: M, isEnough?: (answer: Buffer) => boolean): Promise<Map<NodeId, Buffer>>;
 }
 
@@ -51,11 +70,11 @@ export class Bus {
   droppedCount = 0;
   readonly #topics = new Map<number, TopicHandler<Buffer>>();
   readonly #outbound = new Map<NodeId, OutboundPeer>();
-  /** The link on which each peer has begun its greeting, and whether it has ended it. */
+  /** For each peer, the link on which its greeting began. `isWhole` is true once the greeting is complete. */
   readonly #heard = new Map<NodeId, { readonly link: BusLink; isWhole: boolean }>();
   #roomWaiters = new Set<() => void>();
 
-  /** What the links that this node dials report. */
+  /** The event handlers for the links that this node dials. */
   readonly dialled = {
     handlers: {
       busAnswer: (link: BusLink, id: number, answer: Buffer) => this.#onAnswer(link, id, answer),
@@ -78,7 +97,7 @@ export class Bus {
     },
   };
 
-  /** What the links that this node accepts report. */
+  /** The event handlers for the links that this node accepts. */
   readonly accepted = {
     handlers: { busMessage: (link: BusLink, id: number, message: BusMessage) => this.#onMessage(link, id, message) },
     onClose: (link: BusLink): void => {
@@ -86,12 +105,12 @@ export class Bus {
     },
   };
 
-  /** Whether any peer can be sent something now. */
+  /** Whether the bus has an outbound link to any peer. */
   get hasPeers(): boolean {
     return this.#outbound.size > 0;
   }
 
-  /** Takes a topic's messages from now on. To be called before the node has links. */
+  /** Registers the handler of a topic, and returns the topic's sender. Call it before the node has links. */
   open<M>(name: TopicName, codec: MessageCodec<M>, handler: TopicHandler<M>): Topic<M> {
     const topic = TOPICS[name];
     this.#topics.set(topic, {
@@ -120,12 +139,15 @@ export class Bus {
     };
   }
 
-  /** Writes what waits: for who sends at the end of a turn, when it would else wait for the next. */
+  /** Writes the queued messages now. Without this, messages sent at the end of a turn would wait for the next turn. */
   flush(): void {
     for (const peer of this.#outbound.values()) peer.link.flush();
   }
 
-  /** False while the peer lives and is behind. Senders that can wait do so, with `whenRoom`. */
+  /**
+   * Returns false while the peer is alive but behind with this node's messages.
+   * A sender that can wait should then use `whenRoom`.
+   */
   hasRoom(peer: NodeId): boolean {
     return this.#outbound.get(peer)?.hasRoom ?? true;
   }
@@ -145,7 +167,7 @@ export class Bus {
     this.#outboundOn(link)?.noteHeard();
   }
 
-  /** To be called every `roundMs`. A peer that owes an answer and is silent for `detectionMs` is missed. */
+  /** Call this every `roundMs`. The bus stops waiting for a peer that owes an answer and has been silent for `detectionMs`. */
   noteRound(roundMs: number, detectionMs: number): void {
     for (const peer of this.#outbound.values()) peer.noteRound(roundMs, detectionMs);
     this.#wake();

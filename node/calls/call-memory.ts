@@ -1,6 +1,6 @@
 /**
- * Makes room for a large call on the node that executes it. Its client's node has admitted the command too, but may be
- * another one, and has seen a transaction only as many small commands.
+ * Makes room in memory for a large call on the node that executes it. The admission check on the client's node is not enough.
+ * That may be a different node, and it sees a transaction only as many small commands.
  */
 
 import { countKeyObjectBytes, MAX_KEY_OBJECT_BYTES } from "../commands/steps/work-memory.ts";
@@ -8,13 +8,13 @@ import { replyLimit } from "../resp/limits.ts";
 import { lackOfMemory, type RefusalReply, toRefusalReply } from "../resp/memory-shortage.ts";
 import type { SlotCall } from "./slot-call.ts";
 
-/** A call of at most this weight needs no more than every node has. */
+/** A call of at most this weight skips the memory check, because every node has enough memory for it. */
 export const UNMEASURED_CALL_BYTES = 512 * 1024;
 /** The commit copies the arguments of writes into the log and into the cache. */
 const COPIES = 2;
 
 /**
- * Returns the refusal if there is no room, which may be a shortage.
+ * Returns a refusal if the node lacks the memory for the call, or undefined. The refusal may be marked as a temporary shortage.
  * @param isPrepared the call has run in slices, and only its commit is left.
  */
 export function requireCallMemory(call: SlotCall, isPrepared: boolean): RefusalReply | undefined {

@@ -1,9 +1,12 @@
-/** Whose call is being executed, as far as client-side caching has to know. Only clients that track keys have an origin. */
+/** Identifies the client whose call is being executed, for client-side caching. Only clients that track keys have an origin. */
 
 import type { NodeId } from "../meta/ids.ts";
 
 export type CallOrigin =
-  /** A client of a peer, which knows it by the number of its lane. */
+  /** A client of a peer. The peer identifies the client by its lane number. */
   | { readonly peer: NodeId; readonly lane: number }
-  /** A client of this node. It numbers its lanes itself, so that it is found by what a leader sends back. */
+  /**
+   * A client of this node. The client allocates its own lane numbers, so that a leader's message about a lane can be traced to
+   * the client.
+   */
   | { readonly peer?: undefined; newLaneNumber(): number };

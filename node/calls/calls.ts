@@ -1,6 +1,6 @@
 /**
- * Everything between those who have commands and the slots' executors, put together. Clients get lanes from it, and
- * the links to peers are given its asker and its answerer. It is started before both and stopped after both.
+ * Assembles the path from the sources of commands to the slots' executors. Client connections get their lanes from `Calls`, and
+ * peer links use its `asker` and `answerer`. It starts before the client server and the peer links, and stops after them.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -53,9 +53,9 @@ export interface CallsDeps {
   readonly executors: Executors;
   readonly topology: TopologySource;
   readonly waitFollowers: WaitFollowers;
-  /** By how much the next write is to be put off because the database is behind, ms. */
+  /** Returns how many ms to delay the next write because the database is behind. */
   readonly writeDelayMs: () => number;
-  /** Seed of what need not be unpredictable (RANDOMKEY over slots, SCAN's cursors). */
+  /** The seed for randomness that may be predictable: RANDOMKEY's choice of a slot, and SCAN cursors. */
   readonly seed: number;
   /** The end of a turn has failed: the node must stop. */
   readonly fatal: (error: unknown) => void;
@@ -173,7 +173,7 @@ export class Calls implements Service {
     this.account.useForeground(undefined);
   }
 
-  /** Names who takes what scripts and keyspace notifications publish. */
+  /** Sets the receiver of the messages that scripts and keyspace notifications publish. */
   useAnnouncer(announcer: Announcer): void {
     this.#deps.executors.useAnnouncer?.(announcer);
   }
@@ -188,18 +188,24 @@ export class Calls implements Service {
     return new SpreadWait(what, { world: this.#world, lookouts: this.#lookouts, ...client });
   }
 
-  /** The reply to a call that the node makes for itself. */
+  /** Runs a call on the node's own behalf, and returns its reply. */
   async ask(call: SlotCall): Promise<Buffer> {
     const [reply] = await new Parts(this.#world).ask([call]);
     return reply as Buffer;
   }
 
-  /** The records of a slot's replica on this node, expired ones included; undefined where there is none. */
+  /**
+   * Returns the number of records in this node's replica of a slot, including expired ones.
+   * Returns undefined if the node has no such replica.
+   */
   countRecords(table: TableId, slot: number): number | undefined {
     return this.#deps.executors.find(table, slot)?.recordCount;
   }
 
-  /** Replicas here may serve other slots than before. All that waits looks again, once for changes that come together. */
+  /**
+   * Call this when the set of slots that this node serves may have changed.
+   * All waiting calls and held replies are then checked again. Changes that come together cause one check.
+   */
   noteRoles(): void {
     if (this.#isChangeDue) return;
     this.#isChangeDue = true;
@@ -215,7 +221,10 @@ export class Calls implements Service {
     });
   }
 
-  /** The seed has only 32 bits, so the time helps to keep this process's cursors apart from those of the one before. */
+  /**
+   * Sets up the SCAN cursors. The seed has only 32 bits, so the time is added to help keep this process's cursors distinct from
+   * the previous process's.
+   */
   #openCursors(): CursorPeers {
     const { self, seed, clock, executors } = this.#deps;
     const cursors = new ScanCursors(self, new Prng(seed).nextBelow(2 ** 48) + 1024 * Math.floor(clock.wallMs()));
@@ -223,7 +232,10 @@ export class Calls implements Service {
     return new CursorPeers(cursors, this.bus, this.routes);
   }
 
-  /** The turn's entries reach the followers' sockets before any reply leaves, so a killed process loses next to nothing. */
+  /**
+   * Writes the turn's log entries, and returns the error text if that fails. The entries reach the followers' sockets before any
+   * reply is sent, so killing the process loses almost no acknowledged writes.
+   */
   #append(): string | undefined {
     const { clock, executors } = this.#deps;
     const { isContended } = this.account.shares;
@@ -234,7 +246,10 @@ export class Calls implements Service {
     return error;
   }
 
-  /** This must not wait: the managers take a topology on a node's disk as proof that the node refuses writes. */
+  /**
+   * Applies the tables' read-only and standby settings. This must be synchronous, because the managers take a topology on a
+   * node's disk as proof that the node refuses writes.
+   */
   #enforceReadOnly(): void {
     const tables = this.tables.all();
     const { executors } = this.#deps;
@@ -256,7 +271,8 @@ export class Calls implements Service {
     const deposed = this.routes.table === undefined ? undefined : findDeposed(this.routes.topology, topology);
     this.asker.apply(topology.leases, this.routes.update(topology));
     if (deposed !== undefined) this.asker.giveUpOn(deposed);
-    // Held replies go by the epoch at which their turn began, and on an idle node that would be long ago.
+    // Run a turn so that the next one starts at the new epoch. Held replies are judged by the epoch at which their turn began,
+    // which could be very old on an idle node.
     if (this.routes.hasFailover) this.turn.schedule();
     this.noteRoles();
   }

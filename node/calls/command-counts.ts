@@ -1,7 +1,7 @@
 /**
- * What clients have sent to this node, for one table or for all: commands, their latency, error replies and rejected connections.
- * clients/admin/statistics.ts adds to them. They only grow: CONFIG RESETSTAT does not touch them.
- * All numbers lie in one array, so that counting a command allocates nothing and looks nothing up.
+ * Statistics of this node's clients, for one table or for all: commands, their latency, error replies and rejected connections.
+ * clients/admin/statistics.ts adds to the counters. They only grow, and CONFIG RESETSTAT does not reset them.
+ * All counters are in one array, so that counting a command needs no allocation and no lookup.
  */
 
 import { DURATION_BUCKETS, type Durations } from "../base/durations.ts";
@@ -14,14 +14,14 @@ export type CommandKind = (typeof COMMAND_KINDS)[number];
 export const ERROR_REASONS = ["command", "denied", "redirect", "full", "unavailable"] as const;
 export type ErrorReason = (typeof ERROR_REASONS)[number];
 
-/** A kind's row has its buckets, the sum of their durations, and the commands that were not timed. */
+/** Each command kind has a row of cells: the latency buckets, the sum of the durations, and the count of untimed commands. */
 const SUM = DURATION_BUCKETS;
 const UNTIMED = SUM + 1;
 const ROW_CELLS = UNTIMED + 1;
 const ERRORS_ROW = COMMAND_KINDS.length * ROW_CELLS;
 const REJECTED_CONNECTIONS = ERRORS_ROW + ERROR_REASONS.length;
 
-/** What `add` takes for a kind. Find it once, and not for each command. */
+/** Returns the `row` argument of `add` for a command kind. Compute it once, and not for each command. */
 export function rowOfKind(kind: CommandKind): number {
   return COMMAND_KINDS.indexOf(kind) * ROW_CELLS;
 }
@@ -48,12 +48,12 @@ export class CommandCounts {
     (this.#cells[REJECTED_CONNECTIONS] as number)++;
   }
 
-  /** Connections beyond `quota.maxConnections`. */
+  /** The number of connections that were rejected because of `quota.maxConnections`. */
   get rejectedConnections(): number {
     return this.#cells[REJECTED_CONNECTIONS] as number;
   }
 
-  /** Without a kind: all commands. */
+  /** Returns the number of commands of one kind, or of all kinds if `kind` is omitted. */
   commands(kind?: CommandKind): number {
     if (kind === undefined) return COMMAND_KINDS.reduce((sum, one) => sum + this.commands(one), 0);
     const row = rowOfKind(kind);
@@ -62,13 +62,13 @@ export class CommandCounts {
     return count;
   }
 
-  /** Without a reason: all error replies, also MOVED. */
+  /** Returns the number of error replies with this reason. Without a reason, it counts all of them, including MOVED. */
   errors(reason?: ErrorReason): number {
     if (reason === undefined) return ERROR_REASONS.reduce((sum, one) => sum + this.errors(one), 0);
     return this.#cells[ERRORS_ROW + ERROR_REASONS.indexOf(reason)] as number;
   }
 
-  /** A copy. Without a kind: of all commands. */
+  /** Returns a copy of the latency histogram of one command kind, or of all kinds if `kind` is omitted. */
   latency(kind?: CommandKind): Durations {
     const counts = new Array<number>(DURATION_BUCKETS).fill(0);
     let sumMs = 0;

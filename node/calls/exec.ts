@@ -1,6 +1,6 @@
 /**
- * WATCH and EXEC of one connection as calls. They all go by the slot of the first watched key, and the EXEC that follows too.
- * Each method writes its reply, or gives a promise of it.
+ * Turns one connection's WATCH and EXEC commands into calls. Every WATCH and the following EXEC are routed by the slot of the
+ * first watched key. Each method either writes its reply or returns a promise of the reply.
  */
 
 import { present } from "../base/assert.ts";
@@ -16,7 +16,10 @@ import { batchCall, type CallTarget, type SlotCall, type WatchCall, watchCall } 
 import { Watch } from "./watch.ts";
 import { watchedBytesOf } from "./watch-limit.ts";
 
-/** A peer keeps at most one added watch for so many keys of a connection. */
+/**
+ * A connection may have one additional watch at a peer (`#added`) per this many watched keys.
+ * Beyond that, its watches are merged.
+ */
 const KEYS_PER_ADDED = 16;
 
 export class ExecCalls {
@@ -24,11 +27,14 @@ export class ExecCalls {
   watchedSlot = -1;
   readonly #lane: Lane;
   #watch: Watch | undefined;
-  /** A watch at a peer takes no more keys, so later ones get watches of their own until all are merged. */
+  /**
+   * The watches of later WATCH commands, until they are merged into `#watch`.
+   * They are needed because keys cannot be added to a watch at a peer.
+   */
   readonly #added: Watch[] = [];
   #keys: DatabaseKey[] = [];
   #watchedBytes = 0;
-  /** The table for which `#watchedBytes` count. */
+  /** The table whose watch limit is charged with `#watchedBytes`. */
   #table: TableId | undefined;
 
   constructor(lane: Lane) {
@@ -39,7 +45,7 @@ export class ExecCalls {
     return this.#keys.map(({ key }) => key);
   }
 
-  /** A WATCH that fails makes the next EXEC answer nil, since the client may have sent that already. */
+  /** Runs a WATCH. If it fails, the next EXEC replies nil, because the client may have pipelined that EXEC already. */
   watch(target: CallTarget, keys: readonly DatabaseKey[], reply: ReplyWriter): Promise<Buffer> | undefined {
     this.#watch ??= new Watch(this.#lane.world.routes, target);
     const watch = this.#watch;
@@ -61,7 +67,7 @@ export class ExecCalls {
     });
   }
 
-  /** Runs the steps as one under the watch, which ends with that. */
+  /** Runs an EXEC: executes the steps atomically if the watch is intact, and then ends the watch. */
   execute(target: CallTarget, steps: readonly BatchStep[], reply: ReplyWriter): Promise<Buffer> | undefined {
     if (this.#added.length > 0) return this.#executeMerged(target, steps);
     const watch = this.#watch;
@@ -72,7 +78,7 @@ export class ExecCalls {
     return later?.finally(() => watch?.end());
   }
 
-  /** As `execute`, for a caller that goes on with the reply: it is given when it is in the log. */
+  /** Like `execute`, for a caller that processes the reply further. Resolves with the reply once the transaction is in the log. */
   async executeLogged(target: CallTarget, steps: readonly BatchStep[]): Promise<Buffer> {
     const bytes = replyOf(target, (reply) => this.execute(target, steps, reply));
     const error = bytes instanceof Promise ? undefined : await this.#lane.world.turn.ended(this.#lane.dependency);
@@ -90,7 +96,7 @@ export class ExecCalls {
     this.#watchedBytes = 0;
   }
 
-  /** Counts more watched keys, or returns the error. */
+  /** Charges more watched keys to the watch limit. Returns the error text if they exceed it. */
   #reserve(table: TableId, sizeBytes: number): string | undefined {
     this.#table ??= table;
     const refusal = this.#lane.world.watchLimit.take(this.#table, sizeBytes, this.#watchedBytes);
@@ -98,7 +104,10 @@ export class ExecCalls {
     return refusal;
   }
 
-  /** Merging sends all keys again. It becomes rarer as they grow, so that many WATCHes take linear time. */
+  /**
+   * Adds the call's keys to the connection's watches. A merge sends all keys to the peer again.
+   * Merges become rarer as the key count grows, so that many WATCH commands take linear time.
+   */
   #extend(call: WatchCall, reply: ReplyWriter): Promise<Buffer> | undefined {
     const { table, slot, protocol, keys, watch } = call;
     if (!watch.isThere) return this.#lane.call(call, reply)?.whole();
@@ -109,7 +118,10 @@ export class ExecCalls {
     return this.#lane.call(watchCall(target, keys, added), reply)?.whole();
   }
 
-  /** Makes one watch of all keys, and then tries each former one with an empty EXEC: no change between them is missed. */
+  /**
+   * Replaces the connection's watches with one new watch of all keys.
+   * Each old watch is then checked with an empty EXEC, so that no change before the new watch is missed.
+   */
   async #merge(target: CallTarget): Promise<Buffer> {
     const formers = [present(this.#watch, "a watch to be merged"), ...this.#added.splice(0)];
     const watch = new Watch(this.#lane.world.routes, target);
@@ -121,12 +133,16 @@ export class ExecCalls {
     return made;
   }
 
-  /** Its reply is given when it is in the log, since the turn in which the EXEC came is over. */
+  /**
+   * Merges the watches, and then runs the EXEC. The turn in which the EXEC arrived is over by then, so this waits for the log
+   * write itself.
+   */
   async #executeMerged(target: CallTarget, steps: readonly BatchStep[]): Promise<Buffer> {
     const merging = this.#merge(target);
     const watch = this.#watch;
     await merging;
-    // If the connection has closed meanwhile, that has ended the watch. The steps must not run without it.
+    // If the connection closed during the merge, `#watch` was ended and cleared.
+    // Restore it, so that the steps cannot run unwatched.
     this.#watch = watch;
     return this.executeLogged(target, steps);
   }
@@ -136,7 +152,7 @@ export class ExecCalls {
   }
 }
 
-/** What `run` writes, or promises. */
+/** Returns the reply that `run` writes, or the promise that it returns instead. */
 function replyOf(
   target: CallTarget,
   run: (reply: ReplyWriter) => Promise<Buffer> | undefined,

@@ -1,6 +1,6 @@
 /**
- * Reads that a follower answers from its own data. The dispatcher offers it the reads of users with `readFrom: Local` in any table,
- * and reads after READONLY in a Together table. A read that the follower cannot answer goes to the leader like any other call.
+ * Reads that a follower answers from its own data. The dispatcher tries this for users with `readFrom: Local` in any table, and
+ * for reads after READONLY in a Together table. A read that the follower cannot answer goes to the leader like any other call.
  */
 
 import type { TableId } from "../meta/ids.ts";
@@ -10,19 +10,19 @@ import type { CallWorld } from "./open-call.ts";
 import { type CommandCall, isBlocking, LARGE_BYTES } from "./slot-call.ts";
 import type { TableView } from "./tables.ts";
 
-/** A read that has missed so often is left to the leader. */
+/** After this many cache misses, a read goes to the leader. */
 const MAX_FOLLOWER_MISSES = 8;
 
-/** One connection's part in it. */
+/** A client connection that reads from followers. */
 export interface FollowerReader {
-  /** `missCount` is how often its present command has missed. `hasWaited`: it has sent WAIT or WAITAOF. */
+  /** `missCount` counts the cache misses of the current command. `hasWaited` is true once the connection has sent WAIT or WAITAOF. */
   readonly session: { missCount: number; readonly hasWaited?: boolean };
-  /** The command is to be made again. */
+  /** Makes the connection retry its current command. */
   wake(): void;
 }
 
 export class FollowerReads {
-  /** Set by who replicates. */
+  /** Reports how up to date this node's followers are. Set on a node that has replication. */
   freshness: Record<"isFresh" | "hasExecutedAll", (table: TableId, slot: number) => boolean> | undefined;
   readonly #world: CallWorld;
   readonly #executors: Executors;
@@ -32,7 +32,10 @@ export class FollowerReads {
     this.#executors = executors;
   }
 
-  /** `done`: the reply is written. `retry`: the reader is woken. Undefined: the call must go to the leader. */
+  /**
+   * Tries the read on the local follower. Returns `done` if the reply is written, `retry` if `reader.wake` will be called later,
+   * and undefined if the call must go to the leader.
+   */
   attempt(call: CommandCall, reader: FollowerReader, reply: ReplyWriter): "done" | "retry" | undefined {
     const { table, slot, command, argv } = call;
     const { backlog, clock } = this.#world;
@@ -46,7 +49,8 @@ export class FollowerReads {
     if (table.isRedis74 && command.traits.includes("showsPolls")) return undefined;
     const executor = this.#executors.find(table.id, slot);
     if (executor === undefined || !this.isFresh(table, slot)) return undefined;
-    // WAIT counts the writes that a follower has logged, also before it has executed them.
+    // WAIT counts a follower as soon as it has logged a write. A client that has used WAIT expects to see that write, so the
+    // follower must have executed its whole log.
     if (session.hasWaited && !this.freshness?.hasExecutedAll(table.id, slot)) return undefined;
     if (!command.isQuick && !backlog.admits(table.id, false)) {
       session.missCount = missCount;
@@ -63,7 +67,10 @@ export class FollowerReads {
     return "retry";
   }
 
-  /** Whether all slots of the table answer reads after READONLY here, and how many entries of their logs are executed. */
+  /**
+   * Describes this node's replicas of a table. `isFresh` is true if all of them answer reads after READONLY.
+   * `offset` is the total number of log entries that they have executed.
+   */
   describe(table: TableView): { readonly isFresh: boolean; readonly offset: number } {
     const slots = Array.from({ length: table.slots }, (_, slot) => slot);
     return {
@@ -72,7 +79,10 @@ export class FollowerReads {
     };
   }
 
-  /** Whether the slot's follower may answer reads. A node without a lease may be cut off together with a leader that was replaced. */
+  /**
+   * Whether this node's follower of the slot may answer reads. The node needs a lease, because otherwise it could be partitioned
+   * off together with a leader that has been replaced.
+   */
   isFresh(table: TableView, slot: number): boolean {
     return this.freshness?.isFresh(table.id, slot) === true && this.#executors.lease.isHeld;
   }

@@ -1,4 +1,4 @@
-/** What keeps a call from being executed on a slot that this node serves. A feature that holds calls back adds a row to `passGates`. */
+/** The checks (gates) that can delay or refuse a call on a slot that this node serves. To add a gate, add a row to `passGates`. */
 
 import type { RefusalReply } from "../resp/memory-shortage.ts";
 import type { Executors } from "../shard/executor.ts";
@@ -31,13 +31,19 @@ export type GateWait =
 type Stop = GateWait | RefusalReply;
 
 export interface GatePace {
-  /** False for the parts of a call, which has waited for its turn as a whole. */
+  /**
+   * Whether the lane's calls wait when the turn is full. False for the parts of a call, because the parent call has already
+   * waited.
+   */
   readonly takesTurns: boolean;
-  /** False for the calls of peers. Their small commands wait for their table's share here, as a client's do in its connection. */
+  /**
+   * False for calls that a peer has forwarded. Their small commands wait in `passGates` for their table's share of the thread.
+   * A local client's commands wait for that share in the connection.
+   */
   readonly mayForward?: boolean;
   /** Set for the Watch message of old peer protocols, which must be answered at once. */
   readonly cannotWait?: boolean;
-  /** Absent where its writes are not delayed while the database is behind. */
+  /** Delays the lane's writes while the database is behind. Absent if the lane's writes are never delayed. */
   readonly throttle?: WriteThrottle | undefined;
 }
 
@@ -47,26 +53,27 @@ export interface GateDeps {
   readonly backlog: Backlog;
   readonly held: HeldReplies;
   readonly holds: Pick<TableHolds, "isAny" | "check" | "find">;
-  /** By how much the next write is to be put off because the database is behind, ms. */
+  /** Returns how many ms to delay the next write because the database is behind. */
   readonly writeDelayMs: () => number;
   readonly reserved: ReservedKeys;
   readonly recentWrites: RecentWrites;
 }
 
 /**
- * The first row that stops the call decides. Undefined if it may be executed now.
- * The rows are one expression, because V8 would not inline a table of functions, and every command passes here.
+ * Returns the verdict of the first row that stops the call, or undefined if the call may be executed now.
+ * The rows form one expression, because every command passes here and V8 would not inline a table of functions.
  */
 export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop | undefined {
   const { isWrite, table } = call;
   const { holds } = deps;
   const throttle = isWrite ? pace.throttle : undefined;
   return (
-    // A long script or EXEC has the table.
+    // A long script or EXEC holds the table.
     (holds.isAny && stopOf(holds.check(call))) ||
-    // A command in steps has one of the call's keys.
+    // A command that runs in steps has locked one of the call's keys.
     (isWrite && deps.executors.changes.locks.isAny && findLock(call, deps) && "locked") ||
-    // Elements of one of the call's keys are on offer to a blocked pop. That pop waits for a script that has the table.
+    // Elements of one of the call's keys are on offer to a blocked pop.
+    // A script that holds the table is exempt, because the pop waits for that script.
     (deps.reserved.isAny &&
       !pace.cannotWait &&
       deps.reserved.holds(call) &&
@@ -74,7 +81,7 @@ export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop 
       "reserved") ||
     // The slot has fewer followers than its table wants for a write.
     (isWrite && needsFollowers(call) && !deps.held.admits(call) && "fewFollowers") ||
-    // Others have used up this turn.
+    // Other calls have used up this turn.
     (pace.takesTurns && deps.turn.isFull && "turnFull") ||
     // The database is behind.
     (throttle && mustDelay(call, throttle, deps) && "delayed") ||
@@ -92,7 +99,10 @@ export function isLight(call: SlotCall): boolean {
   return call.weightBytes <= LIGHT_BYTES && isQuick(call);
 }
 
-/** The lock that the call must wait for. A script that holds the table goes first, because the lock's owner waits for it. */
+/**
+ * Returns the key lock that the call must wait for, or undefined. A script that holds the table ignores locks, because their
+ * owners wait for the script.
+ */
 export function findLock(
   call: SlotCall,
   { executors, holds }: Pick<GateDeps, "executors" | "holds">,
@@ -105,7 +115,10 @@ function stopOf(verdict: string | undefined): Stop | false {
   return verdict !== undefined && (verdict === "held" ? verdict : { error: verdict });
 }
 
-/** Only a small, quick write is spared: the weight of another says too little about what it changes. */
+/**
+ * Whether the write must be delayed because the database is behind. Only a small, quick write can be spared the delay.
+ * For other writes, the weight is a poor measure of how much they change.
+ */
 function mustDelay(call: SlotCall, throttle: WriteThrottle, deps: GateDeps): boolean {
   const delayMs = deps.writeDelayMs();
   if (delayMs <= 0) return false;

@@ -1,14 +1,14 @@
 /**
- * The calls of one caller, in their order. A client's connection has a lane, and a leader has one for each client of a
- * peer whose calls wait there. Whatever a call waits for, it holds up its own lane and no other.
+ * The calls of one caller, in order. Each client connection has a lane. A leader also has a lane for each remote client
+ * whose forwarded calls wait there. A waiting call delays only its own lane.
  *
  * Invariants
- * 1. Calls begin in their order, and none beside a call that is at work here. Only the reads of a peer wait for the disk
- *    side by side: those of one client if their slots differ, those of a shared lane in any case.
- * 2. Calls begin beside those that were sent only while each of those slots has the leader and term that it was sent
- *    to. A new epoch that changes other slots stops nothing.
- * 3. Once a call has come back, nothing begins until all that were sent are answered. Then those that came back begin
- *    again in their order, unless one was overtaken by a call that it must precede.
+ * 1. Calls begin in order, and no call begins while another is `working` on this node. The exception is a peer's reads, which
+ *    may wait for the disk concurrently. In one client's lane their slots must differ. In a shared lane they need not.
+ * 2. While forwarded calls are in flight, another call begins only if their slots still have the leader and term that they
+ *    were sent to. A new epoch that changes other slots stops nothing.
+ * 3. Once a forwarded call has come back unexecuted, no call begins until all forwarded calls are answered. The returned calls
+ *    then begin again in order. A returned call fails instead if it was overtaken by a call that it must precede.
  */
 
 import type { ReplyWriter } from "../resp/reply.ts";
@@ -24,21 +24,21 @@ import { OVERTAKEN } from "./replies/refusals.ts";
 import { READ_AHEAD_KEYS } from "./scheduling/read-ahead.ts";
 import { LARGE_BYTES, needsFollowers, type SlotCall } from "./slot-call.ts";
 
-/** Above every epoch. */
+/** The write epoch of a lane that has not written. It is greater than every real epoch. */
 const NO_WRITE = Number.POSITIVE_INFINITY;
-/** Reads of one lane that wait for the disk at once. */
+/** The most reads of one lane that may wait for the disk concurrently. */
 const MAX_WORKING = 64;
 /** `mayWriteTo` inspects at most this many calls, so that a deep pipeline does not take quadratic time. */
 const MAX_INSPECTED = 128;
 
-/** Whose calls a lane has. */
+/** The owner of a lane, which receives the replies of its calls. */
 export interface Caller {
   /**
-   * Whether it can take a reply: the `next` one, one that would wait `behind` others, or a `long` one. After false it
-   * calls the lane's `goOn` when that has changed.
+   * Whether the caller has room for a reply. `next` is the next reply due, `behind` would queue behind other replies, and `long`
+   * is built in steps. After returning false, the caller must call the lane's `goOn` once it has room.
    */
   hasRoomFor(reply: "next" | "behind" | "long"): boolean;
-  /** Whether CLIENT PAUSE holds the call. After true it calls the lane's `goOn` when that has changed. */
+  /** Whether CLIENT PAUSE holds the call. After returning true, the caller must call the lane's `goOn` once the pause ends. */
   isPaused?(call: SlotCall): boolean;
   /** See `Pace`. */
   readonly outputLimitBytes?: number;
@@ -46,7 +46,13 @@ export interface Caller {
   onProgress?(): void;
 }
 
-/** `client`: of this node. `peer`: one client of a peer. `shared`: many clients of a peer. `part`: of another call. */
+/**
+ * Whose calls a lane carries.
+ * - `client`: a client of this node.
+ * - `peer`: one client of a peer.
+ * - `shared`: many clients of a peer.
+ * - `part`: another call, which makes calls of its own.
+ */
 export type LaneKind = "client" | "peer" | "shared" | "part";
 
 const PATIENT_CALLER: Caller = { hasRoomFor: () => true };
@@ -60,20 +66,23 @@ export class Lane implements CallLane, Pace {
   caller = PATIENT_CALLER;
   origin: CallOrigin | undefined;
   hasInputEnded = false;
-  /** The dependency of the last call that was executed within `call`. A peer's lane keeps none. */
+  /** The reply dependency of the last call that `call()` executed synchronously. Not set in a peer's lane. */
   dependency = NO_DEPENDENCY;
-  /** In a peer's lane: the epoch by which its last call was sent. */
+  /** In a peer's lane, the topology epoch with which the peer sent the latest call. */
   askedEpoch = 0;
-  /** The output limit where the caller does not know it: that of a peer's client, or of the call that this is a part of. */
+  /** The output limit to use if `caller` has none. It comes from the peer's client, or from the parent call of a `part` lane. */
   askedLimitBytes = Number.POSITIVE_INFINITY;
-  /** The oldest epoch by which a write was executed since the last WAIT, and the one that this WAIT went by. */
+  /**
+   * `#writeEpoch` is the oldest topology epoch of any write since the last WAIT.
+   * `#waitedEpoch` is the value that the last WAIT used.
+   */
   #writeEpoch = NO_WRITE;
   #waitedEpoch = NO_WRITE;
   /** The weight of all open calls. */
   heldBytes = 0;
-  /** When calls that no leader takes are given up, monotonic ms; 0 while none has waited. */
+  /** The deadline for calls that wait for a leader, in monotonic ms. 0 while no call has waited. */
   waitDeadlineMs = 0;
-  /** Says the deadline instead, where the lane is one of several that wait together. */
+  /** Supplies the deadline in place of `waitDeadlineMs`, if several lanes wait for leaders together. */
   sharedDeadline: Pick<CallLane, "waitEndMs"> | undefined;
   /** The oldest call that is waiting, working or sent. Calls behind it stay in the list when they are done. */
   #head: OpenCall | undefined;
@@ -82,14 +91,14 @@ export class Lane implements CallLane, Pace {
   #parked: Set<OpenCall> | undefined;
   #waitingCount = 0;
   #workingCount = 0;
-  /** The writes that are not done yet. */
+  /** The number of unfinished writes. */
   #writeCount = 0;
-  /** The call that is at work lets no other begin. */
+  /** Whether a `working` call has the lane to itself, so that no other call may begin. */
   #isTaken = false;
-  /** Only a lane of the kind `peer` keeps these. */
+  /** The slots of the reads that are `working`. Tracked only in a lane of the kind `peer`. */
   #workingSlots: Set<number> | undefined;
   readonly #kind: LaneKind;
-  /** The routes by which all calls on their way are with the right leaders. */
+  /** The route table against which the leaders of the calls in flight were last checked (invariant 2). */
   #sentBy: RouteTable | undefined;
   #mustDrain = false;
   #wireNumber = 0;
@@ -110,7 +119,7 @@ export class Lane implements CallLane, Pace {
     return this.#head === undefined && !this.#parked?.size;
   }
 
-  /** Whether a further call would only wait. */
+  /** Whether a new call would have to wait behind the lane's earlier calls. */
   get isHeldUp(): boolean {
     return this.#waitingCount > 0 || this.#mustDrain || this.#isTaken;
   }
@@ -129,8 +138,9 @@ export class Lane implements CallLane, Pace {
   }
 
   /**
-   * Makes a call. Undefined: it is over, and its reply is in `reply`; for a peer's call that this node does not lead
-   * nothing is written. Else the caller must `begin` the open call at once, saying who takes its reply.
+   * Runs a call. Returns undefined if the call has finished, and its reply is then in `reply`.
+   * No reply is written for a peer's call to a slot that this node does not lead.
+   * Otherwise returns the open call. The caller must call its `begin` at once, to name the receiver of the reply.
    */
   call(call: SlotCall, reply: ReplyWriter): OpenCall | undefined {
     if (this.#head !== undefined && (this.#waitingCount > 0 || !this.#mayBegin(call))) return this.enqueue(call);
@@ -166,16 +176,20 @@ export class Lane implements CallLane, Pace {
     if (epoch < this.#writeEpoch) this.#writeEpoch = epoch;
   }
 
-  /** For WAIT: the oldest epoch of the writes since the last WAIT. Without any, it is the same as that one had. */
+  /**
+   * Returns, for WAIT, the oldest epoch of the writes since the previous WAIT.
+   * If there were no such writes, returns the same epoch as last time.
+   */
   takeWriteEpoch(): number {
     if (this.#writeEpoch !== NO_WRITE) this.#waitedEpoch = this.#writeEpoch;
     this.#writeEpoch = NO_WRITE;
     return this.#waitedEpoch;
   }
 
-  /** As `call`, without an attempt: it begins when its turn has come and the caller has room. */
+  /** Like `call`, but only queues the call. It begins when the earlier calls allow it and the caller has room for the reply. */
   enqueue(call: SlotCall): OpenCall {
-    // The pipeline of a peer's client waits here. That of an own client waits in its decoder (clients/dispatch/pipeline-peek.ts).
+    // Read ahead for the pipeline of a peer's client, which queues in this lane.
+    // A local client's pipeline queues in its decoder instead (clients/dispatch/pipeline-peek.ts).
     if (this.#workingCount > 0 && this.#waitingCount < READ_AHEAD_KEYS) this.world.local.readAhead.startFor(call);
     const open = this.#append(new OpenCall(call, this, undefined));
     this.goOn();
@@ -192,13 +206,19 @@ export class Lane implements CallLane, Pace {
     for (const open of [...(this.#parked ?? [])]) if (isChosen(open)) open.cancel();
   }
 
-  /** Its client has stopped sending, `silentMs` after its last command. One that waited for just one reply has given that up. */
+  /**
+   * Notes that the client has stopped sending, `silentMs` after its last command.
+   * If the client had waited at least `GIVE_UP_MS` for its only call, that call counts as abandoned.
+   */
   noteInputEnd(silentMs: number): void {
     const open = this.#head;
     if (silentMs >= GIVE_UP_MS && open !== undefined && open === this.#tail) this.world.abandoned.add(open);
   }
 
-  /** Its client has stopped sending. From now on its reads may share an execution with those of others. */
+  /**
+   * Notes that the client has stopped sending. From now on, its reads may share an execution with identical reads of other
+   * clients.
+   */
   abandonReads(): void {
     this.hasInputEnded = true;
     this.onlyCall?.shareRead();
@@ -220,7 +240,7 @@ export class Lane implements CallLane, Pace {
     return this.#pauseEnd.promise;
   }
 
-  /** Lets waiting calls begin. Never within this call: another command may be half done. */
+  /** Lets waiting calls begin. They begin in a microtask, because another command may be half done right now. */
   goOn(): void {
     if (this.#pauseEnd !== undefined) {
       this.#pauseEnd.resolve();
@@ -255,7 +275,8 @@ export class Lane implements CallLane, Pace {
 
   waitEndMs(nowMs: number): number {
     if (this.sharedDeadline !== undefined) return this.sharedDeadline.waitEndMs(nowMs);
-    // Calls that came together wait together. A client that never stops sending gets a new wait long after the last.
+    // Calls that arrive together share one deadline. A new deadline is set once the old one is `waitMs` in the past, so that a
+    // client that never stops sending can wait again.
     const { waitMs } = this.world.routes;
     if (this.waitDeadlineMs === 0 || nowMs > this.waitDeadlineMs + waitMs) this.waitDeadlineMs = nowMs + waitMs;
     return this.waitDeadlineMs;
@@ -271,7 +292,8 @@ export class Lane implements CallLane, Pace {
     } else if (before === "sent") this.#mustDrain = this.window.count > 0 && (this.#mustDrain || state === "waiting");
     if (state === "done" && call.isWrite) this.#writeCount--;
     if (state === "done") this.heldBytes -= call.weightBytes;
-    // A blocking command of a client is alone in its lane, and left the list when it was parked.
+    // The call left the list when it was parked, so append it again. The order is kept, because a client's blocking command is
+    // alone in its lane.
     else if (before === "parked") this.#link(open);
     if (open === this.#head) this.#advanceHead();
     if (this.#waitingCount > 0) this.goOn();
@@ -280,13 +302,13 @@ export class Lane implements CallLane, Pace {
   #advanceHead(): void {
     for (let head = this.#head; head?.state === "done" || head?.state === "parked"; head = this.#head) {
       this.#head = head.next;
-      // A blocked call lives long, and must not keep all later ones alive.
+      // Unlink the call. A blocked call lives long, and must not keep all later calls from being garbage collected.
       head.next = undefined;
     }
     if (this.#head === undefined) this.#tail = undefined;
   }
 
-  /** The next call of the list behind one that may just have left it. */
+  /** Returns the call after `open` in the list, even if `open` has just been removed from the list's head. */
   #behind(open: OpenCall): OpenCall | undefined {
     return open === this.#tail ? undefined : (open.next ?? this.#head);
   }
@@ -360,7 +382,10 @@ export class Lane implements CallLane, Pace {
   }
 }
 
-/** The set with the member added (`change` is 1) or taken out. Most lanes never need one, so it is made here. */
+/**
+ * Adds the member (`change` is 1) or removes it, and returns the set.
+ * The set is created lazily, because most lanes never need it.
+ */
 function changed<T>(set: Set<T> | undefined, member: T, change: number): Set<T> | undefined {
   if (change > 0) return (set ?? new Set<T>()).add(member);
   set?.delete(member);

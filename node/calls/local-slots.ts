@@ -1,6 +1,6 @@
 /**
- * One attempt of a call on this node. It is synchronous, and for most calls it is their whole life. An executor's
- * outcomes are classified here for all callers alike.
+ * Makes one synchronous attempt to execute a call on this node. Most calls finish in their first attempt.
+ * The executor's outcomes are classified here, in the same way for all callers.
  */
 
 import { present } from "../base/assert.ts";
@@ -24,14 +24,19 @@ import { ScanLoads } from "./scheduling/scan-loads.ts";
 import { stepsOf } from "./scripts/sliced-call.ts";
 import type { RunningTask, SlotCall, TaskCall } from "./slot-call.ts";
 
-/** A call of more weight takes its place behind the others in the backlog. */
+/** A call above this weight queues behind the other jobs in the backlog. */
 const HEAVY_BYTES = 64 * 1024;
 
 /**
- * `done`: the reply is written, and may leave once the turn is in the log. A running task gives its reply later.
- * In all other cases nothing has happened. `miss`, `block`, `long`: as the executor said. `elsewhere`: this node does not
- * serve the slot. `backlog`: others have used up this turn. `overflow`: its reply exceeds the output limit of its client.
- * With a `need`, a script or an EXEC has interrupted itself. With a `shortage`, the node had no memory for it just now.
+ * The result of an attempt. Only `done` and a `RunningTask` have had any effect.
+ * - `done`: the reply is written, and may be sent once the turn is in the log.
+ * - `RunningTask`: the task has started, and replies later.
+ * - `miss`, `block`, `long`: the executor's `Outcome`.
+ * - `elsewhere`: this node does not serve the slot.
+ * - `backlog`: other calls have used up this turn.
+ * - `overflow`: the reply exceeds the client's output limit.
+ * - `need`: a script or an EXEC has interrupted itself.
+ * - `shortage`: the node temporarily lacks the memory for the call.
  */
 export type Attempt =
   | Exclude<Outcome, "refused">
@@ -43,12 +48,12 @@ export type Attempt =
   | { readonly shortage: string }
   | RunningTask;
 
-/** How the calls of one lane give way to others. */
+/** The settings of a lane that decide when its calls yield to other work. */
 export interface Pace extends GatePace {
   readonly origin?: CallOrigin | undefined;
-  /** The hard output limit of its client: a reply stops growing there. */
+  /** The client's hard output limit. A reply is not built beyond this size. */
   readonly outputLimitBytes?: number;
-  /** Undefined unless CLIENT PAUSE holds the call. Otherwise it resolves when the pause may have ended. */
+  /** If CLIENT PAUSE holds the call, returns a promise that resolves when the pause may have ended. Otherwise returns undefined. */
   findPause?(call: SlotCall): Promise<void> | undefined;
 }
 
@@ -124,7 +129,10 @@ export class LocalSlots {
     return present(this.#deps.executors.find(call.table.id, call.slot), "the executor of a call that ran here");
   }
 
-  /** Where the logs end of the slots that the call, which has just run here, rests on. */
+  /**
+   * Returns the last log index of each slot that the call wrote, or of its own slot if `writtenSlots` names none.
+   * The call must have just run on this node.
+   */
   endsOf({ table, slot, writtenSlots }: SlotCall): LogEnd[] {
     return (writtenSlots?.length ? writtenSlots : [slot]).map((one) => ({
       slot: one,
@@ -154,7 +162,8 @@ export class LocalSlots {
     if (outcome === "done") {
       const { blocked } = this.#deps;
       if (blocked.hasTouched) {
-        // Other commands that fill a key, such as RENAME, have not passed the departure gate.
+        // Sockets were polled for closed clients only if the command passed the departure gate
+        // (clients/dispatch/departure-gate.ts). Some commands that fill a key, such as RENAME, do not pass it.
         const isPolled =
           this.#pace?.mayForward === true && stepsOf(call).some(({ command }) => mayServeBlocked(command));
         this.#pace = undefined;

@@ -1,5 +1,5 @@
 /**
- * The life of a call that its first attempt has not ended.
+ * The life cycle of a call that did not finish in its first attempt.
  *
  *                   ┌─ here ──► working: records are read, or it runs in steps ─┐
  *   waiting ─ route ┤      └──► parked: it waits for data, or its task runs ────┼─► done
@@ -7,14 +7,14 @@
  *      └── records are loaded · the peer refused it · it is a read and its link broke · its slot moved while it was blocked
  *
  * Invariants
- * 1. Its taker is answered exactly once. What was executed here is answered after its turn is in the log.
- * 2. A write is sent again only where the peer has said that it did not execute it. The exception is a blocking pop
- *    whose leader has ended, in a table where a failover may lose the last writes anyway.
- * 3. It waits for a leader or a link until a deadline. For room it waits without one, as a client of Redis does.
- *    For a blocking command that a leader has given back, that deadline starts when its own timeout is over.
- * 4. A read waits only with ids that the node of its client knows. Instead of waiting, a leader sends a peer the ids that
- *    `$` stands for, and is asked again with those. So the read misses nothing wherever it goes on.
- * 5. Only a leader that serves the keys replies to a timeout. The command takes the rest of its time to each new leader.
+ * 1. The call's `ReplyTaker` is answered exactly once. A call that was executed here is answered after its turn is in the log.
+ * 2. A write is sent again only if the peer has reported that it did not execute the write. The exception is a blocking pop
+ *    whose leader has failed or restarted, in a table where a failover may lose the last writes anyway.
+ * 3. A call waits for a leader or a link until a deadline. It waits for buffer space without a deadline, as a Redis client does.
+ *    If a leader has handed a blocking command back, the deadline counts from the end of the command's own timeout.
+ * 4. A stream read blocks only with start ids that its client's node knows. A leader first sends that node the ids that
+ *    `$` stands for, and gets the read again with those ids. So the read misses no entry if it moves to another leader.
+ * 5. Only a leader that serves the keys replies to a timeout. Each new leader gets the command with its remaining timeout.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -70,7 +70,7 @@ import type { WatchLimit } from "./watch-limit.ts";
 
 export type CallState = "waiting" | "working" | "parked" | "sent" | "done";
 
-/** What the calls of a node work with. */
+/** The services that all calls of a node share. */
 export interface CallWorld {
   readonly clock: Clock;
   readonly log: Logger;
@@ -94,25 +94,28 @@ export interface CallWorld {
 export interface CallLane extends Pace {
   readonly world: CallWorld;
   readonly window: SendWindow;
-  /** False for the calls of peers: what is not led here is handed back. */
+  /**
+   * Whether the lane's calls may be forwarded. False in a peer's lane, which hands back calls for slots that this node does not
+   * lead.
+   */
   readonly mayForward: boolean;
   readonly hasLongRoom: boolean;
   readonly outputLimitBytes: number;
   readonly isOfClient: boolean;
-  /** Its client has closed or half-closed. */
+  /** Whether the lane's client has closed or half-closed its connection. */
   readonly hasInputEnded: boolean;
-  /** Its open call, if it has exactly one. */
+  /** The lane's open call, if there is exactly one. */
   readonly onlyCall: OpenCall | undefined;
   waitDeadlineMs: number;
   enqueue(call: SlotCall): OpenCall;
   isOldest(open: OpenCall): boolean;
   /** Whether a peer's call that cannot be served now waits here. */
   holds(call: SlotCall): boolean;
-  /** A write was executed by the topology of this epoch. */
+  /** Records for WAIT that a write was executed under this topology epoch. */
   noteWrite(epoch: number): void;
-  /** What the lane is called at peers. It is a new number whenever nothing is on its way. */
+  /** Returns the number that identifies the lane at peers. The lane gets a new number whenever it has no call in flight. */
   wireNumber(): number;
-  /** Until when a call that begins to wait for a leader now does so, monotonic ms. */
+  /** Returns the deadline, in monotonic ms, for a call that starts to wait for a leader now. */
   waitEndMs(nowMs: number): number;
   /** Runs a call outside of this lane's order. Nobody gets its reply. */
   callBeside(call: SlotCall): void;
@@ -121,7 +124,10 @@ export interface CallLane extends Pace {
   onState(open: OpenCall, before: CallState): void;
 }
 
-/** `due`: the attempt is to be made when the call is begun. */
+/**
+ * The result of a call's first attempt. `due` means that `begin` must make the attempt.
+ * Undefined means that the lane makes it later.
+ */
 type FirstAttempt = Attempt | "due" | undefined;
 
 export class OpenCall implements AskedCall, SharedRead {
@@ -129,14 +135,14 @@ export class OpenCall implements AskedCall, SharedRead {
   state: CallState = "waiting";
   /** The lane's next call. */
   next: OpenCall | undefined;
-  /** It was sent, and has to be made again. */
+  /** Whether the call has come back without a reply after it was sent or parked, and must be attempted again. */
   hasComeBack = false;
   laneNumber = 0;
-  /** 0 unless it is a read that may share its execution. */
+  /** The sequence number of a read that may share its execution (abandoned-reads.ts). 0 for other calls. */
   readNumber = 0;
-  /** The epoch by which it was routed last. A task keeps the one that it was made by. */
+  /** The topology epoch under which the call was last routed. A task keeps the epoch of its creation. */
   epoch: number;
-  /** Takes it away from where it is working, parked or sent. */
+  /** Withdraws the call while it is `working`, `parked` or `sent`. */
   recall: (() => void) | undefined;
   readonly #lane: CallLane;
   readonly #firstAttempt: FirstAttempt;
@@ -144,11 +150,14 @@ export class OpenCall implements AskedCall, SharedRead {
   #deadlineMs = 0;
   #stalls: StallTime | undefined;
   #memoryWait: MemoryWait | undefined;
-  /** While it is working in steps: itself, or the abandoned write that it has taken over. */
+  /** While this call runs in steps, the call that does the work. That is this call, or the abandoned write that it has taken over. */
   #runner: OpenCall | undefined;
-  /** A peer has executed it, or may have. */
+  /** Whether a peer has executed the call, or may have. */
   #mayHaveRun = false;
-  /** Nothing else of its lane was on its way when it was sent, so a refusal is about its own slot. */
+  /**
+   * Whether the lane had no other call in flight when this call was sent.
+   * A refusal is then caused by this call's slot, and not by an earlier call.
+   */
   #wasSentFirst = false;
   readonly #blocking: BlockingWait | undefined;
 
@@ -162,7 +171,7 @@ export class OpenCall implements AskedCall, SharedRead {
     this.#firstAttempt = firstAttempt;
   }
 
-  /** Whether it waits for data, is with a peer where it may, or is between two leaders. */
+  /** Whether this is a blocking command that is parked here, is at a peer, or is waiting for a new leader. */
   get isBlocked(): boolean {
     if (this.#blocking === undefined || this.state === "done") return false;
     return this.state === "parked" || this.state === "sent" || this.hasComeBack;
@@ -173,12 +182,12 @@ export class OpenCall implements AskedCall, SharedRead {
     return this.#blocking?.hasBlocked === true;
   }
 
-  /** Whether it runs in steps on this node, or is queued for that. It has had no effect yet. */
+  /** Whether the call runs in steps on this node, or is queued to do so. Such a call has had no effect yet. */
   get isInSteps(): boolean {
     return this.#runner !== undefined && this.#runner.#runner !== undefined;
   }
 
-  /** Whether a later call that it must precede is with a peer, or may have been executed there. */
+  /** Whether this call was overtaken: a call that must run after it is at a peer, or may already have run there. */
   get isOvertaken(): boolean {
     for (let later = this.next; later !== undefined; later = later.next) {
       if ((later.#mayHaveRun || later.state === "sent") && mustPrecede(this.call, later.call)) return true;
@@ -186,7 +195,7 @@ export class OpenCall implements AskedCall, SharedRead {
     return false;
   }
 
-  /** Says who takes the reply, which may be given within this call. */
+  /** Starts the call, and names the receiver of its reply. The reply may be delivered before this method returns. */
   begin(taker: ReplyTaker): void {
     this.#taker = taker;
     if (this.#lane.world.abandoned.isAny && this.#replaceAbandoned()) return;
@@ -201,14 +210,21 @@ export class OpenCall implements AskedCall, SharedRead {
     return this.#lane.hasInputEnded && this.#lane.onlyCall === this;
   }
 
-  /** See abandoned-reads.ts. A tracked read must reach the leader itself, and a client that does not read would delay its group. */
+  /**
+   * Lets this read share an execution with identical reads (abandoned-reads.ts). A read under CLIENT TRACKING is excluded,
+   * because it must reach the leader itself. So is the read of a client that is not reading replies, because it would delay the
+   * other reads.
+   */
   shareRead(): void {
     const lane = this.#lane;
     if (this.readNumber === 0 || (lane.origin !== undefined && this.call.kind !== "task") || !lane.hasLongRoom) return;
     lane.world.abandonedReads.note(this);
   }
 
-  /** A new call takes its place in the lane, so that a late result of the stopped execution reaches nobody. */
+  /**
+   * Stops this read's execution. A new `OpenCall` takes its place in the lane, so that a late result of the stopped execution is
+   * dropped.
+   */
   stop(): StoppedRead {
     const taker = this.#taker;
     this.#taker = undefined;
@@ -233,14 +249,14 @@ export class OpenCall implements AskedCall, SharedRead {
     this.readNumber = this.#lane.world.abandonedReads.nextNumber();
   }
 
-  /** As `begin`, for callers that look into the reply. It is empty where the call was handed back. */
+  /** Like `begin`, but resolves with the reply as one buffer. The buffer is empty if the call was handed back. */
   whole(): Promise<Buffer> {
     return new Promise((resolve) => {
       this.begin({ answer: (reply) => resolve(joined(reply)) });
     });
   }
 
-  /** Its turn in the lane has come. */
+  /** Attempts to execute the call. The lane calls this when the call may begin. */
   attempt(): void {
     if (this.hasComeBack && this.#awaitPoll()) return;
     if (this.hasComeBack) this.#blocking?.shorten(this.#lane.world.clock.monotonicMs());
@@ -252,7 +268,10 @@ export class OpenCall implements AskedCall, SharedRead {
     else this.#follow(attempt);
   }
 
-  /** Hands it back, unless it was executed. A task that runs here is hurried, and gives its own reply unless it only reads data. */
+  /**
+   * Hands the call back, unless it has already been executed. A task that is running on this node is asked to finish now
+   * (`hurry`). Such a task still gives its own reply, unless it is a data read.
+   */
   cancel(): void {
     const { call } = this;
     if (this.state === "done") return;
@@ -265,14 +284,15 @@ export class OpenCall implements AskedCall, SharedRead {
     if (call.kind !== "task" || this.state !== "parked" || isDataRead(call)) this.#answer(HANDED_BACK);
   }
 
-  /** What it waits in, while it is blocked. */
+  /** The blocking command, while the call is blocked. */
   get blockedCommand(): Pick<CommandCall, "table" | "command" | "argv"> | undefined {
     return this.isBlocked && this.call.kind === "command" ? this.call : undefined;
   }
 
   /**
-   * Ends the wait of a blocked call. A peer may have served it meanwhile; then it gets that reply.
-   * `ended`: its client has stopped sending. It takes nothing, unless no leader has tried it yet and the first attempt finds something.
+   * Ends the wait of a blocked call. If a peer has served the call meanwhile, the call gets that reply.
+   * `ended` means that the client has stopped sending. The call then takes data only if its first attempt at a leader is still to
+   * come and finds some.
    */
   unblock(given: Release | "silently" | "ended"): void {
     const how = given === "ended" && this.hasBlocked ? "silently" : given;
@@ -288,7 +308,10 @@ export class OpenCall implements AskedCall, SharedRead {
     if (this.state !== "sent") this.#answer(blocking.released);
   }
 
-  /** A peer that hands a call back does not say whether the keys are empty now, so it is asked again. */
+  /**
+   * Makes the blocked call time out now. A call that is recalled from a peer is sent again, because handing it back does not
+   * confirm that its keys are empty.
+   */
   #endTime(blocking: BlockingWait): void {
     const nowMs = this.#lane.world.clock.monotonicMs();
     blocking.endMs = Math.min(blocking.endMs, nowMs);
@@ -326,7 +349,7 @@ export class OpenCall implements AskedCall, SharedRead {
     this.onTimeout();
   }
 
-  /** A timeout is a read: it says that the keys are empty. */
+  /** Sends the timeout reply. That reply states that the keys are empty, so it must pass the same checks as a read's reply. */
   onTimeout(): void {
     const { world, mayForward } = this.#lane;
     const call = this.call as CommandCall;
@@ -336,12 +359,12 @@ export class OpenCall implements AskedCall, SharedRead {
     world.turn.whenSafe(dependency, settlerOf(this.#taker as ReplyTaker, [releaseReply(call, "timeout")], mayForward));
   }
 
-  /** It was not executed. After a memory shortage it is attempted again for a while. */
+  /** Fails a call that was not executed. After a temporary memory shortage, the call is first retried for a while. */
   fail(text: string, isShortage = false): void {
     if (!isShortage || !this.#awaitMemory()) this.#answer([errorReply(text)]);
   }
 
-  /** It was executed here in this turn. Its reply also waits for `announced`. */
+  /** Completes a call that was executed on this node in this turn. The reply is sent once it is safe and `announced` has resolved. */
   onExecuted(reply: Reply, announced?: Promise<unknown>): void {
     const { call } = this;
     const lane = this.#lane;
@@ -394,7 +417,8 @@ export class OpenCall implements AskedCall, SharedRead {
 
   onLongReply(reply: Reply): void {
     if (this.state !== "sent" || (this.#blocking !== undefined && this.#takeStart(reply))) return;
-    // A link is always read, so dropping the reply and asking again is the only way to wait for memory.
+    // If memory is short, drop a read's reply and send the read again later.
+    // There is no other way to wait for memory, because this node never stops reading the link.
     if (this.call.kind === "command" && !this.call.isWrite && !replyLimit.hasRoom(LARGE_BYTES) && !this.isOvertaken) {
       this.#lane.window.noteReply(sizeOfPieces(reply));
       this.#comeBack();
@@ -436,7 +460,10 @@ export class OpenCall implements AskedCall, SharedRead {
     else this.#comeBack();
   }
 
-  /** See abandoned-calls.ts. True if it now waits for the reply of the write that it repeats. */
+  /**
+   * Takes over an abandoned write that this call repeats (abandoned-calls.ts).
+   * Returns true if this call now waits for that write's reply.
+   */
   #replaceAbandoned(): boolean {
     const lane = this.#lane;
     const { abandoned } = lane.world;
@@ -517,8 +544,9 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 
   /**
-   * The link of a blocked pop has broken. If its leader has ended, it goes on at the next one. A leader that lives may have
-   * served it, so even its timeout gives no nil before that is known.
+   * Handles a blocked pop whose link has broken. If its leader has failed or restarted, the pop continues at the next leader. A
+   * leader that is still alive may have served the pop, so the outcome is unknown.
+   * Until it is clear which case applies, even a timeout does not reply nil.
    */
   #awaitTakeover(why: string, sinceMs: number): void {
     if (this.state !== "sent") return;
@@ -534,8 +562,9 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 
   /**
-   * An idle worker is always blocked, so each failover would give it this error, at which RQ's worker exits. A closed connection
-   * says the same, and is what workers recover from with Redis. Feature level 1 keeps the error that it was released with.
+   * Fails a write with `outcome unknown`. For a blocked pop, it closes the client's connection instead. An idle queue worker is
+   * always blocked, so every failover would give it the error, and RQ's worker exits on it. Workers do recover from a closed
+   * connection, as they must with Redis. Feature level 1 still returns the error, as it did when released.
    */
   #failInDoubt(why: string): void {
     this.recall = undefined;
@@ -543,7 +572,10 @@ export class OpenCall implements AskedCall, SharedRead {
     if (this.state !== "done") this.fail(outcomeUnknownText(why));
   }
 
-  /** A pop's client may have closed while this node was stalled, and the next leader would pop without asking. */
+  /**
+   * Polls the clients' sockets before a pop is retried. Returns true if the pop must wait for that poll.
+   * Its client may have closed while this node was stalled, and the next leader would pop without an offer.
+   */
   #awaitPoll(): boolean {
     const blocking = this.#blocking;
     if (blocking === undefined || !this.call.isWrite) return false;
@@ -552,7 +584,10 @@ export class OpenCall implements AskedCall, SharedRead {
     return blocking.isPolled;
   }
 
-  /** False where it has waited long enough, or is a blocked command that is being served. */
+  /**
+   * Schedules a retry after a memory shortage. Returns false if the call has waited long enough, or is a blocked command that was
+   * being served.
+   */
   #awaitMemory(): boolean {
     if (this.state !== "waiting" && this.state !== "working") return false;
     const { clock } = this.#lane.world;
@@ -569,7 +604,7 @@ export class OpenCall implements AskedCall, SharedRead {
     this.fail(this.call.kind === "batch" ? execAbortText(NO_REPLICAS) : NO_REPLICAS);
   }
 
-  /** Looks again soon, or fails with the text where it has waited long enough. */
+  /** Retries the call soon, or fails it with `text` if its deadline has passed. */
   #awaitRoute(text: string): void {
     if (this.#isOverdue()) this.fail(text);
     else this.#lane.world.routes.lookAgain(this.#lane.suspend());
@@ -581,7 +616,8 @@ export class OpenCall implements AskedCall, SharedRead {
     if (this.#deadlineMs === 0) this.#deadlineMs = this.#lane.waitEndMs(nowMs);
     this.#stalls ??= new StallTime(nowMs);
     if (this.#stalls.discount(nowMs) < this.#deadlineMs) return false;
-    // The leader of a consistent table cannot serve while its voters are blocked.
+    // Keep waiting while a replica's node has a blocked thread. The leader of a consistent table cannot serve until its voters
+    // respond.
     return !(this.call.table.isConsistent && this.#lane.world.held.hasBusyReplica(this.call));
   }
 
@@ -625,7 +661,7 @@ export class OpenCall implements AskedCall, SharedRead {
     return { node: world.sockets, isLocal: true, ask: () => world.sockets.catchUp(() => this.claim()) };
   }
 
-  /** Whether the reply only reported where the read starts. It is asked again from there. */
+  /** Returns true if the peer's reply holds only the read's start ids (invariant 4). The read is then sent again with those ids. */
   #takeStart(reply: Reply): boolean {
     const call = this.call as CommandCall;
     const resolved = startIn(call, reply);
@@ -635,7 +671,7 @@ export class OpenCall implements AskedCall, SharedRead {
     return true;
   }
 
-  /** A blocking read is no longer with the peer. It is asked again, unless its wait was ended meanwhile. */
+  /** Sends a blocking read again after it has come back from the peer. If its wait has ended meanwhile, answers it instead. */
   #waitOn(): void {
     const released = this.#blocking?.released;
     if (released === undefined) this.#comeBack();
@@ -643,7 +679,7 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 
   #runLong(call: CommandCall): void {
-    // A long reply behind one that is not known yet could only lie in memory.
+    // Wait until this is the lane's oldest call. A long reply would otherwise sit in memory until the earlier replies are ready.
     if (!this.#lane.isOldest(this)) return;
     const { longRuns, local } = this.#lane.world;
     this.#become("working");
@@ -668,7 +704,7 @@ export class OpenCall implements AskedCall, SharedRead {
     const blocking = this.#blocking;
     if (blocking === undefined) return;
     blocking.isRecalled = false;
-    // An earlier wait for a leader does not shorten the one that starts at its timeout.
+    // Reset the deadline, so that the call gets a full wait for a leader after its own timeout (invariant 3).
     if (this.#lane.world.clock.monotonicMs() < blocking.endMs) this.#deadlineMs = 0;
   }
 
@@ -679,7 +715,7 @@ export class OpenCall implements AskedCall, SharedRead {
     this.#noteServed();
   }
 
-  /** A wait that has ended well does not shorten the lane's next one. */
+  /** Resets the lane's deadline after a successful wait for a leader, so that the next wait gets its full time. */
   #noteServed(): void {
     if (this.#deadlineMs !== 0) this.#lane.waitDeadlineMs = 0;
   }
@@ -704,7 +740,10 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 }
 
-/** A move that was executed and is made again would move a second element. */
+/**
+ * Whether a blocked pop with an unknown outcome may be sent again (invariant 2).
+ * A move such as BLMOVE may not, because a repeat could move a second element.
+ */
 function mayPopAgain(call: CommandCall): boolean {
   return !needsFollowers(call) && !call.table.isConsistent && !call.command.traits.includes("unrepeatable");
 }

@@ -1,34 +1,35 @@
 /**
- * One peer as the bus sends to it, on the link that this node dialled.
+ * The bus's sender for one peer, on the link that this node dialled.
  *
  * Invariants
- * 1. Messages arrive in their order and without gaps. Once one had to be dropped all are, until the peer has caught up
- *    and is greeted again.
- * 2. Each question is settled once: by its answer, or without one when the peer is missed or its link ends.
+ * 1. Messages arrive in order and without gaps. After one message is dropped, all later ones are dropped too, until the peer
+ *    has caught up and gets a new greeting (bus.ts).
+ * 2. Each request is settled once. It gets its answer, or undefined if the peer stops answering or its link closes.
  */
 
 import type { PeerLink } from "../peers/peer-link.ts";
 import { protocolError } from "../wire/protocol-error.ts";
 
-/** After so many bytes a message asks for an answer, by which the sender learns how far the peer is. */
+/** The sender requests an acknowledgement after this many bytes, to learn how much the peer has received. */
 const CONFIRM_EVERY_BYTES = 256 * 1024;
 /** With more unconfirmed bytes than this, senders that can wait do so. */
 const WINDOW_BYTES = 2 * 1024 * 1024;
 /**
- * With more than this behind the message that has filled the window, all messages are dropped. It is more than the shares of
- * all tables' publications (clients/pubsub/remote-delivery.ts), and less than a link queues, so that forwards keep their room.
+ * All messages are dropped once this many unconfirmed bytes follow the message that filled the window. The value exceeds the sum
+ * of all tables' shares for pub/sub (clients/pubsub/remote-delivery.ts).
+ * It is below a link's queue limit, so that forwarded calls still have room.
  */
 const MAX_UNCONFIRMED_BYTES = 48 * 1024 * 1024;
-/** Counted for each message beside its payload: its frame, and the record of its question. */
+/** The overhead that is counted for each message: its frame and its `Question` record. */
 const MESSAGE_BYTES = 64;
 const MAX_ID = 2 ** 30 - 1;
 
 export type BusLink = Pick<PeerLink, "peer" | "version" | "queuedBytes" | "close" | "send" | "flush">;
-/** Gets the answer, or undefined where the peer is not waited for. */
+/** Receives the peer's answer, or undefined if the message was dropped or the peer is unavailable. */
 export type TakeAnswer = (answer: Buffer | undefined) => void;
 
 interface Question {
-  /** All that was sent up to this message, which its answer confirms. */
+  /** The total bytes sent up to and including this message. Its answer confirms all of them. */
   readonly sentBytes: number;
   take: TakeAnswer | undefined;
 }
@@ -37,14 +38,17 @@ export class OutboundPeer {
   readonly link: BusLink;
   /** A message was dropped since the last greeting. */
   hasGap = false;
-  /** A greeting is as large as the state that it carries, and must not make a gap. */
+  /** Set while a greeting is sent. Its bytes are not counted, because it is as large as the node's state and must not be dropped. */
   isGreeting = false;
   readonly #questions = new Map<number, Question>();
   #lastId = 0;
   #sentBytes = 0;
   #askedBytes = 0;
   #confirmedBytes = 0;
-  /** All that was sent up to the last message that found the window open. One message may be larger than the limit. */
+  /**
+   * The value of `#sentBytes` after the last message that found the window open.
+   * `MAX_UNCONFIRMED_BYTES` counts from here, so one message may exceed that limit.
+   */
   #admittedBytes = 0;
   #silentMs = 0;
   #isMissed = false;
@@ -53,7 +57,7 @@ export class OutboundPeer {
     this.link = link;
   }
 
-  /** False while it lives and is behind. */
+  /** False while the peer is responsive but has more than `WINDOW_BYTES` unconfirmed. */
   get hasRoom(): boolean {
     return this.#isMissed || this.#isWindowOpen;
   }
@@ -102,14 +106,17 @@ export class OutboundPeer {
     this.#isMissed = false;
   }
 
-  /** Rounds are counted instead of the clock's time, because a node that stood still has had no chance to hear. */
+  /**
+   * Counts one round of silence, and gives up on the peer after `detectionMs`.
+   * Rounds are counted and not clock time, because this node cannot receive answers while it is stalled.
+   */
   noteRound(roundMs: number, detectionMs: number): void {
     if (this.isCaughtUp || this.#isMissed) return;
     this.#silentMs += roundMs;
     if (this.#silentMs >= detectionMs) this.giveUp();
   }
 
-  /** Nobody waits for the peer until it is heard again. */
+  /** Settles all open requests without an answer. No request waits for the peer until it responds again. */
   giveUp(): void {
     this.#isMissed = true;
     for (const question of this.#questions.values()) {

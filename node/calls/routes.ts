@@ -16,13 +16,19 @@ import { Patience } from "./scheduling/patience.ts";
 import { Waiters } from "./scheduling/waiters.ts";
 import { type CallTarget, LED_SLOTS } from "./slot-call.ts";
 
-/** Events wake waiting calls. This is for their deadlines, and for a peer that refuses without a new epoch. */
+/**
+ * The polling interval of calls that wait for a leader. Events normally wake them.
+ * Polling checks their deadlines, and retries a peer that refused a call without a new epoch.
+ */
 const LOOK_AGAIN_MS = 50;
 /** How long a call waits for a leader in a cluster without failover: a node restarts in that time. */
 const RESTART_WAIT_MS = 5_000;
-/** What a failover may take beyond the time of detection, when the managers have to elect a leader first. */
+/**
+ * The time allowed for a failover after the failure is detected. It covers the case that the managers must first elect their own
+ * leader.
+ */
 const FAILOVER_WAIT_MS = 7_000;
-/** How long calls of peers are held here. After that they wait at their own nodes. */
+/** How long a forwarded call waits here for its slot to be served. It is then handed back, and waits at the client's node. */
 const HOLD_MS = 1_000;
 
 export class Routes {
@@ -54,7 +60,7 @@ export class Routes {
     return this.#topology?.leases !== undefined;
   }
 
-  /** Gives the nodes from which a failover has taken slots since the last topology. */
+  /** Applies a new topology. Returns the nodes that have lost slots in a failover since the previous topology. */
   update(topology: Topology): ReadonlySet<NodeId> {
     const { epoch, leases, tables } = topology;
     const takeovers = findTakeovers(this.#topology ?? topology, topology, this.self);
@@ -75,7 +81,7 @@ export class Routes {
     return this.#takeoverEpochs.get(table)?.get(slot) ?? 0;
   }
 
-  /** The term in which the topology has the slot led. */
+  /** Returns the slot's term according to the topology. */
   termOf(table: TableId, slot: number): number | undefined {
     return this.#topology?.assignments.get(table)?.[slot]?.term;
   }
@@ -90,7 +96,10 @@ export class Routes {
     return !isBarred(this.topology.leases, this.self) || isConsistent(this.topology, table);
   }
 
-  /** Whether a call that a peer sent by `askedEpoch`, and that cannot be served now, waits here. */
+  /**
+   * Whether a forwarded call that cannot be served now should wait here and not be handed back.
+   * `askedEpoch` is the peer's topology epoch.
+   */
   holds({ table, slot }: CallTarget, askedEpoch: number): boolean {
     return (askedEpoch > this.epoch || this.willServe(table.id, slot)) && this.#patience.lasts(table.id);
   }

@@ -1,6 +1,6 @@
 /**
- * A call to a slot: what is to be done, wherever the slot is led. Clients, peers, EXEC, WATCH, WAIT and split commands
- * all make one of these and give it to a lane (lane.ts). It is only a record; open-call.ts has its life.
+ * A call describes work for a slot, whichever node leads the slot. Clients, peers, EXEC, WATCH, WAIT and split commands all
+ * create calls and pass them to a lane (lane.ts). A call is plain data. Its life cycle is in open-call.ts.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -15,11 +15,11 @@ import type { BatchStep } from "../shard/executor.ts";
 import type { TableView } from "./tables.ts";
 import type { Watch } from "./watch.ts";
 
-/** In place of a slot: all that one node leads of a table. */
+/** A pseudo slot number that means all slots of a table that one node leads. */
 export const LED_SLOTS = -1;
-/** A request or a reply of more bytes travels apart from the others, which overtake it. */
+/** A request or reply above this size is sent outside the link's normal order, so smaller messages can overtake it. */
 export const LARGE_BYTES = 256 * 1024;
-/** An argument costs about as much work as so many of its bytes do. */
+/** The weight that each argument adds to a call. Handling one argument costs about as much as handling this many bytes. */
 const ARGUMENT_BYTES = 64;
 
 /** Where a call goes, and in which protocol it is answered. */
@@ -32,7 +32,7 @@ export interface CallTarget {
 interface CallBase extends CallTarget {
   /** A write is sent at most once, and neither overtakes nor is overtaken. */
   readonly isWrite: boolean;
-  /** The bytes of the arguments, and something for each: a measure of both memory and work. */
+  /** The size of the arguments, plus `ARGUMENT_BYTES` for each argument. It estimates both memory and work. */
   readonly weightBytes: number;
   /** For a call that may touch other slots than its own: the slots that it has changed here. */
   writtenSlots?: readonly number[];
@@ -41,13 +41,16 @@ interface CallBase extends CallTarget {
 export interface CommandCall extends CallBase {
   readonly kind: "command";
   readonly command: DataCommand;
-  /** It calls other commands, or has keys of several slots. `slot` only says where it goes. */
+  /** Whether the command calls other commands or has keys in several slots. If so, `slot` is used only for routing. */
   readonly isAcross: boolean;
-  /** It may be a decoder's, which is filled anew for the next command: a call that waits puts a copy here. */
+  /** The arguments. The decoder may reuse this object for the next command, so a call that waits replaces it with a copy. */
   argv: Argv;
 }
 
-/** Commands that run as one, if the watch is intact. The reply is their array, a nil array, or one error. */
+/**
+ * Commands that run atomically if the watch is intact. The reply is the array of their replies, a nil array for a broken watch,
+ * or one error.
+ */
 export interface BatchCall extends CallBase {
   readonly kind: "batch";
   readonly steps: readonly BatchStep[];
@@ -62,27 +65,27 @@ export interface WatchCall extends CallBase {
 }
 
 export interface RunningTask {
-  /** Resolves once all that the reply reports is in the log. */
+  /** Resolves with the reply, once all changes that it reports are in the log. */
   readonly reply: Promise<Buffer>;
-  /** Makes it answer now, with what it knows. */
+  /** Makes the task stop waiting and reply now with its result so far. */
   readonly hurry?: () => void;
 }
 
-/** Work of one node that is no command on one executor: it calls several slots, or it waits for followers. */
+/** Work for one node that is not a single command on a single slot. A task calls several slots, or waits for followers. */
 export interface Task {
   readonly node: NodeId;
-  /** What the node is sent if it is a peer. */
+  /** The command that is forwarded if `node` is a peer. */
   readonly argv: Argv;
   readonly isWrite: boolean;
   /** The data command that it runs, if any. */
   readonly dataCommand?: DataCommand | undefined;
-  /** It only runs the parts of a quick command. */
+  /** Whether the task only runs the parts of a quick command. */
   readonly isQuick?: boolean;
-  /** What the node does if it is this one: it writes the reply, or begins what will give it. */
+  /** Runs the task if `node` is this node. It either writes the reply, or returns a `RunningTask` that replies later. */
   readonly run: (reply: ReplyWriter) => RunningTask | undefined;
 }
 
-/** A task is not routed again. Where its node refuses it, or the topology has changed, its reply is empty. */
+/** A task as a call. It is never rerouted. Its reply is empty if its node refuses it or the topology has changed. */
 export interface TaskCall extends CallBase, Task {
   readonly kind: "task";
   readonly isQuick: boolean;
@@ -95,7 +98,7 @@ export function commandCall({ table, slot, protocol }: CallTarget, command: Data
   return { kind: "command", table, slot, protocol, isWrite, weightBytes: weigh(argv), command, isAcross, argv };
 }
 
-/** A command over keys of several slots that lead together. */
+/** Returns the call for a command whose keys are in several slots of a `Together` table. */
 export function acrossCall({ table, slot, protocol }: CallTarget, command: DataCommand, argv: Argv): CommandCall {
   const { isWrite } = command;
   return { kind: "command", table, slot, protocol, isWrite, weightBytes: weigh(argv), command, isAcross: true, argv };
@@ -156,7 +159,7 @@ export function isDataRead(call: SlotCall): boolean {
   return !call.isWrite && (call.kind === "command" || (call.kind === "task" && call.dataCommand !== undefined));
 }
 
-/** Whether its reply waits for followers. A task leaves that to its parts. */
+/** Whether the call's reply must wait for followers. False for a task, because its parts do the waiting. */
 export function needsFollowers(call: SlotCall): boolean {
   return call.isWrite && call.table.minInSync > 0 && call.kind !== "task";
 }
@@ -171,10 +174,13 @@ export function mustPrecede(earlier: SlotCall, later: SlotCall): boolean {
   return read.size === 0 || written.size === 0 || !read.isDisjointFrom(written);
 }
 
-/** After a broken link each read of a pipeline is compared with each later write. */
+/** Caches the result of `keysOf`, because after a broken link each read of a pipeline is compared with each later write. */
 const knownKeys = new WeakMap<SlotCall, ReadonlySet<string>>();
 
-/** Empty where the call may concern any key. Databases do not matter: a SELECT waits for all calls before it. */
+/**
+ * Returns the call's keys, or an empty set if it may use any key. Database numbers are ignored, because a SELECT waits for all
+ * earlier calls.
+ */
 function keysOf(call: SlotCall): ReadonlySet<string> {
   let keys = knownKeys.get(call);
   if (keys === undefined) {

@@ -13,7 +13,7 @@ export interface TableLimits {
   readonly policy: EvictionPolicy;
   /** The size of all slots, as far as this node knows. */
   readonly usedBytes: number;
-  /** By all nodes, since this one started or its statistics were reset. */
+  /** The number of keys that all nodes have evicted since this node started or reset its statistics. */
   readonly evictedKeys: number;
   /** Set while the restore of the table's `spec.restore` runs. The limit on commands and the hard ceiling do not apply then. */
   hasDeclaredRestore: boolean;
@@ -21,15 +21,18 @@ export interface TableLimits {
   admits(client: ThrottledClient): boolean;
   /** A command that was admitted has been dispatched. */
   charge(client: ThrottledClient): void;
-  /** Scripts have called so many commands. */
+  /** Counts commands that scripts have called. */
   noteScriptCalls(count: number): void;
-  /** The error for a command that grows the table, which counts as refused. Undefined while there is room. */
+  /**
+   * Returns the error for a command that would grow a full table, and counts the refusal.
+   * Returns undefined while the table has room.
+   */
   refuseGrowth(): string | undefined;
   /** Whether the verified size is above the hard ceiling, also in a cache that is shrinking. */
   readonly exceedsCeiling: boolean;
   /** Whether writes that grow the table must wait: for eviction, or until the other leaders know of its growth. */
   readonly delaysGrowth: boolean;
-  /** Calls `again` once, when such a write may no longer have to wait. */
+  /** Calls `again` once, when a write that `delaysGrowth` has held back may be able to run. */
   whenRoom(again: () => void): void;
 }
 
@@ -50,6 +53,7 @@ export function waitsForRoom({ isWrite, command, steps }: GrowingCall, limits: T
 function mayGrow(command: DataCommand, limits: TableLimits): boolean {
   // A script may write anything. DELOFTYPE is a program too, but it only deletes.
   if (command.isLimited || (command.isProgram && command.group === "scripting")) return true;
-  // The ceiling refuses nothing while a cache can evict, so these commands must not outrun eviction either.
+  // Above the hard ceiling, every command that can grow the table waits too.
+  // A cache that can still evict does not refuse these commands, so they could otherwise outrun eviction.
   return limits.exceedsCeiling && (command.canGrow || command.traits.includes("addsConsumer"));
 }

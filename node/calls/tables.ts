@@ -21,7 +21,7 @@ import { isConsistent } from "../meta/topology/voters.ts";
 import { CommandCounts } from "./command-counts.ts";
 import type { TableLimits } from "./table-limits.ts";
 
-/** The table that connections see before they say otherwise. */
+/** The table that a new connection uses until it chooses another. */
 export const DEFAULT_TABLE = "default";
 /** The name that AUTH takes for the administrator; no table may have it. */
 export const ADMIN_USER = "admin";
@@ -36,18 +36,21 @@ export class TableView {
   readonly ranges: KeyRanges | undefined;
   /** See TableReach. */
   hasOrderedKeys = false;
-  /** What its clients have sent to this node. */
+  /** Statistics of the commands that the table's clients have sent to this node. */
   readonly counts = new CommandCounts();
   passwordHashes: readonly string[] = [];
   /** Whether its clients are sent to the leaders by MOVED. Never in a Range table, whose slots no client can compute. */
   isRedirecting = false;
-  /** It describes itself as one Redis without cluster support. */
+  /** Whether the table describes itself as one Redis without cluster support. */
   isStandalone = false;
-  /** Sentinel clients may listen in it: it is Standalone, or it is `default` beside a table that is. */
+  /**
+   * Whether Sentinel clients may subscribe in this table. True for a `Standalone` table, and for `default` if any table is
+   * `Standalone`.
+   */
   hasSentinelClients = false;
-  /** It reports version 7.4, and uses the reply forms of that version. */
+  /** Whether the table reports Redis version 7.4, and uses that version's reply formats. */
   isRedis74 = false;
-  /** The modules that it names to its clients. */
+  /** The Redis modules that the table reports to its clients. */
   modules: readonly TableModule[] = [];
   users: readonly TableUser[] = NO_USERS;
   quota: TableQuota | undefined = undefined;
@@ -63,13 +66,13 @@ export class TableView {
   wantsTogether = false;
   /** The number of followers that must have a write before it is answered. */
   minInSync = 0;
-  /** Its replicas elect their leaders, and replies wait for the commit. */
+  /** Whether the table is consistent: its replicas elect their leaders, and replies wait for the commit. */
   isConsistent = false;
   /** The cluster's feature level. */
   featureLevel = 1;
-  /** Only the connections of a restore may use its data. */
+  /** Whether the table is being restored. Only the restore's connections may then use its data. */
   isRestoring = false;
-  /** It refuses the writes of clients. */
+  /** Whether the table refuses the writes of clients. */
   isReadOnly = false;
   /** Set while it is a standby, which is also read-only. */
   standby: StandbyState | undefined = undefined;
@@ -89,7 +92,7 @@ export class TableView {
     return this.passwordHashes.length === 0;
   }
 
-  /** @param name without the table's name. */
+  /** @param name the user's name without the `<table>_` prefix. */
   findUser(name: string): TableUser | undefined {
     const { users } = this;
     if (this.#index?.of !== users) this.#index = { of: users, byName: new Map(users.map((one) => [one.name, one])) };
@@ -188,12 +191,12 @@ export class Tables {
     });
   }
 
-  /** All that exist, in no order. */
+  /** Returns all existing tables, in no particular order. */
   all(): readonly TableView[] {
     return [...this.#byName.values()];
   }
 
-  /** Whether there is a password that gives more than the one of `table` does. */
+  /** Whether the administrator or another table has a password, which gives access beyond `table`. */
   hasLoginBeside(table: TableView): boolean {
     return this.hasAdmin || this.#lockedCount > (table.isOpen ? 0 : 1);
   }
@@ -206,7 +209,7 @@ export class Tables {
     return this.#byName.get(name);
   }
 
-  /** The table `default`; where there is none, one that does not exist. */
+  /** The table `default`. If there is no such table, this is a placeholder whose `exists` is false. */
   get default(): TableView {
     return this.#byName.get(DEFAULT_TABLE) ?? this.#none;
   }
@@ -216,14 +219,17 @@ export class Tables {
     return name === ADMIN_USER ? "admin" : ((this.#byName.get(name) ?? this.findLogin(name)?.table)?.id ?? "unknown");
   }
 
-  /** The table and the user's name in a login, whether or not there is such a user. */
+  /** Splits a login `<table>_<user>` into its table and user name. The user need not exist. */
   splitLogin(login: string): { readonly table: TableView; readonly name: string } | undefined {
     const at = login.lastIndexOf("_");
     const table = at < 0 ? undefined : this.#byName.get(login.slice(0, at));
     return table && { table, name: login.slice(at + 1) };
   }
 
-  /** The user with this login. A table that has the login as its name hides the user. */
+  /**
+   * Returns the user with this login, and its table. Returns undefined if the login is also a table's name, which takes
+   * precedence.
+   */
   findLogin(login: string): { readonly table: TableView; readonly user: TableUser } | undefined {
     const place = this.#byName.has(login) ? undefined : this.splitLogin(login);
     const user = place?.table.findUser(place.name);

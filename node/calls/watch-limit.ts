@@ -1,4 +1,4 @@
-/** The memory of the keys that a node's clients watch. */
+/** Limits the memory for the keys that a node's clients WATCH. */
 
 import { getHeapStatistics } from "node:v8";
 import { SharedLimit } from "../base/shared-limit.ts";
@@ -7,19 +7,19 @@ import type { DatabaseKey } from "../meta/tables/databases.ts";
 import { commandLimit, replyLimit } from "../resp/limits.ts";
 import type { Tables } from "./tables.ts";
 
-/** Counted for each watched key beside its bytes. */
+/** The overhead that is counted for each watched key, in addition to its length. */
 const KEY_BYTES = 64;
-/** A short key takes so many times what it is counted as. */
+/** The ratio of a short key's real memory use to its counted size. */
 const MEMORY_FACTOR = 8;
 /** Watches may have half of V8's heap. */
 const HEAP_SHARE_BYTES = getHeapStatistics().heap_size_limit / 2;
-/** While the cluster has one table, each connection may watch so much whatever the others do. */
+/** While the cluster has one table, each connection may watch this many bytes, regardless of other connections. */
 const ASSURED_BYTES = 1024 * 1024;
-/** Half of what a leader keeps for one link. */
+/** The limit for one connection. It is half of the watched bytes that a leader accepts from one link. */
 const CONNECTION_BYTES = 32 * 1024 * 1024;
 const TOO_MANY_IN_TABLE = "ERR too many keys are watched by the clients of this table at this node: UNWATCH first";
 
-/** What watching the keys counts as against the limit. */
+/** Returns the size that watching these keys charges to the limit. */
 export function watchedBytesOf(keys: readonly DatabaseKey[]): number {
   return keys.reduce((sum, { key }) => sum + key.length + KEY_BYTES, 0);
 }
@@ -37,7 +37,10 @@ export class WatchLimit {
     this.#tables = tables;
   }
 
-  /** Counts more keys of a connection that watches `ownBytes` already, or returns the error. */
+  /**
+   * Charges `sizeBytes` of new keys for a connection that already watches `ownBytes`.
+   * Returns the error text if a limit is exceeded.
+   */
   take(table: TableId, sizeBytes: number, ownBytes: number): string | undefined {
     const wantedBytes = ownBytes + sizeBytes;
     const limitBytes = Math.min(CONNECTION_BYTES, watchLimitBytes());

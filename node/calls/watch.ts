@@ -1,12 +1,13 @@
 /**
- * Watched keys (WATCH … EXEC). The leader that was asked knows them by their version numbers: this node, or a
- * peer that keeps them for this node. The versions are lost with that leadership, and with the link to the peer. Then the
- * present leader looks into its log from the mark of each WATCH on (shard/changes/watch-marks.ts).
+ * Watched keys (WATCH … EXEC). The slot's leader, which is this node or a peer, tracks each key by a version number.
+ * The versions are lost when the leadership ends or the link to the peer breaks. The current leader then searches its log
+ * for changes since the mark of each WATCH (shard/changes/watch-marks.ts).
  *
- * A watch counts as touched, so that EXEC answers nil, where its versions are lost and
- * - a WATCH has no mark, as with keys of several slots, or the present leader speaks a protocol without marks;
- * - the slot may have lost writes since, by a failover or a restart. The client may have read one of them.
- *   A restart can look like a hand-over, so a new term counts as one if a link of the client's node has broken as well.
+ * Once its versions are lost, a watch counts as touched, and EXEC replies nil, in each of these cases:
+ * - A WATCH has no mark, for example because its keys are in several slots.
+ * - The current leader speaks a protocol without marks.
+ * - A failover or a restart may have lost writes of the slot, which the client may have read. A restart can look like a
+ *   hand-over, so a new term counts as a restart if a link of the client's node has also broken.
  */
 
 import type { TableId } from "../meta/ids.ts";
@@ -19,7 +20,7 @@ import type { WatchMade, WatchSince } from "../wire/forwarding/watch.ts";
 import { WATCH_MARKS_VERSION } from "../wire/protocol-version.ts";
 import { watchedBytesOf } from "./watch-limit.ts";
 
-/** What the topologies so far say of the slots' leaders (routes.ts). */
+/** The part of `Routes` (routes.ts) from which a watch learns of leader changes. */
 interface SlotTerms {
   readonly epoch: number;
   readonly brokenLinkCount: number;
@@ -32,7 +33,7 @@ interface WatchTarget {
   readonly slot: number;
 }
 
-/** What a leader on this node knows of a key. */
+/** The version of a watched key in a slot that this node leads. */
 interface Version {
   readonly key: DatabaseKey;
   readonly executor: SlotExecutor;
@@ -40,25 +41,28 @@ interface Version {
 }
 
 export class Watch {
-  /** What its keys count as against a limit of memory. */
+  /** The size that the watched keys charge to memory limits. */
   sizeBytes = 0;
   readonly #routes: SlotTerms;
   readonly #target: WatchTarget;
-  /** It began at this epoch or a later one. */
+  /** The watch began at this topology epoch or a later one. */
   readonly #epoch: number;
-  /** These two as they were when it began. */
+  /** The count of broken links, and the slot's term, at the time when the watch began. */
   readonly #brokenLinkCount: number;
   readonly #term: number | undefined;
-  /** One for each WATCH; undefined once one of them had no mark. */
+  /** The keys and mark of each WATCH command. Undefined once any WATCH had no mark. */
   #marked: MarkedKeys[] | undefined = [];
   #isBroken = false;
-  /** The executors of `#here`, each with its count of interruptions when it was first asked. */
+  /** The executors in `#here`, each with its `interruptionCount` at the time when its first key was watched. */
   readonly #interruptions = new Map<SlotExecutor, number>();
-  /** At most one of these two is set, and that one has all keys. The first has them by `nameOf`. */
+  /**
+   * Where the versions of all watched keys are kept. `#here` holds them on this node, keyed by `nameOf`.
+   * `#there` identifies them at a peer. At most one of the two is set.
+   */
   #here: Map<string, Version> | undefined;
   #there: { readonly link: PeerLink; readonly id: number } | undefined;
 
-  /** @param since is what a peer says of a watch that began there. */
+  /** @param since the epoch and marks of a watch that began on a peer. */
   constructor(routes: SlotTerms, target: WatchTarget, since?: WatchSince) {
     this.#routes = routes;
     this.#target = target;
@@ -68,7 +72,7 @@ export class Watch {
     for (const { keys, mark } of since?.watched ?? []) this.#note(keys, mark);
   }
 
-  /** Whether a peer keeps it. */
+  /** Whether a peer keeps the watch's versions. */
   get isThere(): boolean {
     return this.#there !== undefined;
   }
@@ -77,7 +81,10 @@ export class Watch {
     return this.#marked?.at(-1)?.mark;
   }
 
-  /** A key that is watched already keeps its first version. False, with nothing done, where a key's slot is not served here. */
+  /**
+   * Watches keys on this node. A key that is already watched keeps its first version.
+   * Returns false and changes nothing if a key's slot is not served here.
+   */
   addHere(executors: Executors, keys: readonly DatabaseKey[]): boolean {
     const { table, slot } = this.#target;
     const home = executors.find(table.id, slot);
@@ -116,8 +123,8 @@ export class Watch {
   }
 
   /**
-   * How an EXEC that is sent over `link` now names the watch; undefined where it counts as touched. An id is used up by
-   * that, so an EXEC that comes back goes by the marks.
+   * Returns the fields that identify the watch in an EXEC sent over `link`, or undefined if the watch counts as touched.
+   * The watch's id can be used only once, so a resent EXEC carries the marks instead.
    */
   takeFor(link: PeerLink): { readonly watchId?: number; readonly since?: WatchSince } | undefined {
     if (this.#there?.link === link) {
@@ -130,7 +137,7 @@ export class Watch {
     return since && { since };
   }
 
-  /** Lets go of what its leaders keep. From now on it counts as touched. Every watch must be ended. */
+  /** Releases the key versions on this node or at the peer. The watch then counts as touched. Every watch must be ended. */
   end(): void {
     this.#forgetHere();
     this.#forgetThere();
@@ -155,12 +162,16 @@ export class Watch {
 
   #isIntactInLog(executor: SlotExecutor): boolean {
     const since = this.#since();
-    // A leader that has restarted while the managers were away leads in a term of its own, and no topology reports that.
+    // Trust the log only if the leader's term is the topology's. A leader that restarted while the managers were down chose its
+    // own term, and no topology reports that restart.
     const isAssigned = executor.log.leadTerm === this.#routes.termOf(this.#target.table.id, this.#target.slot);
     return since !== undefined && isAssigned && executor.areUnchanged(since.watched);
   }
 
-  /** Undefined where no log can show that the watch is intact. */
+  /**
+   * Returns the epoch and marks from which a leader can check the watch in its log.
+   * Returns undefined if no log can prove the watch intact.
+   */
   #since(): WatchSince | undefined {
     const { table, slot } = this.#target;
     const hasLinkBroken = this.#routes.brokenLinkCount > this.#brokenLinkCount;

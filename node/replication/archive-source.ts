@@ -128,7 +128,10 @@ export class ArchiveSource {
   }
 }
 
-/** A promise says that a large entry is being read: ask again when it resolves. */
+/**
+ * Reads a slot's next entries for an archiver. Returns a promise if a large entry must be loaded first.
+ * Call again when it resolves.
+ */
 function readSlot(log: ReplicaLog, known: readonly LogPosition[], maxBytes: number): SlotAnswer | Promise<void> {
   const { last } = log;
   const endIndex = Math.min(last.index, log.commitIndex);

@@ -1,6 +1,6 @@
 /**
- * The port of replication to the other nodes: one direction of a pair of nodes. PeerLink is one; the simulation's
- * network gives others. A channel that closed never opens again: a new one comes.
+ * The interface through which replication uses one link to another node. `PeerLink` implements it, and so does the simulated
+ * network. A closed channel never reopens. A reconnect creates a new channel.
  */
 
 import type { NodeId } from "../meta/ids.ts";
@@ -12,15 +12,15 @@ export interface Channel {
   /** The protocol version of the link. Absent: the newest. */
   readonly version?: number;
   readonly isOpen: boolean;
-  /** Whether more bulk may be put on it now; `onDrain` of its listener reports when there is room again. */
+  /** Whether the link has room for more bulk data. The listener's `onDrain` is called when there is room again. */
   readonly hasBulkRoom: boolean;
   /** Counts the messages sent, except those that an idle link also carries. */
   readonly workCount?: number;
-  /** The next ping is not needed, because a message that the peer answers at once has just been sent. */
+  /** Skips the next ping. Call it after sending a message that the peer answers at once. */
   skipPing?(): void;
   /** Sends in order, at the end of the turn; does nothing where the channel is closed. */
   send<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void;
-  /** As `send`, but ahead of all that waits. */
+  /** Like `send`, but ahead of all queued messages. */
   sendUrgent<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void;
 }
 

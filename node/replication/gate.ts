@@ -11,13 +11,13 @@ export class Gate {
     this.#limit = limit;
   }
 
-  /** Tasks that run beyond a lowered limit go on. */
+  /** Changes the limit. Lowering it does not stop tasks that are already running. */
   setLimit(limit: number): void {
     this.#limit = limit;
     this.#admit();
   }
 
-  /** Runs `task` when its turn has come; gives what it gives. */
+  /** Runs `task` once the limit allows it, and returns its result. */
   async run<T>(task: () => Promise<T>): Promise<T> {
     if (this.#running >= this.#limit) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#running++;
@@ -30,7 +30,7 @@ export class Gate {
     }
   }
 
-  /** A place is taken before its task wakes, so that nobody slips in between. */
+  /** Starts waiting tasks. Each is counted as running before it wakes, so that a new task cannot take its place. */
   #admit(): void {
     while (this.#running < this.#limit && this.#waiting.length > 0) {
       this.#running++;

@@ -1,4 +1,4 @@
-/** A replica's log as the pure comparisons see it. */
+/** Adapts a `ReplicaLog` to the `LogView` of core/log-comparison.ts. */
 
 import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import type { LogView } from "./core/log-comparison.ts";

@@ -6,12 +6,15 @@ import type { Topology } from "../meta/topology/topology.ts";
 export interface ManagerPort {
   /** The newest topology that is on this node's disk. */
   readonly kept: Topology | undefined;
-  /** Calls `changed` after each change of `kept`. Returns how to stop that. */
+  /** Calls `changed` after each change of `kept`. Returns a function that unsubscribes. */
   onKept(changed: () => void): () => void;
-  /** For how many ms from this call the leading manager grants a lease; 0 if it refuses or cannot be asked. */
+  /**
+   * Asks the leading manager for a lease vote. Resolves with the vote's duration in ms from this call, or 0 if the manager
+   * refuses or is unreachable.
+   */
   askGrant(epoch: number): Promise<number>;
-  /** Reports that this node has stopped leading the slots. False: the manager may not have heard it. */
+  /** Reports that this node has stopped leading the slots. Resolves with false if the manager may not have received the report. */
   reportSteppedDown(slots: readonly HandedSlot[]): Promise<boolean>;
-  /** The next heartbeat has news, and is sent at once. */
+  /** Sends the next heartbeat to the manager at once, because there is a change to report. */
   hurry(): void;
 }

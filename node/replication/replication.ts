@@ -1,6 +1,6 @@
 /**
- * Replication on one node, put together above the links: streams, roles, candidacies, the lease, hand-overs and consensus.
- * Whoever has links gives them `dialled` and `accepted`.
+ * Assembles one node's replication: streams, roles, candidacies, the lease, hand-overs and consensus.
+ * The owner of the peer links connects them to `dialled` and `accepted`.
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
@@ -57,20 +57,20 @@ export interface ReplicationDeps
   readonly routes?: ElectedTopology;
   readonly host: ReplicaHost;
   readonly manager: ManagerPort;
-  /** Absent: the disk counts as healthy. */
+  /** The disk's health. If absent, the disk counts as healthy. */
   readonly disk?: Pick<DiskHealth, "report">;
   readonly syncMark?: SyncMark | undefined;
-  /** The data directory, and the id under which this process registers. Absent: a stop leaves no records. */
+  /** Enables stop records. It has the data directory, and the id under which this process registers. */
   readonly stopRecords?: { readonly files: FileSystem; readonly directory: string; readonly startId: string };
-  /** Entries were set aside because the new leader does not have them; `path` is their file. */
+  /** Called when entries were saved as lost writes, because the new leader does not have them. `path` is their file. */
   readonly onLostWrites: (log: ReplicaLog, count: number, path: string | undefined) => void;
-  /** Replicas here may have other roles than before. */
+  /** Called when the roles of local replicas may have changed. */
   readonly onRoles: () => void;
 }
 
-/** New roles are reported after this time, by which their streams are open. */
+/** The delay before new roles are reported to the manager. It gives the replicas time to open their streams. */
 const REPORT_ROLES_MS = 60;
-/** Learners that catch up within this time share a heartbeat. */
+/** Learners that catch up within this time are reported to the manager in one heartbeat. */
 const REPORT_LEARNERS_MS = 20;
 
 /** The handler of a message that is never meant for a node. */
@@ -186,7 +186,10 @@ export class Replication {
     });
   }
 
-  /** Replicas that may lack what they have acknowledged. A voter has synced all that counted, unless it was restored. */
+  /**
+   * Returns the replicas that may have lost acknowledged entries. A consistent replica is listed only if its volume was restored,
+   * because its acknowledgements count only after a sync.
+   */
   listSuspects(): ReplicaId[] {
     const { consensus } = this;
     const suspects = this.suspects.list();
@@ -308,7 +311,7 @@ export class Replication {
     this.#handOvers.look();
   }
 
-  /** A replica that began to lead without a lease could not make its first entry. */
+  /** Writes the first log entry of each leader that could not write it earlier, because the node had no lease. */
   #beginLogs(): void {
     for (const { table, slot, others } of this.#led) if (others.length > 0) this.#deps.host.find(table, slot)?.begin();
   }

@@ -1,6 +1,6 @@
 /**
- * The replicas of this node as peers see them: without those of displaced tables (meta/topology/displaced-tables.ts). A peer
- * that asks for a slot of the table that has the id now must not be given the data of the one that had it.
+ * The replicas of this node that peers may see. Replicas of displaced tables are hidden (meta/topology/displaced-tables.ts).
+ * A displaced table's id now belongs to another table, and a peer that asks for that id must not get the old table's data.
  */
 
 import type { TableId } from "../meta/ids.ts";
@@ -10,13 +10,13 @@ import type { Topology } from "../meta/topology/topology.ts";
 import type { ReplicaHost } from "../shard/replica/replica-host.ts";
 import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 
-/** What those need who answer peers. */
+/** The lookup of local replicas, for code that answers peers. */
 export type ReplicaFinder = Pick<ReplicaHost, "find">;
 
 export class ShownReplicas implements ReplicaFinder {
   readonly #source: Pick<TopologySource, "current">;
   readonly #host: ReplicaFinder;
-  /** The topology that they were computed from. */
+  /** The topology from which `#displaced` was computed. */
   #topology: Topology | undefined;
   #displaced: ReadonlySet<TableId> = new Set();
 

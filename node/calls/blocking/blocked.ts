@@ -1,16 +1,17 @@
 /**
  * Calls that wait in a blocking command for keys of slots that this node leads.
  * Invariants
- * 1. Waiters of a key are served in the order of their arrival, after the command (or EXEC) that touched the key has
- *    ended, never within it.
- * 2. A waiter is served at most once, and is forgotten at once when it is served, times out, is unblocked or leaves.
- * 3. A waiter whose slot is no longer served here is given back (`onMoved`): nothing was executed for it. That holds at
- *    its timeout too, because another leader may have its data by then.
- * 4. A key that now holds another type than a pop works on does not wake it. A read of streams decides that itself.
- * 5. Once a waiter has found nothing in a key, those of the same queue behind it are not tried. All pops of a type are one
- *    queue. So are the readers of one group, and those that read behind the same id.
- * 6. A pop whose client may have closed unseen takes nothing until it has claimed an offer (offer.ts). Waiters get their offers
- *    together, as far as the elements reach, and pop in their order. A pop does not time out while an offer may still serve it.
+ * 1. Waiters of a key are served in the order of their arrival. They are served after the command (or EXEC) that
+ *    touched the key has ended, never within it.
+ * 2. A waiter is served at most once. It is removed as soon as it is served, times out, is unblocked or leaves.
+ * 3. A waiter whose slot is no longer served here goes back to its owner unexecuted (`onMoved`). That also happens at
+ *    its timeout, because another leader may have data for it by then.
+ * 4. A key of the wrong type does not wake a pop. A read of streams checks the type itself.
+ * 5. Once a waiter has found nothing in a key, later waiters of the same queue are not tried. All pops of one type form
+ *    a queue. So do the readers of one consumer group, and the readers that start after the same stream id.
+ * 6. If a pop's client may have closed unnoticed, the pop takes nothing until it has claimed an offer (offer.ts).
+ *    All waiters for which there are elements get their offers together, and pop in their order.
+ *    A pop does not time out while an offer may still serve it.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -32,65 +33,71 @@ import type { CommandCall } from "../slot-call.ts";
 import { OFFER_MS, Offer, type PopClient } from "./offer.ts";
 import { ReservedKeys } from "./reserved-keys.ts";
 
-/** Learns what becomes of a call that stays on this node for a while: exactly one of these. */
+/** Receives the outcome of a call that waits or runs on this node for a while. Exactly one of the methods is called. */
 export interface LocalOwner {
-  /** It was executed in the current turn. */
+  /** The call was executed in the current turn. */
   onExecuted(reply: Reply): void;
   /** The slot is not served here any more. */
   onMoved(): void;
-  /** @param isShortage the node lacks memory only for now, so the call may be attempted again. */
+  /**
+   * Ends the call with an error.
+   * @param isShortage the node is only temporarily short of memory, so the call may be attempted again.
+   */
   fail(text: string, isShortage?: boolean): void;
 }
 
 export interface BlockedOwner extends LocalOwner {
-  /** Its time is over, and its keys have nothing for it. */
+  /** The call's timeout has expired, and its keys have no data for it. */
   onTimeout(): void;
 }
 
-/** A waiter, as its owner sees it. */
+/** The handle with which the owner of a blocked call controls the wait. */
 export interface BlockedWait {
   /** Ends the wait without notifying the owner. */
   forget(): void;
   /** Ends the wait as its timeout does. */
   expire(): void;
-  /** Answers its offer: the client still waits. */
+  /** Accepts the waiter's offer, which confirms that its client is still waiting. */
   claim(): void;
 }
 
 export interface BlockedCommand {
   readonly executor: SlotExecutor;
   readonly call: CommandCall;
-  /** 0 for ever. */
+  /** 0 means no timeout. */
   readonly timeoutMs: number;
-  /** Undefined if it is served without asking. */
+  /** The client that must claim an offer before the pop runs. Undefined if the command needs no offer. */
   readonly client: PopClient | undefined;
 }
 
 const UNBLOCKED = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
-/** What TYPE says of a key that each family of blocking commands can be served from. */
+/** For each group of blocking commands, the reply of TYPE for a key that the group can pop from. */
 const WANTED_TYPES: Readonly<Record<string, string>> = { list: "+list\r\n", "sorted-set": "+zset\r\n" };
 
-/** When to ask again for an expiry that cannot be read now. */
+/** The delay before another attempt to read a key's TTL, if the TTL cannot be read now. */
 const EXPIRY_RETRY_MS = 100;
 
-/** All who wait for one key, in the order of arrival. */
+/** A key on which calls are blocked, with its waiters in the order of arrival. */
 interface WatchedKey extends DatabaseKey {
   readonly name: string;
   readonly executor: SlotExecutor;
-  /** Each with its attempt, once the key has been touched. */
+  /** Maps each waiter to the command that retries it. The command is undefined until the key has been touched. */
   readonly waiters: Map<Waiter, Retry | undefined>;
   readonly offers: Map<Waiter, Offer>;
   forget: () => void;
-  /** Runs until the key expires, where that ends a wait, or until the next node is notified of it. */
+  /**
+   * A timer that serves the waiters again. It fires when the key expires, if the expiry ends a wait.
+   * After one node was notified of the key's elements, it fires when the next node is due to be notified.
+   */
   expiry: Timer | undefined;
 }
 
-/** What is run for a waiter when one of its keys was touched. */
+/** The command that is run for a waiter when one of its keys was touched. */
 interface Retry {
   readonly command: DataCommand;
   readonly argv: Argv;
   readonly queue: string;
-  /** How many elements it takes at most. Known once it has had an offer. */
+  /** The most elements that the command takes. Set once the waiter has had a binding offer. */
   appetite?: number;
 }
 
@@ -99,7 +106,7 @@ interface Waiter {
   readonly owner: BlockedOwner;
   readonly watched: WatchedKey[];
   timer: Timer | undefined;
-  /** The key that has an offer for it. */
+  /** The key at which this waiter has an offer, if any. */
   offeredAt: WatchedKey | undefined;
   isOverdue: boolean;
 }
@@ -109,7 +116,7 @@ interface Round {
   readonly watched: WatchedKey;
   /** See `serve`. */
   readonly isPolled: boolean;
-  /** For each queue with a binding offer: its elements that are not on offer to the waiters so far. */
+  /** For each queue with a binding offer, the number of elements that this round has not offered to a waiter yet. */
   readonly freeCounts: Map<string, number>;
   /** The waiters whose offers still have elements. */
   readonly covered: Set<Waiter>;
@@ -120,10 +127,10 @@ export class BlockedCalls {
   readonly #clock: Clock;
   readonly #holds: Pick<TableHolds, "find" | "wait">;
   readonly #executors: Pick<Executors, "find">;
-  /** The command TYPE, by which a woken key is looked at. Without its flags it is no hit or miss of the keyspace. */
+  /** The TYPE command that checks a touched key. Its flags are removed, so that it counts as no keyspace hit or miss. */
   readonly #typeCommand: DataCommand = { ...commandNamed("type"), flags: [], countsLookups: false };
   readonly #ttlCommand: DataCommand = { ...commandNamed("pttl"), flags: [], countsLookups: false };
-  /** The reads of streams as they run when woken. */
+  /** Maps each blocking stream read to the variant of the command that runs when its waiter is woken. */
   readonly #wokenReads = new Map<DataCommand, DataCommand>();
   readonly #keys = new Map<string, WatchedKey>();
   readonly #waiters = new Set<Waiter>();
@@ -137,12 +144,12 @@ export class BlockedCalls {
     this.#clock = clock;
   }
 
-  /** Whether `serve` has something to do: to be looked at after each command. */
+  /** Whether `serve` has work to do. Check it after each command. */
   get hasTouched(): boolean {
     return this.#touched.size > 0;
   }
 
-  /** Begins to wait. The command has just found nothing. */
+  /** Registers a waiter for a blocking command that has just found no data. */
   add(blocked: BlockedCommand, owner: BlockedOwner): BlockedWait {
     const waiter: Waiter = { blocked, owner, watched: [], timer: undefined, offeredAt: undefined, isOverdue: false };
     this.#waiters.add(waiter);
@@ -158,8 +165,9 @@ export class BlockedCalls {
   }
 
   /**
-   * Serves those whose keys were touched, and those who wait for what this changes in turn.
-   * @param isPolled a client of this node has touched them, after the I/O threads were polled (clients/dispatch/departure-gate.ts).
+   * Serves the waiters of all touched keys. If serving them touches more keys, their waiters are served too.
+   * @param isPolled a client of this node touched the keys after the I/O threads were polled for closed connections
+   * (clients/dispatch/departure-gate.ts).
    */
   serve(isPolled = false): void {
     while (this.#touched.size > 0) {
@@ -169,7 +177,10 @@ export class BlockedCalls {
     }
   }
 
-  /** Gives back the waiters of slots that are not served here any more, and will not be again by `isOurs`. */
+  /**
+   * Hands waiters back to their owners (`onMoved`) if one of their slots is no longer served here.
+   * A slot keeps its waiters if `isOurs` reports that this node will serve it again.
+   */
   releaseMoved(isOurs: (executor: SlotExecutor) => boolean): void {
     for (const waiter of [...this.#waiters]) {
       if (waiter.watched.every(({ executor }) => executor.isServing || isOurs(executor))) continue;
@@ -217,7 +228,8 @@ export class BlockedCalls {
       if (outcome === "offered") continue;
       hasMissed ||= outcome === "miss";
       if (outcome === "miss") this.#serveOnceLoaded(watched);
-      // What a refused read would have got is still there for the next one, and no further write need come.
+      // A refused stream read does not mark its queue as empty. The data is still there for the next reader, and there may be no
+      // further write to wake that reader.
       if (outcome !== "done" && (outcome !== "refused" || reading === undefined)) emptied.add(retry.queue);
       else if (outcome === "done" && reading?.announcesTaker?.(retry.argv)) {
         emptied.add(retry.queue);
@@ -235,7 +247,10 @@ export class BlockedCalls {
     } else if (watched.waiters.keys().some(needsKey)) this.#awaitExpiry(watched);
   }
 
-  /** Undefined if the waiter's command is to be executed now. `offered`: it waits for an answer, its own or an earlier waiter's. */
+  /**
+   * Makes the waiter an offer if it needs one. Returns undefined if the waiter's command is to be executed now.
+   * Returns `offered` if the waiter must wait for the answer to its own offer or to an earlier waiter's.
+   */
   #offerIfNeeded(waiter: Waiter, retry: Retry, round: Round): "offered" | "block" | "miss" | undefined {
     const { watched, freeCounts } = round;
     const { client } = waiter.blocked;
@@ -281,7 +296,10 @@ export class BlockedCalls {
     this.#serveSoon(watched);
   }
 
-  /** @param keys are served again, before the commands that have waited for the offer. */
+  /**
+   * Ends the waiter's offer.
+   * @param keys the keys whose waiters are served again, ahead of the commands that the offer has delayed.
+   */
   #endOffer(waiter: Waiter, keys: readonly WatchedKey[]): void {
     const offers = waiter.offeredAt?.offers;
     for (const watched of keys) this.#serveSoon(watched);
@@ -290,7 +308,7 @@ export class BlockedCalls {
     waiter.offeredAt = undefined;
   }
 
-  /** Answers that arrive together share one round. */
+  /** Serves the key's waiters in a microtask, so that answers to offers that arrive together share one round. */
   #serveSoon(watched: WatchedKey): void {
     if (this.#due.has(watched)) return;
     this.#due.add(watched);
@@ -300,7 +318,7 @@ export class BlockedCalls {
     });
   }
 
-  /** The waiter's command over the key that was touched, whatever its others hold. */
+  /** Builds and caches the command that retries the waiter on the touched key only, ignoring its other source keys. */
   #prepareRetry(waiter: Waiter, watched: WatchedKey): Retry {
     const { call } = waiter.blocked;
     const { command } = call;
@@ -314,7 +332,7 @@ export class BlockedCalls {
     if (command.reading === undefined) return command;
     let woken = this.#wokenReads.get(command);
     if (woken === undefined) {
-      // Its lookups were counted as hits or misses of the keyspace when it began.
+      // The read's first attempt has already counted its keyspace hits and misses, so the retry must not count them.
       const flags = command.flags.filter((flag) => flag !== "readonly");
       woken = { ...command, flags, countsLookups: false, execute: command.reading.executeWoken };
       this.#wokenReads.set(command, woken);
@@ -324,7 +342,7 @@ export class BlockedCalls {
 
   #serveWaiter(waiter: Waiter, { executor }: WatchedKey, retry: Retry): Outcome {
     const { call } = waiter.blocked;
-    // Only a move keeps all of its keys when it is tried again.
+    // Only a move such as BLMOVE keeps all its keys in the retry, so only a move can still span slots.
     const isAcross = call.isAcross && retry.argv === call.argv;
     let outcome = "block" as Outcome;
     const bytes = render(call.protocol, (reply) => {
@@ -341,14 +359,17 @@ export class BlockedCalls {
     return outcome;
   }
 
-  /** The waiter that missed may have left by then, but those behind it were passed over. */
+  /**
+   * Serves the key's waiters again once the record is loaded after a cache miss.
+   * This is needed even if the waiter that missed has left, because the waiters after it were skipped.
+   */
   #serveOnceLoaded(watched: WatchedKey): void {
     void watched.executor.loaded().then(() => this.#serveAgain(watched));
   }
 
   #serveAgain(watched: WatchedKey): void {
     const { table } = watched.executor;
-    // A long script may have taken the same element, and has not committed yet.
+    // Wait while a long script holds the table. The script may have popped the same element without having committed yet.
     if (this.#holds.find(table) !== undefined) this.#holds.wait(table, () => this.#serveAgain(watched));
     else {
       this.#touched.add(watched);
@@ -356,7 +377,7 @@ export class BlockedCalls {
     }
   }
 
-  /** No command touches a key when it expires, so a timer stands in for one. */
+  /** Sets a timer that serves the key's waiters when the key expires. No command touches the key at that moment. */
   #awaitExpiry(watched: WatchedKey): void {
     const ttl = render(2, (reply) => watched.executor.execute(this.#ttlCommand, askOf("PTTL", watched), reply));
     const ttlMs = ttl.length === 0 ? EXPIRY_RETRY_MS : Number(ttl.toString("latin1", 1));
@@ -367,11 +388,11 @@ export class BlockedCalls {
     const wanted = WANTED_TYPES[group];
     if (wanted === undefined) return true;
     const type = render(2, (reply) => watched.executor.execute(this.#typeCommand, askOf("TYPE", watched), reply));
-    // Where the type cannot be determined now, the waiter's own command finds out why.
+    // If TYPE gave no reply, let the waiter's own command run. That command meets the same problem and handles it.
     return type.length === 0 || type.toString("latin1") === wanted;
   }
 
-  /** The command has just read the key there. */
+  /** Returns the executor of the key's slot. It must exist, because the command has just read the key there. */
   #executorOf(key: Buffer, { call: { isAcross, table }, executor }: BlockedCommand): SlotExecutor {
     if (!isAcross) return executor;
     return present(this.#executors.find(table.id, slotOf(key, 0, key.length, table)), "the slot of an awaited key");
@@ -418,7 +439,10 @@ function hasBindingOffer({ offers }: WatchedKey): boolean {
   return offers.values().some(({ isBinding }) => isBinding);
 }
 
-/** How many elements the key has for a pop. Undefined if the pop would be refused or fail, which it then reports itself. */
+/**
+ * Returns how many elements the key has for a pop. Returns undefined if the pop would be refused or fail.
+ * The pop is then executed, and reports the error itself.
+ */
 function countElements({ executor }: WatchedKey, { command, argv }: Retry): number | "block" | "miss" | undefined {
   const position = present(findKeyPositions(command.keys, argv)?.[0], "the key of a blocked pop");
   const question = splitKeyByKey(command, argv).ask({ position }, "WAIT");
@@ -436,7 +460,7 @@ function askOf(name: string, { database, key }: DatabaseKey): Argv {
   return argv;
 }
 
-/** Whether its wait ends when its key does: a group goes with its stream. */
+/** Whether the wait must end when its key disappears. For example, a consumer group is deleted with its stream. */
 function needsKey({ blocked: { call } }: Waiter): boolean {
   const { reading } = call.command;
   return reading !== undefined && (call.isWrite || reading.needsKey?.(call.argv) === true);
@@ -449,16 +473,19 @@ export function awaitedKeys({ command, argv }: Pick<CommandCall, "command" | "ar
   return awaited.map((index) => Buffer.from(argv.view(index)));
 }
 
-/** The executor has just refused the owner's command. */
+/** Reports to the owner that the executor has just refused its command: as an error for a limit, and otherwise as moved. */
 export function reportRefusal({ refusal }: SlotExecutor, owner: LocalOwner): void {
   if (refusal?.reason === "limit") owner.fail(refusal.error, refusal.isShortage);
   else owner.onMoved();
 }
 
-/** Why a blocked command is let go. Only a leader that serves its keys may reply to `timeout`. */
+/**
+ * The reason why a blocked command ends without being served. Only a leader that serves the command's keys may send the reply for
+ * `timeout`.
+ */
 export type Release = "timeout" | "error" | "restoring" | { readonly error: string };
 
-/** The reply of a blocked command that is let go without being served. */
+/** Returns the reply of a blocked command that ends without being served. */
 export function releaseReply({ command, protocol }: CommandCall, how: Release): Buffer {
   return render(protocol, (reply) => {
     if (typeof how === "object") reply.error(how.error);

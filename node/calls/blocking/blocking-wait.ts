@@ -1,4 +1,4 @@
-/** What a blocking command keeps from one leader to the next: its deadline, and whether it was unblocked. */
+/** The state that a blocking command keeps across leader changes: its deadline, and whether it was unblocked. */
 
 import type { NodeId } from "../../meta/ids.ts";
 import type { Reply } from "../replies/replies.ts";
@@ -7,27 +7,36 @@ import type { BlockedWait } from "./blocked.ts";
 
 /** How long a command that CLIENT UNBLOCK has ended waits for a leader to confirm that its keys are empty. */
 export const UNBLOCK_WAIT_MS = 1000;
-/** A longer timeout is no exact number, and no node runs for so long. */
+/** Caps the remaining timeout. A larger number is not an exact integer, and no node runs for that long. */
 const MAX_REST_MS = Number.MAX_SAFE_INTEGER;
 
 export class BlockingWait {
-  /** When its time is over, monotonic ms. Infinity without a timeout. */
+  /** The command's deadline in monotonic ms, or Infinity if it has no timeout. */
   endMs: number;
-  /** The node that it was sent to last. */
+  /** The node to which the command was last sent. */
   sentTo: NodeId | undefined;
-  /** The reply that it gets if the peer hands it back: it was unblocked with an error, or its client has left. */
+  /**
+   * The reply to use if the peer hands the command back unserved. Set when the command was unblocked with an error, or its client
+   * has left.
+   */
   released: Reply | undefined;
-  /** It was recalled from a leader that may still serve it, to be sent again with a shorter timeout. */
+  /**
+   * Whether the command was recalled from its leader, to be sent again with a shorter timeout.
+   * The leader may still serve it before the recall arrives.
+   */
   isRecalled = false;
-  /** Its client has stopped sending. It takes what is there when it is tried, and waits for nothing. */
+  /** Whether the client has stopped sending. The command then takes the data that its attempt finds, and does not block. */
   hasInputEnded = false;
-  /** It is a pop that a leader has tried and found nothing for, so it needs no further attempt once its client has closed. */
+  /**
+   * Whether the command is a pop for which a leader has already found no data.
+   * Such a pop needs no further attempt once its client has closed.
+   */
   hasBlocked = false;
-  /** The clients' sockets were polled for its next attempt. */
+  /** Whether the clients' sockets have been polled for closed connections ahead of the command's next attempt. */
   isPolled = false;
-  /** Reports `hasInputEnded` to the peer that has it. Undefined if that peer makes no offers. */
+  /** Reports `hasInputEnded` to the peer at which the command waits. Undefined if that peer makes no offers. */
   decline: (() => void) | undefined;
-  /** Its place among this node's waiters, while it is parked. */
+  /** The handle of the wait, while the command is blocked on this node. */
   parked: BlockedWait | undefined;
   readonly #call: CommandCall;
 
@@ -37,7 +46,7 @@ export class BlockingWait {
     this.endMs = typeof timeoutMs === "number" && timeoutMs > 0 ? nowMs + timeoutMs : Number.POSITIVE_INFINITY;
   }
 
-  /** Gives the command the rest of its time as its timeout, and the shortest timeout once that is over. */
+  /** Rewrites the command's timeout argument to the time left until the deadline, but at least 1 ms. */
   shorten(nowMs: number): void {
     const { command, argv } = this.#call;
     if (this.endMs === Number.POSITIVE_INFINITY || typeof command.timeoutMs?.(argv) !== "number") return;

@@ -1,11 +1,12 @@
 /**
- * The keys that this node's clients wait for in commands over several slots (spread-wait.ts). All who wait for the same
- * thing share one lookout: a blocking READY at the key's leader, which takes nothing and reports how much there is.
+ * Watches the keys that this node's clients wait for in commands over several slots (spread-wait.ts).
+ * A lookout is a blocking READY command at a key's leader. It pops nothing, and reports how many elements the key has.
+ * All waiters that need the same READY share one lookout.
  *
  * Invariants
- * 1. While a key has a waiter that is not busy, its READY is in flight or takers that it woke are. READY answers whenever
- *    there is something, not only when it comes, so no wake-up is lost.
- * 2. It wakes only as many waiters as there are elements for, the longest waiting first.
+ * 1. While a key has an idle waiter, either its READY is in flight or the waiters that it woke are trying the key.
+ *    READY answers whenever the key has data, and not only when data arrives, so no wake-up is lost.
+ * 2. A lookout wakes only as many waiters as there are elements for, oldest first.
  */
 
 import { SharedLimit } from "../../base/shared-limit.ts";
@@ -20,17 +21,17 @@ import type { CommandCall } from "../slot-call.ts";
 export const READY = readyCommand;
 /** Tables share this limit. The lookouts may all be at one peer, and must leave room there for other calls. */
 export const MAX_LOOKOUTS = MAX_IN_FLIGHT / 2;
-/** Waiters that one answer wakes. The next answer comes when these are served. */
+/** The most waiters that one answer of READY wakes. READY is sent again once they have tried the key. */
 const MAX_WOKEN = 256;
 
 export interface KeyWaiter {
-  /** It takes from one of its keys just now. Once it has found nothing there, it calls `watch` of all its lookouts. */
+  /** Whether the waiter is taking from one of its keys right now. If it finds nothing, it calls `watch` on all its lookouts. */
   readonly isBusy: boolean;
-  /** How many elements it takes at most. */
+  /** The most elements that the waiter takes. */
   readonly appetite: number;
-  /** Resolves when it has tried the key. */
+  /** Makes the waiter try the key. Resolves when the attempt has ended. */
   wake(): Promise<void>;
-  /** Its wait ends with this error. */
+  /** Ends the wait with this error reply. */
   fail(reply: Buffer): void;
 }
 
@@ -44,7 +45,10 @@ export function beginAlone(
   return { open, reply: new Promise((resolve) => open.begin({ answer: (reply) => resolve(joined(reply)), hangUp })) };
 }
 
-/** Whether a call was not executed for want of a leader. One that is blocked already waits on then. */
+/**
+ * Whether the reply means that the call was not executed because its slot had no leader.
+ * A command that is already blocked keeps waiting in that case.
+ */
 export function isUnserved(reply: Buffer): boolean {
   return reply.length === 0 || /^-(CLUSTERDOWN|TRYAGAIN) /.test(reply.toString("latin1", 0, 16));
 }
@@ -58,7 +62,10 @@ export class Lookouts {
     this.#world = world;
   }
 
-  /** Adds a waiter to the lookout that asks `call`, without beginning to watch. Undefined if the table has too many. */
+  /**
+   * Adds a waiter to the lookout that sends `call`, but does not start watching.
+   * Returns the lookout, or undefined if the table has too many lookouts.
+   */
   join(call: CommandCall, waiter: KeyWaiter): Lookout | undefined {
     const { table, argv } = call;
     const lengths = Array.from({ length: argv.count }, (_, i) => argv.lengthOf(i));

@@ -1,4 +1,7 @@
-/** The call for a write that notes the attempt of a blocked read (`BlockingRead.takeNotes`). Its key is in argument 1. */
+/**
+ * Returns the call for `note`, a write that records a blocked read's attempt (`BlockingRead.takeNotes`).
+ * The write's key is argument 1.
+ */
 
 import type { Argv } from "../../base/argv.ts";
 import { commandNamed } from "../../commands/registry.ts";

@@ -12,29 +12,30 @@
 
 import type { Clock, Timer } from "../../base/clock.ts";
 
-/** How long a node that was notified of elements may take to come for them. */
+/** How long a node has to claim or take the elements that it was notified of. */
 export const OFFER_MS = 100;
 
 export interface OfferedNode {
   /**
-   * The number of offers that the node has not answered in time. While it is above 0, new offers begin as late, so a stalled node delays a queue only once.
-   * Those offers are not counted, or overlapping ones would keep the node late for ever.
+   * The number of offers whose answer from the node is overdue. While it is above 0, new offers start in the state `late`, so a
+   * stalled node delays a queue only once. Offers that start as `late` are not counted, because overlapping offers would keep the
+   * count above 0 forever.
    */
   lateCount: number;
 }
 
-/** A blocked pop's client whose close the leader may not have seen yet. */
+/** The client of a blocked pop. It may have closed its connection without the leader knowing yet. */
 export interface PopClient {
   readonly node: OfferedNode;
-  /** It is a client of this node, on an I/O thread. */
+  /** Whether the client is connected to this node, on an I/O thread. */
   readonly isLocal: boolean;
-  /** Asks whether it still waits. If so, `BlockedWait.claim` is called later. */
+  /** Asks whether the client is still waiting. If it is, `BlockedWait.claim` is called later. */
   ask(): void;
 }
 
 interface OfferDeps {
   readonly clock: Clock;
-  /** Reserves the pop's keys, and returns how to release them. */
+  /** Reserves the pop's keys. Returns a function that releases them. */
   readonly reserve: () => () => void;
   readonly onLate: () => void;
 }
@@ -45,12 +46,15 @@ export class Offer {
   #timer: Timer | undefined;
   #lateNode: OfferedNode | undefined;
 
-  /** Whether later waiters must leave the elements to this one. */
+  /** Whether later waiters must leave the offered elements to this offer's waiter. */
   get isBinding(): boolean {
     return this.state === "open" || this.state === "claimed";
   }
 
-  /** @param client undefined if it is known to be there, and waits only for the answers of earlier waiters. */
+  /**
+   * Starts the offer, and asks the client whether it is still waiting.
+   * @param client undefined if the client is known to be connected. The pop then waits only for the answers of earlier waiters.
+   */
   start(client: PopClient | undefined, { clock, reserve, onLate }: OfferDeps): void {
     if (client === undefined) this.state = "claimed";
     if (client !== undefined && client.node.lateCount > 0) this.state = "late";

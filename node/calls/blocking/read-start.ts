@@ -1,6 +1,7 @@
 /**
- * Where a read "from now on" starts, as the leader sends it to the client's node. It travels in place of the
- * reply, as a simple string, which no such read ever answers: `+5-0 1700000000000-2` for XREAD over two streams.
+ * Encodes the start ids that a leader has resolved for a stream read "from now on", such as XREAD with `$`. The leader sends them
+ * to the client's node in place of the reply. They form a simple string, which is never a real reply of such a read.
+ * Example for XREAD over two streams: `+5-0 1700000000000-2`.
  */
 
 import { present } from "../../base/assert.ts";
@@ -13,13 +14,13 @@ export function startReply(resolved: string): Reply {
   return [Buffer.from(`+${resolved}\r\n`, "latin1")];
 }
 
-/** The start that a peer has answered, or undefined where the reply is one for the client. */
+/** Returns the start ids in a peer's reply, or undefined if the reply is meant for the client. */
 export function startIn(call: CommandCall, reply: Reply): string | undefined {
   if (call.command.reading?.start === undefined || reply[0]?.[0] !== SIMPLE_STRING) return undefined;
   return joined(reply).subarray(1, -2).toString("latin1");
 }
 
-/** Makes the call read from there, whenever and wherever it is run again. */
+/** Writes the resolved start ids into the call's arguments, so that every retry on any node reads from the same position. */
 export function fixStart(call: CommandCall, resolved: string): void {
   call.argv = present(call.command.reading?.start, "a way to fix a read's start").apply(call.argv, resolved);
 }

@@ -42,7 +42,7 @@ interface Reservation {
 interface KeyUse {
   /** Undefined if the call can reach all slots. */
   readonly slot: number | undefined;
-  /** The keys that it names, each with its push if it does nothing else to that key. */
+  /** The keys that the call names. A key maps to a push command if that push is all that the call does to the key. */
   readonly named: Map<string, Push | undefined>;
   readonly mayWriteAnyKey: boolean;
   readonly mayCauseOffer: boolean;
@@ -50,17 +50,23 @@ interface KeyUse {
 
 interface TableReservations {
   readonly byName: Map<string, Reservation>;
-  /** Oldest first, and at most one for each lane. */
+  /** The calls that wait for reservations to end, oldest first. Each lane has at most one. */
   readonly waiting: { readonly call: SlotCall; readonly use: KeyUse; readonly resume: () => void }[];
 }
 
 export class ReservedKeys {
   isAny = false;
   readonly #tables = new Map<TableId, TableReservations>();
-  /** Calls that have had their turn. If one comes back, for example after a read of the disk, it goes first. */
+  /**
+   * Calls that have already waited and were resumed. If such a call must wait again, for example after a disk read, it goes to
+   * the front of the queue.
+   */
   readonly #resumed = new WeakSet<SlotCall>();
 
-  /** Returns how to release the pop's keys. That takes effect in a microtask, so never inside a command. */
+  /**
+   * Reserves the pop's keys, and returns a function that releases them.
+   * The release runs in a microtask, so never inside a command.
+   */
   reserve({ table, slot }: Pick<SlotExecutor, "table" | "slot">, pop: BatchStep): () => void {
     const { byName } = this.#tables.getOrInsertComputed(table, () => ({ byName: new Map(), waiting: [] }));
     const names = namesOf(pop);
@@ -141,7 +147,10 @@ function keyUseOf(call: SlotCall): KeyUse {
   return { slot: mayLeaveSlot(call) ? undefined : call.slot, named, mayWriteAnyKey, mayCauseOffer };
 }
 
-/** Writes of other types count, because SET or SUNIONSTORE replaces a key of any type. */
+/**
+ * Whether the command may read or change a key that a pop waits for.
+ * Every write counts, because SET or SUNIONSTORE replaces a key of any type.
+ */
 function mayUseQueue({ command }: { readonly command: DataCommand }): boolean {
   return command.isWrite || QUEUE_GROUPS.has(command.group);
 }
@@ -152,11 +161,14 @@ function mayWriteUnnamedKey({ isWrite, keys, traits }: DataCommand): boolean {
 
 function pushOf({ command: { name }, argv }: BatchStep): Push | undefined {
   if (name === "lpush" || name === "rpush") return name;
-  // The options that trim come before the id.
+  // XADD is a pure push only if the id directly follows the key. Options that trim the stream would come before the id.
   return name === "xadd" && /^[*\d]/.test(argv.text(2)) ? "xadd" : undefined;
 }
 
-/** The pop has one source key. A sorted set has no safe push, because ZADD may replace the offered member or sort before it. */
+/**
+ * Returns the push command that leaves the elements offered to this pop in place. The pop must have one source key.
+ * Returns undefined for a sorted set, because ZADD may replace the offered member or sort before it.
+ */
 function findSafePush({ command: { name }, argv }: BatchStep): Push | undefined {
   if (name === "xreadgroup") return "xadd";
   if (name === "blpop") return "rpush";

@@ -9,7 +9,7 @@ export class SocketPoll implements OfferedNode {
 
   catchUp(done: () => void): void {
     if (this.pollThreads !== undefined) this.pollThreads(done);
-    // The first callback may run before the event loop has polled again.
+    // Wait twice, because the first `setImmediate` may fire before the event loop has polled the sockets again.
     else setImmediate(() => setImmediate(done));
   }
 }

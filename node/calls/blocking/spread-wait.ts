@@ -1,13 +1,14 @@
 /**
- * A blocking pop, or a read of streams, over keys of several slots that may have different leaders. The node of the client
- * asks what each key holds, and takes from the first that has something (a read: from all). If none has, it waits with the
- * keys' lookouts, and takes from the key that it is woken for.
+ * A blocking pop, or a read of streams, over keys of several slots that may have different leaders.
+ * The client's node first checks which keys have data. A pop takes from the first such key, and a read from all of them.
+ * If no key has data, the command waits at the keys' lookouts (lookouts.ts), and takes from the key that wakes it.
  *
  * Invariants
- * 1. A pop has at most one command in flight that takes something, and that is never given up without its answer.
- * 2. A timeout or CLIENT UNBLOCK ends the wait only once that command has found nothing. It never cuts the first look short.
- * 3. It replies to a timeout only after the leaders of all keys have said once more that they have nothing.
- * 4. A client that closed before an element came takes nothing. If it closes while its pop is in flight, the element is put back.
+ * 1. A pop has at most one command in flight that takes elements. The reply of that command is always awaited.
+ * 2. A timeout or CLIENT UNBLOCK ends the wait only after that command has found nothing. Neither interrupts the first check.
+ * 3. The timeout reply is sent only after the leaders of all keys have confirmed once more that they have no data.
+ * 4. A client that closed before an element arrived takes nothing. If it closes while its pop is in flight, the element is
+ *    restored.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -39,7 +40,7 @@ import {
 } from "./lookouts.ts";
 import { noteCall } from "./note-call.ts";
 
-/** Each key is a call of its own, and all of them begin in one turn. */
+/** Limits the keys of one command, because each key needs its own call and all those calls begin in one turn. */
 export const MAX_SPREAD_KEYS = 4096;
 const TOO_MANY_KEYS = `ERR a command over several slots can wait for at most ${MAX_SPREAD_KEYS} keys`;
 const TOO_MANY_LOOKOUTS = `ERR the clients of this node already wait for this table's share of ${MAX_LOOKOUTS} keys in commands over several slots: wait for fewer keys, or give them one {hash tag}`;
@@ -54,14 +55,14 @@ interface SlotKey extends KeyPart {
 export interface SpreadWaitDeps {
   readonly world: CallWorld;
   readonly lookouts: Lookouts;
-  /** Something was taken from a slot by the topology of this epoch or a later one. For WAIT. */
+  /** Records for WAIT that the command has written to a slot. The write was routed by the topology of `epoch` or a later one. */
   readonly onWritten: (slot: number, epoch: number) => void;
   /** Closes the client's connection, as after any blocked pop whose outcome is unknown. */
   readonly hangUp: (why: string) => void;
 }
 
 export class SpreadWait {
-  /** What the client's lane runs. */
+  /** The task that represents this command in the client's lane. */
   readonly call: TaskCall;
   readonly #what: TableCommand;
   readonly #deps: SpreadWaitDeps;
@@ -69,17 +70,17 @@ export class SpreadWait {
   readonly #places: { readonly lookout: Lookout; readonly waiter: KeyWaiter }[] = [];
   #state: "new" | "looking" | "waiting" | "woken" | "done" = "new";
   #released: Release | undefined;
-  /** The connection is closed, not only for sending. */
+  /** Whether the client's connection is fully closed, as opposed to half-closed. */
   #isGone = false;
-  /** The command on its way that takes something. */
+  /** The in-flight command that pops or reads from one of the keys. */
   #taking: OpenCall | undefined;
   #timer: Timer | undefined;
-  /** Asks the leaders for the last time. Set once it waits. */
+  /** Checks all keys a last time before the timeout reply. Set when the command starts to wait. */
   #lookLast: (() => Promise<Buffer | undefined>) | undefined;
-  /** How long that waits for a leader. */
+  /** How long the last check of the keys (`#lookLast`) waits for a slot to have a leader. */
   #lastWaitMs = UNBLOCK_WAIT_MS;
 
-  /** @param what its `argv` is kept for as long as the client waits. */
+  /** @param what the blocking command. Its `argv` is retained for as long as the client waits. */
   constructor(what: TableCommand, deps: SpreadWaitDeps) {
     this.#what = what;
     this.#deps = deps;
@@ -95,13 +96,13 @@ export class SpreadWait {
     return this.isBlocked ? this.#what : undefined;
   }
 
-  /** Ends the wait. What is being taken just now is its reply all the same. */
+  /** Ends the wait. If a pop in flight returns elements, they still become the reply. */
   unblock(given: Release | "ended"): void {
     if (!this.isBlocked) return;
-    // A client that has stopped sending gets what the first look finds, and nothing that comes later.
+    // A client that has stopped sending gets the data that the first check of the keys finds, but no data that arrives later.
     const ending = this.#lookLast === undefined ? "timeout" : "silently";
     const how = given === "ended" ? ending : given;
-    // A second timeout must not cancel the pop of the last look.
+    // A second timeout must not cancel a pop that the last check of the keys has sent.
     if (this.#released !== undefined && how !== "silently") return;
     this.#released = how;
     if (this.#state === "waiting") this.#release();
@@ -115,7 +116,10 @@ export class SpreadWait {
     this.unblock("timeout");
   }
 
-  /** Its wait is over. A lookout that has no leader is as silent as one whose key is empty. */
+  /**
+   * Ends the wait. On a timeout, the keys are checked once more first, because a silent lookout may mean a missing leader and not
+   * an empty key.
+   */
   #release(): void {
     if (this.#released !== "timeout" || this.#lookLast === undefined) {
       this.#end(this.#emptyReply());
@@ -128,7 +132,7 @@ export class SpreadWait {
     );
   }
 
-  /** Takes from the first key that has something. Undefined if all leaders have found nothing. */
+  /** Takes from the first key that has data, and returns the reply. Returns undefined if no leader has found data. */
   async #takeAny(split: KeyByKey, keys: readonly SlotKey[]): Promise<Buffer | undefined> {
     const parts = new Parts(this.#deps.world, this.#lastWaitMs);
     const answers = await parts.ask(keys.map((key) => this.#askOf(split, key, "NOW")));
@@ -174,7 +178,7 @@ export class SpreadWait {
     else this.#join(split, keys);
   }
 
-  /** A key that has something does not wait for the leaders of those behind it. */
+  /** Pops from the first key that has data, without waiting for the leaders of the later keys. */
   async #popFirst(split: KeyByKey, keys: readonly SlotKey[]): Promise<Buffer | undefined> {
     const asked = keys.map((key) => ({ key, ...beginAlone(this.#deps.world, this.#askOf(split, key, "NOW")) }));
     try {
@@ -191,7 +195,7 @@ export class SpreadWait {
     }
   }
 
-  /** All keys are checked before any group is changed. */
+  /** Reads from all streams that have data. Every key is checked for errors before any consumer group is changed. */
   async #readAll(split: KeyByKey, keys: readonly SlotKey[]): Promise<Buffer | undefined> {
     const { world, onWritten } = this.#deps;
     const { command, protocol } = this.#what;
@@ -212,7 +216,7 @@ export class SpreadWait {
     if (command.isWrite) for (const { slot } of ready) onWritten(slot, epoch);
     const served = replies.filter((reply) => !isNilReply(reply) && !isErrorReply(reply));
     const error = replies.find(isErrorReply);
-    // What a group has delivered must reach its consumer, also where another stream has failed.
+    // Entries that a consumer group has delivered must reach the consumer, even if another stream returned an error.
     if (served.length === 0 || (error !== undefined && !command.isWrite)) return error;
     return render(protocol, (reply) => {
       if (protocol === 2) reply.array(served.length);
@@ -251,13 +255,17 @@ export class SpreadWait {
   async #wake(split: KeyByKey, key: SlotKey): Promise<void> {
     this.#state = "woken";
     const reply = await this.#take(split, key);
-    // The key may have changed since its lookout saw it. Whether that ends the wait is for the lookout to say.
+    // The key may have changed its type or lost its group since the lookout saw it.
+    // Keep waiting in that case, and let the lookout decide whether the change ends the wait.
     if (!isUnserved(reply) && !isNilReply(reply) && !hasKeyChanged(reply)) this.#end(reply);
     else if (this.#released !== undefined) this.#release();
     else this.#wait();
   }
 
-  /** Nil where the key had nothing, or the element was put back. Empty if the wait ended before the pop was sent. */
+  /**
+   * Pops or reads from one key, and returns the reply. The reply is nil if the key had no data or the element was restored.
+   * It is empty if the wait ended before the pop was sent.
+   */
   async #take(split: KeyByKey, key: SlotKey): Promise<Buffer> {
     const { world, onWritten, hangUp } = this.#deps;
     const isWoken = this.#state === "woken";
@@ -272,7 +280,7 @@ export class SpreadWait {
     this.#taking = undefined;
     if (reply.length === 0 || isNilReply(reply) || isErrorReply(reply)) return reply;
     if (this.#what.command.isWrite) onWritten(key.slot, taking.open.epoch);
-    // A client that has only stopped sending gets what was there when it asked.
+    // A client that has only half-closed still gets the elements that existed when it sent the command.
     const hasLeft = this.#isGone || (isWoken && this.#released === "silently");
     if (!hasLeft || split.putBack === undefined) return reply;
     await this.#putBack(key, split.putBack(reply));

@@ -9,18 +9,18 @@ import type { SlotAssignment, Topology, TopologyNode } from "../../meta/topology
 export type Route =
   /** This node leads the slot. */
   | { readonly kind: "local" }
-  /** Ask the peer that leads it. */
+  /** Forward the command to the peer that leads the slot. */
   | { readonly kind: "forward"; readonly node: NodeId }
-  /** The table wants its clients to go there themselves: answer MOVED. */
+  /** A peer leads the slot, and the table redirects its clients: answer MOVED. */
   | { readonly kind: "redirect"; readonly node: TopologyNode }
-  /** No replica leads it now. */
+  /** The slot currently has no leader. */
   | { readonly kind: "noLeader" }
   /** No such table or slot in this topology. */
   | { readonly kind: "noSlot" };
 
 const LOCAL: Route = { kind: "local" };
 const NO_LEADER: Route = { kind: "noLeader" };
-/** There is no replica of the slot at all: of data that were set aside, what the node never held. */
+/** The route of a slot that has no replica at all. This occurs in quarantined data, for the slots that their node never held. */
 const NO_REPLICA: Route = { kind: "noLeader" };
 const NO_SLOT: Route = { kind: "noSlot" };
 
@@ -31,7 +31,7 @@ export class RouteTable {
   readonly #self: NodeId;
   readonly #topology: Topology;
 
-  /** @param previous an earlier table of the same node. Only the slots that differ from its slots are routed again. */
+  /** @param previous an earlier `RouteTable` of the same node. Its routes are reused for the slots that have not changed. */
   constructor(topology: Topology, self: NodeId, previous?: RouteTable) {
     this.#self = self;
     this.#topology = topology;
@@ -72,7 +72,7 @@ export class RouteTable {
     return this.#routes.get(table)?.[slot] ?? NO_SLOT;
   }
 
-  /** The peer that leads a slot, whether or not its table sends clients there; undefined where there is none. */
+  /** Returns the peer that leads a slot, whether the table forwards or redirects. Returns undefined if no peer leads the slot. */
   peerOf(table: TableId, slot: number): NodeId | undefined {
     const route = this.find(table, slot);
     if (route.kind === "forward") return route.node;
@@ -91,7 +91,7 @@ export class RouteTable {
     return this.#routes.get(table)?.every(isSame) ?? false;
   }
 
-  /** The nodes that lead slots of a table, this one included, each once; for the commands that visit all leaders. */
+  /** Returns the distinct nodes that lead slots of a table, which may include this node. Used by commands that visit all leaders. */
   leaders(table: TableId): readonly NodeId[] {
     const assignments = this.#topology.assignments.get(table);
     if (assignments === undefined) return [];
@@ -108,7 +108,7 @@ export class RouteTable {
     return routes.flatMap((route, slot) => (isIts(route, slot) ? [slot] : []));
   }
 
-  /** Whether a table has a slot that nobody leads and somebody has: a command that visits all leaders would miss it. */
+  /** Whether the table has a slot with replicas but no leader. A command that visits all leaders would miss that slot. */
   hasLeaderless(table: TableId): boolean {
     return this.#routes.get(table)?.includes(NO_LEADER) ?? false;
   }

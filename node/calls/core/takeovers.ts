@@ -1,4 +1,4 @@
-/** Determines from two topologies, between which epochs may be missing, which slots changed their term without a hand-over. Pure. */
+/** Compares two topologies to find the slots whose term changed without a hand-over. Their epochs need not be consecutive. Pure. */
 
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import { isBarred } from "../../meta/lease-rules.ts";
@@ -8,7 +8,7 @@ import type { SlotAssignment, Topology } from "../../meta/topology/topology.ts";
 export interface Takeover {
   readonly table: TableId;
   readonly slot: number;
-  /** Its earlier leader, if that was replaced without its help. */
+  /** The slot's previous leader, if it was replaced without a hand-over. */
   readonly replaced: NodeId | undefined;
 }
 
@@ -26,7 +26,7 @@ export function findTakeovers(before: Topology, now: Topology, self: NodeId): Ta
       if (next === old) continue;
       const node = old.replicas[old.leader]?.node;
       if (next.consensus !== undefined) {
-        // An election loses nothing that a client was notified of. A failover before the first one may.
+        // An election loses no acknowledged write. Only a failover before the slot's first election can lose some.
         const wasAsynchronous = (old.consensus ?? "joining") === "joining";
         if (wasAsynchronous && next.term > old.term && node !== undefined && wasBarred(node))
           takeovers.push({ table, slot, replaced: undefined });
@@ -48,7 +48,7 @@ export function findTakeovers(before: Topology, now: Topology, self: NodeId): Ta
 /** Slots by table. */
 export type SlotSets = ReadonlyMap<TableId, ReadonlySet<number>>;
 
-/** For each node, the slots of consistent tables in which another leader was elected in its place. */
+/** Returns, for each node, the slots of consistent tables that it led in `before` and no longer leads in `now`. */
 export function findDeposed(before: Topology, now: Topology): ReadonlyMap<NodeId, SlotSets> {
   const deposed = new Map<NodeId, Map<TableId, Set<number>>>();
   for (const [table, slots] of now.assignments) {

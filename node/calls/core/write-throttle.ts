@@ -1,9 +1,9 @@
 /**
  * Delays one lane's writes while the database is behind. Pure.
- * A delay for each command would break a pipeline into single commands, each with a turn and a reply of its own. So small writes
- * that directly follow a delayed one pass with it, and the next delay is longer by as much.
+ * Delaying each command would break a pipeline into single commands, each with its own turn and reply. So small writes that
+ * directly follow a delayed write pass without waiting. The delays that they skipped are added to the next delay.
  *
- * Invariant: the longer the delay, the fewer writes share one. Near the dirty limit each write has its own.
+ * Invariant: the longer the delay, the fewer writes share it. Near the limit of dirty memory, each write has its own delay.
  */
 
 /** The most writes that share a delay, and the longest delay that they may add up to. */
@@ -14,12 +14,15 @@ const SHORTEST_TIMER_MS = 1;
 export class WriteThrottle {
   /** Whether the lane's next write has had its delay. */
   #wasDelayed = false;
-  /** The turn after that of the last delayed write. A stalled connection goes on in it. */
+  /** The number of the turn after the last delayed write. A connection that the delay stalled resumes in this turn. */
   #lastTurn = -1;
   /** The writes that have shared the last delay. */
   #sharedCount = 1;
 
-  /** Whether a write must be delayed now. @param delayMs for one write, above 0. */
+  /**
+   * Whether a write must be delayed now.
+   * @param delayMs the delay for one write. Must be above 0.
+   */
   holds(delayMs: number, turnNumber: number, isSmall: boolean): boolean {
     if (this.#wasDelayed) return false;
     const count = this.#sharedCount + 1;

@@ -1,9 +1,10 @@
 /**
- * What one peer asks over its link: each request becomes a call in its lane, and each reply goes back after its turn.
+ * Serves the requests that one peer forwards over its link. Each request becomes a call in a lane.
+ * Each reply is sent after the turn that produced it.
  *
  * Invariants
- * 1. A request is answered once, in any order. What this node does not lead, or of a table that it does not know, is
- *    refused: nothing was changed. What it is about to serve waits in its lane (routes.ts).
+ * 1. Each request is answered once, in any order. A request for an unknown table, or for a slot that this node does not lead,
+ *    is refused and changes nothing. A request for a slot that this node is about to serve waits in its lane (routes.ts).
  * 2. The id of a watch can be used only on the link that made it, and by one EXEC.
  */
 
@@ -32,13 +33,16 @@ import { laneKey, PeerLanes } from "./peer-lanes.ts";
 import { RunReplies, sendForwardReply } from "./peer-replies.ts";
 import type { PeerRequests, Requested } from "./peer-requests.ts";
 
-/** The shares of all tables stay below this. A peer of protocol 3 does not count the calls that it has cancelled. */
+/**
+ * The most open calls on one link. The tables' shares of `MAX_IN_FLIGHT` add up to less.
+ * The margin also covers a peer of protocol 3, which does not count the calls that it has cancelled.
+ */
 export const MAX_OPEN_CALLS = 2 * MAX_IN_FLIGHT;
-/** While the open calls weigh more, the link is not read. */
+/** The link is not read while the total weight of its open calls exceeds this. */
 export const MAX_OPEN_BYTES = 64 * 1024 * 1024;
-/** As many as the peer can have clients. Tables share this limit and the next. */
+/** The most watches on one link: one for each client that the peer can have. Tables share this limit and `MAX_WATCHED_BYTES`. */
 export const MAX_WATCHES = 65_536;
-/** Twice what one client may watch, which it needs while its watches are merged. */
+/** Twice the bytes that one client may watch, because a client's keys count twice while its watches are merged. */
 const MAX_WATCHED_BYTES = 64 * 1024 * 1024;
 const MAX_WATCH_ID = 0xffffffff;
 
@@ -59,7 +63,7 @@ export class AnsweredPeer implements OfferedNode {
   readonly lanes: PeerLanes;
   readonly #link: PeerLink;
   readonly #deps: AnsweredPeerDeps;
-  /** Open calls that came alone and can be cancelled, by the id of their message. */
+  /** The open calls that arrived in their own message and not in a run, by message id. The peer can cancel them by that id. */
   readonly #alone = new Map<number, OpenCall>();
   readonly #watches = new Map<number, KeptWatch>();
   readonly #watchCounts = new SharedLimit(MAX_WATCHES);
@@ -84,7 +88,8 @@ export class AnsweredPeer implements OfferedNode {
     const replies = new RunReplies({ link: this.#link, id, epoch: world.routes.epoch });
     reply.protocol = protocol;
     this.lanes.askedEpoch = run.epoch;
-    // A command may end the wait of a blocked client, whose replies must not get between these.
+    // A command of this run may unblock a client. `isWriting` keeps that client's replies from landing between the run's replies
+    // in the turn's buffer.
     world.turn.isWriting = true;
     for (let i = 0; i < run.count; i++) {
       const slot = run.slots[i] as number;
@@ -147,7 +152,7 @@ export class AnsweredPeer implements OfferedNode {
       link.send("watchMade", id, { watchId: undefined });
       return;
     }
-    // It is kept from now on, so that its keys count while it waits in its lane.
+    // Register the watch now, so that its keys count against the limits while the call waits in its lane.
     const watchId = call && this.#keep(call);
     this.lanes.askedEpoch = message.epoch;
     this.#answerAlone({ id, key: message.lane }, call, (reply) => {
@@ -160,7 +165,7 @@ export class AnsweredPeer implements OfferedNode {
     });
   }
 
-  /** The caller must end the watch. */
+  /** Unregisters a watch and returns it, or undefined if the id is unknown. The caller must end the watch. */
   takeWatch(watchId: number): Watch | undefined {
     const kept = this.#watches.get(watchId);
     if (kept === undefined) return undefined;
@@ -170,14 +175,14 @@ export class AnsweredPeer implements OfferedNode {
     return kept.watch;
   }
 
-  /** Hands back what is not executed yet, and all that comes from now on. */
+  /** Refuses all calls that have not been executed yet, and all future requests. */
   refuseAll(): void {
     this.#isRefusing = true;
     this.lanes.cancel();
     for (const { watch } of this.#watches.values()) watch.end();
   }
 
-  /** Undefined where the request is to be refused. */
+  /** Returns the request's table, or undefined if the request must be refused. */
   #tableOf(id: number): TableView | undefined {
     return this.#isRefusing ? undefined : this.#deps.tables.get(id as TableId);
   }
@@ -191,7 +196,7 @@ export class AnsweredPeer implements OfferedNode {
     this.#checkRoom(1);
   }
 
-  /** Makes the call of the message `id` in the lane `key`, and gives its reply to `send` when that is safe. */
+  /** Runs the call of message `id` in lane `key`. Passes the reply to `send` once it is safe to send. */
   #answerAlone(
     { id, key }: { id: number; key: number },
     requested: Requested,
@@ -233,13 +238,15 @@ export class AnsweredPeer implements OfferedNode {
 
   #await({ id, key }: { id: number; key: number }, open: OpenCall, send: (reply: Reply) => void): void {
     const { call } = open;
-    // A peer with lanes bounds its large calls itself. What may wait for ever must not keep the link from being read.
+    // Two kinds of call do not count towards `MAX_OPEN_BYTES`. Tasks and blocking commands may wait forever, and must not stop
+    // the link from being read. Large calls in numbered lanes are already limited by the peer.
     const isCounted = call.kind !== "task" && !isBlocking(call) && (key < 0 || call.weightBytes <= LARGE_BYTES);
     let weightBytes = isCounted ? call.weightBytes : 0;
     this.#countOpen(1, weightBytes);
     open.begin({
       popClient: this.#popClientOf(id, open),
-      // The acknowledgements that its reply may wait for come over this link, too.
+      // Release the call's weight before its reply is sent. The reply may wait for acknowledgements that arrive over this same
+      // link, so the link must be read.
       onExecuted: () => {
         this.#countOpen(0, -weightBytes);
         weightBytes = 0;
@@ -257,16 +264,23 @@ export class AnsweredPeer implements OfferedNode {
     this.#openCount += change;
     this.#openBytes += changeBytes;
     if (this.#openBytes > MAX_OPEN_BYTES) this.#link.hold();
-    // The link hands over its next messages within `release`, and this one may not be through yet.
+    // Defer `release`, because it delivers the link's next messages synchronously, and the current message may still be in
+    // progress.
     else if (wasFull) queueMicrotask(() => this.#link.release());
   }
 
-  /** The watch of an EXEC that this link does not keep. One that names an unknown id has no marks, so it is not intact. */
+  /**
+   * Builds a watch from the marks in a forwarded EXEC, for which this link has no registered watch.
+   * An EXEC with an unknown watch id carries no marks, so its watch counts as broken.
+   */
   #watchByMarks(target: CallTarget, { watchId, since }: Forward): Watch | undefined {
     return watchId === undefined && since === undefined ? undefined : new Watch(this.#deps.world.routes, target, since);
   }
 
-  /** Undefined where the request is to be refused. The keys are copied, because a watch must not keep their whole frame. */
+  /**
+   * Returns the call for a watch message, or undefined if the request must be refused.
+   * The keys are copied, so that the watch does not retain the message's whole frame.
+   */
   #watchCallOf({ table: tableId, slot, keys }: WatchMessage): WatchCall | undefined {
     const table = this.#tableOf(tableId);
     if (table === undefined || slot >= table.slots) return undefined;
@@ -282,7 +296,7 @@ export class AnsweredPeer implements OfferedNode {
     return this.#watchCounts.hasRoom(table.id) && this.#watchedBytes.hasRoom(table.id, watchedBytesOf(keys));
   }
 
-  /** Gives the watch its id. */
+  /** Registers the watch and charges it to the limits. Returns its new id. */
   #keep({ watch, table, keys }: WatchCall): number {
     const sizeBytes = watchedBytesOf(keys);
     do this.#lastWatchId = (this.#lastWatchId % MAX_WATCH_ID) + 1;

@@ -45,8 +45,9 @@ export class Answerer implements PeerLinkEvents {
   };
 
   /**
-   * The node stops. What is not executed yet is handed back, and so is all that still comes. Resolves when the peers
-   * have all their answers and send no more, so that closing the links leaves none in doubt about a call.
+   * Refuses all calls that have not been executed yet, and all new ones, because the node is stopping. Resolves when the peers
+   * have all their answers and have stopped sending, or after `GOODBYE_MS`.
+   * The wait lets the links close without leaving the outcome of a call unknown.
    */
   async stop(): Promise<void> {
     const { clock, turn } = this.#deps.world;
@@ -61,7 +62,7 @@ export class Answerer implements PeerLinkEvents {
     this.flush();
   }
 
-  /** Writes what waits on the accepted links. They carry the log to the followers, too. */
+  /** Writes the queued messages of all accepted links. These links also carry the log to the followers. */
   flush(): void {
     for (const link of this.#peers.keys()) link.flush();
   }
@@ -73,7 +74,8 @@ export class Answerer implements PeerLinkEvents {
   }
 
   onClose(link: PeerLink): void {
-    // The peer's clients go on over a new link, and what they sent before must not be executed behind that.
+    // Drop this link's waiting calls. The peer's clients continue over a new link, and their old calls must not run after their
+    // new ones.
     this.#peers.get(link)?.refuseAll();
     this.#peers.delete(link);
     this.#noteLeft(link);
@@ -83,7 +85,7 @@ export class Answerer implements PeerLinkEvents {
     this.#peers.get(link)?.lanes.goOn();
   }
 
-  /** A table that this node does not know is not charged: its commands are refused. */
+  /** Calls `run`, and charges its time to the table. An unknown table is not charged, because its commands are refused. */
   #forTable(table: number, run: () => void): void {
     const { tables, world } = this.#deps;
     if (tables.get(table as TableId) === undefined) run();

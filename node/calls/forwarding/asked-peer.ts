@@ -1,7 +1,7 @@
 /**
- * The calls that are in flight on one link. This is the only way out of a node, and the only place where a call
- * becomes a message. Small commands travel together in runs, the others alone, large ones apart from all.
- * Invariants: each call hears one result; calls that are not large reach the peer in the order of `send`.
+ * The calls that this node has in flight on one link. Every forwarded call becomes a message here. Small commands are batched
+ * into runs. Other calls get a message each, and large ones are sent outside the link's normal order.
+ * Invariants: each call gets exactly one result. Calls that are not large reach the peer in the order of `send`.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -23,7 +23,10 @@ import { isBlocking, LARGE_BYTES, LED_SLOTS, type SlotCall } from "../slot-call.
 import { AbandonedCall, type AskedCall, AskedRuns } from "./asked-runs.ts";
 import { ForwardRoom, isLarge } from "./forward-room.ts";
 
-/** A peer that has left so many heartbeats unanswered may hang. A write that it were sent would have an unknown outcome. */
+/**
+ * After this many unanswered heartbeats, a peer gets no more calls.
+ * It may be hung, and a write sent to it would have an unknown outcome.
+ */
 const MAX_SILENT_ROUNDS = 3;
 const MAX_ID = 0xffffffff;
 const NO_WATCH = {};
@@ -36,7 +39,7 @@ export class AskedPeer {
   #isLeaving = false;
   #silentRounds = 0;
   readonly #runs: AskedRuns;
-  /** Calls that went alone, by the id of their message. */
+  /** The calls that were sent in their own message and not in a run, by message id. */
   readonly #alone = new Map<number, AskedCall>();
   readonly #onRoom: () => void;
   readonly #room: ForwardRoom;
@@ -81,7 +84,10 @@ export class AskedPeer {
     return !this.isSilent && this.#room.admits(call) && (isLarge(call) || this.link.hasRoom);
   }
 
-  /** To be called before `send`, so that the peer stops building a reply which the client would not get. */
+  /**
+   * Sends the client's output limit to the peer, so that the peer stops building a reply that exceeds it.
+   * Call this before `send`.
+   */
   sendOutputLimit(bytes: number): void {
     if (bytes === this.#sentLimitBytes || this.link.version < OUTPUT_LIMIT_VERSION) return;
     this.#sentLimitBytes = bytes;
@@ -145,7 +151,10 @@ export class AskedPeer {
     asked?.onReply(OK, 0, OK.length);
   }
 
-  /** Ends the chosen calls as a broken link would, and leaves the link to the others. The peer may still execute them. */
+  /**
+   * Ends the chosen calls as if the link had broken. The link stays open for all other calls.
+   * The peer may still execute the chosen calls.
+   */
   abandon(isChosen: (call: SlotCall) => boolean, why: string): void {
     const inRuns = this.#runs.abandon(isChosen);
     const alone = [...this.#alone].filter(([, { call }]) => isChosen(call));

@@ -1,8 +1,8 @@
 /**
- * Runs of single commands to one peer: the one that is being gathered, and those that wait for answers.
- * A run is sent at the end of the turn, when it is full, and before whatever else is sent after it.
+ * Batches single commands for one peer into runs, and tracks the runs that wait for answers. A run is one message with many
+ * commands. It is sent at the end of the turn, when it is full, or ahead of a later message that must not overtake it.
  *
- * Invariants: a command is in one run, and that is sent once; each command gets one result.
+ * Invariants: a command belongs to one run, which is sent once. Each command gets one result.
  */
 
 import { ByteWriter } from "../../base/bytes/byte-writer.ts";
@@ -19,21 +19,27 @@ import type { Reply } from "../replies/replies.ts";
 import { isBlocking, type SlotCall } from "../slot-call.ts";
 import type { ForwardRoom } from "./forward-room.ts";
 
-/** A call that is sent to a peer. It hears exactly one result. */
+/** A call that is sent to a peer. It gets exactly one result. */
 export interface AskedCall {
   readonly call: SlotCall;
   readonly epoch: number;
   readonly laneNumber: number;
-  /** Is set where the peer can be asked to hand the call back. */
+  /** Asks the peer to hand the call back unexecuted. Undefined if the call cannot be recalled. */
   recall: (() => void) | undefined;
-  /** For a blocking pop at a peer that makes offers: gets the function that reports that its client has stopped sending. */
+  /**
+   * Called when a blocking pop is sent to a peer that makes offers. `decline` reports to the peer that the client has stopped
+   * sending.
+   */
   onSentAsPop?(decline: () => void): void;
   /** The reply is `buf[start, end)`, valid during this call. */
   onReply(buf: Buffer, start: number, end: number): void;
   onLongReply(reply: Reply): void;
   /** The peer offers elements to this blocked pop. `answer` must be called once, with whether the client still waits. */
   onOffer?(answer: (isWaiting: boolean) => void): void;
-  /** It was not executed. @param hasBlocked it is a pop that had blocked at the peer. */
+  /**
+   * The peer did not execute the call.
+   * @param hasBlocked the call is a pop that had blocked at the peer.
+   */
   onRefused(hasBlocked?: boolean): void;
   /** The link broke before the answer. */
   onLost(why: string): void;
@@ -58,12 +64,15 @@ export class AbandonedCall implements AskedCall {
   onLost(): void {}
 }
 
-/** A heavier command goes alone: its bytes are not worth another copy, nor others the wait for it. */
+/**
+ * A command above this weight gets its own message. Adding it to a run would cost another copy and delay the run's other
+ * commands.
+ */
 const MAX_COMMAND_BYTES = 32 * 1024;
-/** A run of more bytes is sent: what the peer executes in one go stays short. */
+/** A run is sent when it reaches this size, so that the peer does not execute too much at once. */
 const FULL_RUN_BYTES = 64 * 1024;
 
-/** The commands of one run; undefined where the answer has come. */
+/** A run that was sent. An entry of `waiters` becomes undefined when its command is answered. */
 interface Run {
   readonly waiters: (AskedCall | undefined)[];
   unansweredCount: number;
@@ -97,7 +106,7 @@ export class AskedRuns {
     return this.#sent.has(id);
   }
 
-  /** Takes a call for the run of this turn; false where it has to go alone. */
+  /** Adds a call to the current run. Returns false if the call needs its own message. */
   add(one: AskedCall): boolean {
     const { call } = one;
     if (call.kind !== "command" || isBlocking(call) || call.weightBytes > MAX_COMMAND_BYTES) return false;
@@ -116,7 +125,7 @@ export class AskedRuns {
     return true;
   }
 
-  /** Sends what was gathered. */
+  /** Sends the current run, unless it is empty. */
   send(): void {
     const waiters = this.#gathered;
     const first = waiters[0];
@@ -138,7 +147,11 @@ export class AskedRuns {
     this.#body.length = 0;
   }
 
-  /** @throws OperatingError PeerProtocolError for a command that is not awaited; then none of the reply counts. */
+  /**
+   * Passes the peer's replies to the commands of a run.
+   * @throws OperatingError PeerProtocolError if one reply is for a command that is not awaited.
+   * No reply of the message is delivered then.
+   */
   onReply(id: number, reply: ForwardRunReply): void {
     const run = this.#sent.get(id);
     if (run === undefined) throw protocolError(`replies to the run ${id}, which is not awaited`);
@@ -176,7 +189,7 @@ export class AskedRuns {
     return abandoned;
   }
 
-  /** The link has ended: all commands without an answer, which get none from here any more. */
+  /** Removes and returns all unanswered commands after the link has closed. The caller must give them their results. */
   takeAll(): { readonly sent: readonly AskedCall[]; readonly unsent: readonly AskedCall[] } {
     const sent: AskedCall[] = [];
     for (const { waiters } of this.#sent.values()) for (const one of waiters) if (one !== undefined) sent.push(one);

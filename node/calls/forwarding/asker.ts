@@ -16,12 +16,12 @@ import { Waiters } from "../scheduling/waiters.ts";
 import { LED_SLOTS, type SlotCall } from "../slot-call.ts";
 import { AskedPeer } from "./asked-peer.ts";
 
-/** Calls that wait for a link look at their deadline so often. */
+/** The interval at which calls that wait for a link check their deadline. */
 const LOOK_AGAIN_MS = 100;
-/** Lane numbers stay small integers to V8. They come round long after a peer has forgotten them. */
+/** Keeps lane numbers within V8's small integers. They wrap around long after a peer has forgotten the old lanes. */
 const MAX_LANE_NUMBER = 2 ** 30 - 1;
 
-/** Copying a reply of up to this size costs less than the call that does it. */
+/** Replies of up to this average size are copied in bulk, because a separate copy call for each would cost more than the copying. */
 const SMALL_REPLY_BYTES = 1024;
 
 export class Asker implements PeerLinkEvents {
@@ -57,7 +57,10 @@ export class Asker implements PeerLinkEvents {
     return count;
   }
 
-  /** Undefined while there is no link to the node, and while it stops or is barred. An elected leader needs no lease. */
+  /**
+   * Returns the peer to forward to. Returns undefined if the node has no link, is stopping, or has had its lease revoked.
+   * With `isElected`, a revoked lease is ignored, because an elected leader needs none.
+   */
   find(node: NodeId, isElected = false): AskedPeer | undefined {
     const peer = this.#peers.get(node);
     return peer === undefined || peer.isLeaving || (peer.isBarred && !isElected) ? undefined : peer;
@@ -77,7 +80,10 @@ export class Asker implements PeerLinkEvents {
     }
   }
 
-  /** Takes a new topology. The link of a replaced node that owes answers is closed, since that node may hang. */
+  /**
+   * Applies a new topology. If a failover has replaced a node that still owes answers, its link is closed, because the node may
+   * be hung.
+   */
   apply(leases: LeaseRules | undefined, replaced: ReadonlySet<NodeId>): void {
     this.#leases = leases;
     for (const [node, peer] of this.#peers) peer.isBarred = isBarred(leases, node as NodeId);
@@ -87,7 +93,7 @@ export class Asker implements PeerLinkEvents {
     }
   }
 
-  /** Each peer is sent a heartbeat. */
+  /** Counts a round of heartbeats for every peer, to detect peers that have gone silent. */
   noteRound(): void {
     if (this.#leases !== undefined) for (const peer of this.#peers.values()) peer.noteRound();
   }
@@ -107,7 +113,7 @@ export class Asker implements PeerLinkEvents {
     this.#waiters.add(again);
   }
 
-  /** Something has changed for the calls that wait for a link. */
+  /** Retries the calls that wait for a link. */
   wake(): void {
     this.#waiters.wakeAll();
   }

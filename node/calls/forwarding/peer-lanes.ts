@@ -1,10 +1,10 @@
 /**
- * The lanes of the calls that come over one link. A peer numbers its clients' lanes, so each client waits for its own
- * calls alone. A peer of protocol 3 does not: then all its calls for one slot share a lane.
+ * The lanes of the calls that arrive over one link. A peer numbers its clients' lanes, so each client waits only for its own
+ * calls. A peer of protocol 3 sends no numbers, so all its calls for one slot share a lane.
  *
- * A numbered lane is cut when one of its calls is refused, or when its replies are far larger than the peer can have
- * foreseen. All its calls that have not begun, and all that still come, are handed back. So nothing overtakes a
- * refused call, and a client that does not read fills nobody's memory. The peer sends them again under a new number.
+ * A numbered lane is cut off when one of its calls is refused, or when its replies are far larger than the peer can have
+ * expected. The lane then hands back all its waiting and future calls, and the peer resends them under a new number.
+ * So no call overtakes a refused call, and a client that does not read cannot fill a node's memory.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -16,21 +16,27 @@ import type { CallWorld, OpenCall } from "../open-call.ts";
 import { isDataRead, LARGE_BYTES, type SlotCall } from "../slot-call.ts";
 import { REPLY_WINDOW_BYTES } from "./send-window.ts";
 
-/** Smaller replies are not counted: a whole window of them is small. */
+/** Replies of up to this size do not count towards `CUT_BYTES`, because even a full send window of them is small. */
 const COUNTED_REPLY_BYTES = 16 * 1024;
 const CUT_BYTES = 2 * REPLY_WINDOW_BYTES;
-/** Large replies that nobody foresaw may add so much to a link that has no room for them. Then all lanes wait. */
+/** How many bytes of unexpectedly large replies may be added to a link that is already full. Beyond this, all lanes wait. */
 const MAX_EXCESS_BYTES = 16 * 1024 * 1024;
-/** Lanes whose replies are remembered; the older half is forgotten then. The peer notices what is overtaken in these. */
+/**
+ * The most lanes whose reply sizes are tracked. At this limit, the older half is dropped.
+ * If a call is overtaken in a dropped lane, the peer detects that.
+ */
 const MAX_REMEMBERED = 32_768;
 
-/** A lane's number; for a peer without numbers a negative one that stands for the slot. */
+/**
+ * Returns the key of a lane, which is its number. If the peer sends no lane numbers, the key is a negative number that identifies
+ * the table and slot.
+ */
 export function laneKey(number: number | undefined, table: number, slot: number): number {
   return number ?? -2 - (table * 65_536 + slot);
 }
 
 export class PeerLanes {
-  /** The epoch by which the peer sent its last request. */
+  /** The topology epoch in the peer's latest request. */
   askedEpoch = 0;
   /** The output limit that the peer has sent last. */
   askedLimitBytes = Number.POSITIVE_INFINITY;
@@ -40,7 +46,7 @@ export class PeerLanes {
   readonly #busy = new Map<number, Lane>();
   /** The bytes of each lane's larger replies so far; Infinity after a refusal. */
   #replied = new Map<number, number>();
-  /** Idle lanes for the calls that end at once, which is nearly all. */
+  /** Reusable idle lanes. Nearly all calls finish at once, and so need no lane of their own. */
   #spare: Lane;
   #spareShared: Lane;
   #excessBytes = 0;
@@ -52,7 +58,7 @@ export class PeerLanes {
     this.#spareShared = new Lane(world, "shared");
   }
 
-  /** As `Lane.call`. Whatever the call is answered, `noteAnswer` is to be called. */
+  /** Like `Lane.call`, in the lane `key`. The caller must call `noteAnswer` for every outcome of the call. */
   call(key: number, call: SlotCall, reply: ReplyWriter): OpenCall | undefined {
     const repliedBytes = this.#replied.size === 0 ? 0 : (this.#replied.get(key) ?? 0);
     if (repliedBytes > CUT_BYTES && key >= 0) return undefined;
@@ -67,8 +73,9 @@ export class PeerLanes {
   }
 
   /**
-   * @param sizeBytes of the reply; 0 for a call that is handed back.
-   * @param isLong it was made in steps, which began only when the link had room.
+   * Records the answer to a call of the lane `key`.
+   * @param sizeBytes the size of the reply, or 0 if the call is handed back.
+   * @param isLong the reply was built in steps, which began only when the link had room.
    */
   noteAnswer(key: number, sizeBytes: number, isLong: boolean): void {
     if (sizeBytes > LARGE_BYTES && !isLong && !this.#link.hasLargeRoom) this.#excessBytes += sizeBytes;
@@ -82,7 +89,7 @@ export class PeerLanes {
     for (const lane of this.#busy.values()) lane.goOn();
   }
 
-  /** Hands back all that is not executed yet. */
+  /** Hands back all calls that have not been executed yet. */
   cancel(): void {
     for (const lane of [...this.#busy.values()]) lane.cancel();
   }

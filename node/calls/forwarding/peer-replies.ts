@@ -1,7 +1,7 @@
 /**
- * How replies go back to a peer. Those of a run that were made at once lie one behind the other in the turn's buffer,
- * and leave after its append in few messages. A reply that comes later goes alone, a large one apart from all.
- * An empty reply stands for a refusal.
+ * Sends replies back to the peer that forwarded the calls. The immediate replies of a run are adjacent in the turn's buffer, and
+ * leave in a few messages after the turn's log write. A later reply gets its own message.
+ * A large reply is sent outside the link's normal order. An empty reply means that the call was refused.
  */
 
 import type { PeerLink } from "../../peers/peer-link.ts";
@@ -17,18 +17,21 @@ import { joined, type Reply, settledForPeer } from "../replies/replies.ts";
 import type { Lapse, TurnParticipant } from "../scheduling/turn.ts";
 import { LARGE_BYTES } from "../slot-call.ts";
 
-/** A message also has a few numbers in front of the reply. */
+/** Leaves room in the message for the header fields that precede the reply. */
 const MAX_REPLY_BYTES = MAX_MESSAGE_BYTES - 1024;
 const TOO_LARGE: Reply = [errorReply("ERR the command was executed, but its reply is too large to be forwarded")];
 
-/** The message that is answered, and the epoch of the topology by which its calls are refused. */
+/** Identifies the request to answer. `epoch` is this node's topology epoch, which the peer gets with a refusal. */
 export interface ReplyAddress {
   readonly link: Pick<PeerLink, "send" | "sendLarge" | "version">;
   readonly id: number;
   readonly epoch: number;
 }
 
-/** Answers a Forward. @param isWatched it is an EXEC under a watch, whose nil has a message of its own. */
+/**
+ * Answers a Forward message.
+ * @param isWatched the call is an EXEC under a watch. Its nil reply is sent as `watchBroken`.
+ */
 export function sendForwardReply({ link, id, epoch }: ReplyAddress, reply: Reply, isWatched: boolean): void {
   const sizeBytes = sizeOfPieces(reply);
   if (sizeBytes === 0) link.send("forwardReply", id, { kind: "refused", epoch });
@@ -37,7 +40,7 @@ export function sendForwardReply({ link, id, epoch }: ReplyAddress, reply: Reply
   else link.send("forwardReply", id, { kind: "reply", buf: joined(reply), start: 0, end: sizeBytes });
 }
 
-/** Replies to commands that follow each other, in bytes that follow each other. */
+/** The replies to consecutive commands of a run, which are also contiguous in the turn's buffer. */
 interface Stretch {
   readonly first: number;
   readonly start: number;
@@ -66,7 +69,7 @@ export class RunReplies implements TurnParticipant {
     last.end = end;
   }
 
-  /** What sends the reply to command `index`, which comes later. */
+  /** Returns a function that sends the reply to command `index`, for a command that finishes later. */
   senderOf(index: number): (reply: Reply) => void {
     return (reply) => this.#sendAlone(index, reply);
   }
@@ -96,7 +99,8 @@ export class RunReplies implements TurnParticipant {
   #sendAlone(first: number, reply: Reply): void {
     const { link, id, epoch } = this.#address;
     const sizeBytes = sizeOfPieces(reply);
-    // No message can pass a cut one of the same type and id, so small replies of this run would wait for it.
+    // Large replies have their own message type. No message can overtake a fragmented message of the same type and id, so the
+    // run's small replies would otherwise wait for the large one.
     const largeName = link.version >= LANES_VERSION ? "forwardRunLargeReply" : "forwardRunReply";
     if (sizeBytes > LARGE_BYTES) link.sendLarge(largeName, id, runReplyPieces(first, epoch, fitted(reply)));
     else

@@ -1,6 +1,6 @@
 /**
- * Makes calls of what peers send. A command whose keys are not of the slot that the peer names is not executed: it
- * would write them where nobody finds them.
+ * Turns the requests of peers into calls. A command is rejected if its keys do not belong to the slot that the peer names.
+ * It would otherwise write the keys to a slot in which no read finds them.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -24,7 +24,7 @@ const PEER_COMMANDS = [...dataCommands, readyCommand, keyPieceCommand, deleteOfT
 const MISPLACED =
   "ERR the keys of a forwarded command do not belong to the slot that it was sent to: nothing was executed";
 
-/** A call; or the text of the error that the peer gets; or undefined, where the request is refused. */
+/** The result of checking a peer's request: a call to run, an error text for the peer, or undefined if the request is refused. */
 export type Requested = SlotCall | string | undefined;
 
 interface PeerRequestsDeps {
@@ -43,7 +43,7 @@ export class PeerRequests {
     this.#deps = deps;
   }
 
-  /** One command of a run. */
+  /** Checks one command of a run, and turns it into a call. */
   ofRun(target: CallTarget, argv: Argv): Requested {
     const command = this.#check(target, argv);
     if (typeof command !== "object") return command;
@@ -54,14 +54,14 @@ export class PeerRequests {
 
   ofForward(target: CallTarget, forward: Forward, watch: Watch | undefined): Requested {
     const { routes, split, waits } = this.#deps;
-    // A peer that is behind does not know whether the slot has lost writes since its watch began.
+    // Refuse a peer with an older topology. It cannot know whether the slot has lost writes since the watch began.
     if (forward.since !== undefined && forward.epoch < routes.epoch) return undefined;
     if (forward.isExec) return this.#ofExec(target, forward.commands, watch);
     const argv = forward.commands[0] as Argv;
     const limits = readWaitLimits(argv);
     if (limits !== undefined) {
       if (target.slot === LED_SLOTS && routes.hasFailover && forward.epoch !== routes.epoch) return undefined;
-      // A peer that is behind does not know whether the slot has lost writes since.
+      // Refuse a peer with an older topology. It cannot know whether a later failover has lost the writes that WAIT asks about.
       if (routes.hasFailover && forward.epoch < routes.epoch) return undefined;
       const isValid = limits.count >= 0 && limits.timeoutMs >= 0 && (limits.sync?.leaderCount ?? 0) >= 0;
       return isValid ? waits.callOf(target, routes.self, limits) : ERRORS.notInteger;
@@ -71,7 +71,8 @@ export class PeerRequests {
     if (target.slot !== LED_SLOTS) return this.#callOf(target, command, argv);
     if (command === keyPieceCommand) return split.callOfPiece({ ...target, command, argv });
     if (command.fanOut?.over !== "leaders") return ERRORS.crossSlot;
-    // By another topology this node may lead other slots than the peer means: some would be missed, or asked twice.
+    // Both nodes must have the same epoch. Otherwise they may disagree on which slots this node leads, and some slots would be
+    // missed or visited twice.
     return forward.epoch === routes.epoch ? split.callOfLeader({ ...target, command, argv }, routes.self) : undefined;
   }
 
@@ -85,7 +86,7 @@ export class PeerRequests {
     return batchCall(target, steps, watch);
   }
 
-  /** The call of the command that was checked last. */
+  /** Builds the call for the command that `#check` has just accepted. */
   #callOf(target: CallTarget, command: DataCommand, argv: Argv): SlotCall {
     return (this.#lastSlot === SEVERAL_SLOTS ? acrossCall : commandCall)(target, command, argv);
   }
@@ -98,7 +99,7 @@ export class PeerRequests {
     const slot = slotOfKeys(command.keys, argv, target.table);
     this.#lastSlot = slot;
     if (slot === target.slot || slot === NO_KEYS || slot === UNCLEAR_KEYS) return command;
-    // A call over several slots is checked once more when it runs, and gets a CROSSSLOT if the table was spread meanwhile.
+    // A call over several slots is checked again when it runs. It gets CROSSSLOT if the table has become `Spread` by then.
     return (slot === SEVERAL_SLOTS && target.slot !== LED_SLOTS) || (takesAnySlot && slot >= 0) ? command : MISPLACED;
   }
 }

@@ -1,21 +1,20 @@
 /**
- * How many calls of one lane may be in flight at once, so that their requests and replies take bounded memory.
+ * Limits how many calls of one lane may be in flight, so that their requests and replies take bounded memory.
  *
- * The size of a reply is known only when it comes, so it is foreseen from the lane's earlier ones: the expected size
- * rises at once to the largest reply and falls slowly from there. Where that was far too little, the leader hands the
- * rest of the lane's calls back (peer-lanes.ts).
+ * The size of a reply is estimated from the lane's earlier replies. The estimate jumps up to any larger reply, and falls slowly
+ * after smaller ones. If the estimate was far too low, the leader hands back the lane's remaining calls (peer-lanes.ts).
  */
 
 import { LARGE_BYTES } from "../slot-call.ts";
 
-/** What replies on their way may take, as far as it can be foreseen. */
+/** The limit for the estimated total size of a lane's outstanding replies. */
 export const REPLY_WINDOW_BYTES = 4 * 1024 * 1024;
-/** What requests on their way may weigh. Small commands of other clients wait behind them on the link. */
+/** The limit for the total weight of a lane's requests in flight. Small commands of other clients queue behind them on the link. */
 const REQUEST_WINDOW_BYTES = 1024 * 1024;
 const MAX_IN_FLIGHT = 1024;
-/** What the first replies are taken for: 16 at once until some are there. */
+/** The initial estimate of a reply's size. It allows 16 calls in flight until the first replies arrive. */
 const FIRST_EXPECTED_BYTES = 256 * 1024;
-/** What a smaller reply takes off, as a part of the difference: 32 small ones open the whole window. */
+/** A reply below the estimate lowers the estimate by this fraction of the difference. 32 small replies open the whole window. */
 const DECAY = 1 / 8;
 
 export class SendWindow {
@@ -24,7 +23,7 @@ export class SendWindow {
   #weightBytes = 0;
   #expectedBytes = FIRST_EXPECTED_BYTES;
 
-  /** Whether there is room for another reply beside so many. */
+  /** Whether the window has room for one more reply in addition to `replyCount` outstanding replies. */
   hasRoomBeside(replyCount: number): boolean {
     if (replyCount === 0) return true;
     return replyCount < MAX_IN_FLIGHT && (replyCount + 1) * this.#expectedBytes <= REPLY_WINDOW_BYTES;
@@ -48,7 +47,10 @@ export class SendWindow {
     this.#expectedBytes = sizeBytes >= expected ? sizeBytes : expected - (expected - sizeBytes) * DECAY;
   }
 
-  /** A call came back unexecuted. Few are sent again at first, since they may all come back once more. */
+  /**
+   * Shrinks the window after a call came back unexecuted. Only a few calls are resent at first, because they may all come back
+   * again.
+   */
   narrow(): void {
     this.#expectedBytes = Math.max(this.#expectedBytes, FIRST_EXPECTED_BYTES);
   }

@@ -1,4 +1,4 @@
-/** Finds the place of an ordered cursor of SCAN, here or at the node that gave it out. */
+/** Resolves a cursor of SCAN on the ordered index to its position, on this node or on the peer that issued the cursor. */
 
 import { bytesOf } from "../../commands/keys/key-search.ts";
 import { isOrderedCursor, mayHaveIssued, type ScanCursors, type ScanScope } from "../../commands/keys/scan-cursors.ts";
@@ -19,7 +19,7 @@ export class CursorPeers {
     });
   }
 
-  /** Undefined where the place is forgotten, or its node cannot be reached. */
+  /** Returns the cursor's position. Returns undefined if the issuing node has forgotten the cursor or is unreachable. */
   async resume(scope: ScanScope, cursor: number): Promise<string | undefined> {
     if (!isOrderedCursor(cursor)) return undefined;
     const position = this.own.resume(scope, cursor);

@@ -21,10 +21,10 @@ import { STOPPED, WalkCalls } from "./walk-calls.ts";
 
 const SCAN = commandNamed("scan");
 
-/** The slots that one node leads, and the call that has it walk them. */
+/** The slots that one node leads, and the call that asks the node to walk them. */
 export interface LeaderShare {
   readonly slots: readonly number[];
-  /** Undefined: its slots are walked from here. */
+  /** Undefined if this node must walk the slots itself. */
   readonly call: SlotCall | undefined;
 }
 
@@ -43,7 +43,7 @@ export class KeyRangeWalk {
     this.#page = new KeyPage(range);
   }
 
-  /** Makes the reply for the client. */
+  /** Starts the walk over the whole table. The task's reply is the client's reply. */
   overTable(shares: readonly LeaderShare[]): RunningTask {
     return this.#calls.run(async () => {
       const errors = await Promise.all(shares.map((share) => this.#askLeader(share)));
@@ -51,12 +51,15 @@ export class KeyRangeWalk {
     });
   }
 
-  /** Makes a leader's page, which never has values. */
+  /** Starts a leader's walk over its slots. The task's reply is a page of keys without values. */
   overSlots(slots: readonly number[]): RunningTask {
     return this.#calls.run(async () => (await this.#walk(slots)) ?? this.#replyKeys());
   }
 
-  /** Adds a leader's keys to the page, or answers an error. If it goes by another topology or leaves, its slots are walked from here. */
+  /**
+   * Adds a leader's keys to the page, or returns an error reply. If the leader has another topology or is stopping, this node
+   * walks the leader's slots itself.
+   */
   async #askLeader({ slots, call }: LeaderShare): Promise<Buffer | undefined> {
     const [reply = STOPPED] = call === undefined ? [] : await this.#calls.ask([call]);
     if (reply.equals(STOPPED)) return await this.#walk(slots);
@@ -65,7 +68,7 @@ export class KeyRangeWalk {
     return undefined;
   }
 
-  /** Adds the keys of the slots to the page, or answers an error. */
+  /** Adds the keys of the slots to the page, or returns an error reply. */
   async #walk(slots: readonly number[]): Promise<Buffer | undefined> {
     for (const slot of slots) {
       let cursor = "0";

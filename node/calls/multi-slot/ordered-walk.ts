@@ -59,7 +59,10 @@ export class OrderedWalk {
     this.#calls = new WalkCalls(world, asked.table.id);
   }
 
-  /** Makes the reply for the client. @param withoutIndex begins the command as in a table that has no index. */
+  /**
+   * Starts the scan over the whole table. The task's reply is the client's reply.
+   * @param withoutIndex starts the fallback, which runs the command as in a table without an index.
+   */
   overTable(scan: OrderedScan, withoutIndex: () => RunningTask): RunningTask {
     const calls = this.#calls;
     return calls.run(async () => {
@@ -119,7 +122,10 @@ export class OrderedWalk {
     return runs;
   }
 
-  /** Where a peer does not take the question, its slots are called from here. */
+  /**
+   * Returns the piece of keys from the leader of the question's slots.
+   * If no peer accepts the request, this node calls the slots one by one.
+   */
   async #askLeader(question: PieceQuestion): Promise<Buffer> {
     const { table } = this.#asked;
     const node = this.#peerOf(question.slots[0] as number);
@@ -135,7 +141,8 @@ export class OrderedWalk {
     const run = () => this.overSlots(question);
     const parts = new Parts(this.#world);
     let isAnswered = false;
-    // A task for a dead node waits for the next epoch, which an election does not bring.
+    // Cancel the task once the node leads none of the slots. A task for a dead node otherwise waits for the next epoch, and an
+    // election does not change the epoch.
     const giveUpIfDeposed = () => {
       if (isAnswered) return;
       if (question.slots.some((slot) => this.#peerOf(slot) === node)) routes.lookAgain(giveUpIfDeposed);
@@ -152,7 +159,7 @@ export class OrderedWalk {
   async #makePiece({ search, count, maxSkipped, slots }: PieceQuestion): Promise<Buffer> {
     const request = { search, count, maxSkipped: Math.min(maxSkipped, LEADER_PIECE.skipped) };
     const { ranges } = this.#asked.table;
-    // The search may have left the first ranges of a run behind.
+    // In a Range table, skip the requested slots whose ranges the search has already passed.
     const met = ranges && new Set(slotsOfSearch(this.#asked.table, search));
     const merged = await this.#mergeSlots(
       request,
@@ -174,7 +181,10 @@ export class OrderedWalk {
     return this.#drive(merge, (questions) => this.#calls.ask(questions.map(callOf)));
   }
 
-  /** The first round is asked at once, since most commands need no other. The rest take their turns in the backlog. */
+  /**
+   * Runs a merge to its end. The first round of requests is sent at once, because most commands need only one.
+   * Later rounds wait in the backlog.
+   */
   async #drive(
     merge: KeyMerge,
     ask: (questions: readonly PieceQuestion[]) => Promise<readonly Buffer[]>,
@@ -196,7 +206,7 @@ export class OrderedWalk {
     return step.value;
   }
 
-  /** Undefined where this node leads the slot, or none does. */
+  /** Returns the peer that leads the slot. Returns undefined if this node leads it, or if it has no leader. */
   #peerOf(slot: number): NodeId | undefined {
     return this.#world.routes.table?.peerOf(this.#asked.table.id, slot);
   }

@@ -1,6 +1,6 @@
 /**
- * The calls that one command makes of its own, side by side: the parts of an MGET, the slots of a DBSIZE.
- * Those that this node can run at once do so with nothing between them. Their replies together have the limit of one.
+ * The concurrent sub-calls (parts) of one command, such as the per-slot calls of an MGET or a DBSIZE. The parts that this node
+ * can execute at once run with no other command between them. The size limit of one reply applies to all their replies together.
  */
 
 import { replyLimit } from "../../resp/limits.ts";
@@ -17,10 +17,10 @@ export class Parts {
   readonly #world: CallWorld;
   readonly #waitMs: number;
   readonly #open: OpenCall[] = [];
-  /** That of the command whose parts these are. */
+  /** The origin of the parent command. */
   readonly #origin: CallOrigin | undefined;
   #lane: Lane;
-  /** When the parts give up waiting for leaders: counted from the first that finds none, and the same for all. */
+  /** The deadline at which all parts stop waiting for leaders. It is set when the first part finds no leader. */
   #deadlineMs = 0;
   #repliedBytes = 0;
   #outputLimitBytes = Number.POSITIVE_INFINITY;
@@ -33,19 +33,21 @@ export class Parts {
   }
 
   /**
-   * The replies in the order of the calls. Where all ran at once they are given at once, and are safe to send when this
-   * turn is in the log. Else they are safe when they are given. They count against the output limit of the client.
+   * Runs the calls, and returns their replies in order. The replies count against the client's output limit.
+   * Replies that are returned synchronously are safe to send once this turn is in the log.
+   * If a promise is returned, the replies are safe to send when it resolves.
    * @throws OperatingError `CommandRefused`
    */
   run(calls: readonly SlotCall[]): readonly Buffer[] | Promise<readonly Buffer[]> {
     this.#outputLimitBytes = this.#world.local.outputLimitBytes;
     const replies = calls.map((call) => this.#call(call));
-    // One dependency cannot stand for the commits of several groups.
+    // In a consistent table, wait for each part separately. One reply dependency cannot cover the commits of several consensus
+    // groups.
     const areDone = !calls[0]?.table.isConsistent && replies.every((reply) => reply instanceof Buffer);
     return areDone ? (replies as Buffer[]) : this.#settle(calls, replies);
   }
 
-  /** As `run`, with replies that are safe to send in any case. */
+  /** Like `run`, but always resolves only when the replies are safe to send. */
   async ask(calls: readonly SlotCall[]): Promise<readonly Buffer[]> {
     return await this.#settle(
       calls,
@@ -53,7 +55,7 @@ export class Parts {
     );
   }
 
-  /** Calls that have no reply yet get an empty one, or hurry to give theirs. */
+  /** Cancels the unanswered parts. Each gets an empty reply, or finishes as soon as it can. */
   cancel(): void {
     for (const open of this.#open.splice(0)) open.cancel();
   }

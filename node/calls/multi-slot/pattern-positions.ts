@@ -9,7 +9,7 @@ import type { TableId } from "../../meta/ids.ts";
 
 /** Beyond this many, the table that has the most positions loses its oldest. */
 export const MAX_POSITIONS = 256;
-/** The limit for the keys of one position. */
+/** The most bytes of `found` keys that are stored with one position. */
 const MAX_FOUND_BYTES = 32 * 1024;
 
 /** A place within a slot: a key of its ordered index, or a cursor of SCAN. */
@@ -23,7 +23,7 @@ export interface PatternPosition {
   readonly slotIndex: number;
   /** Undefined at the start of the slot. */
   readonly cursor: SlotCursor | undefined;
-  /** Matching keys before the cursor that are not deleted yet, one character a byte. */
+  /** Matching keys before the cursor that are not deleted yet, as latin1 strings. */
   readonly found: readonly string[];
 }
 

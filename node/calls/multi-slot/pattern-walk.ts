@@ -42,7 +42,7 @@ import { STOPPED, WalkCalls } from "./walk-calls.ts";
 const SCAN = commandNamed("scan");
 const NO_INDEX_REPLY = errorReply(NO_INDEX);
 const SCAN_START: SlotCursor = { kind: "scan", from: "0" };
-/** The indexes that one step reads at most. They share the keys of one piece. */
+/** The most slots whose indexes one step reads. The key limit of one piece is divided among them. */
 const MAX_STEP_SLOTS = 32;
 
 interface PatternRequest extends PatternDelete {
@@ -52,7 +52,10 @@ interface PatternRequest extends PatternDelete {
 
 export class PatternWalk {
   readonly #world: CallWorld;
-  /** The client's lane. The steps run outside the client's call, but need its pause and its origin (for NOLOOP). */
+  /**
+   * The client's lane. The steps run outside the client's call, but need the lane for CLIENT PAUSE and for the origin that NOLOOP
+   * checks.
+   */
   readonly #lane: Pace | undefined;
   readonly #positions: PatternPositions;
   readonly #request: PatternRequest;
@@ -60,14 +63,17 @@ export class PatternWalk {
   readonly #search: KeySearch;
   readonly #slots: readonly number[];
   readonly #slotStart: SlotCursor;
-  /** The name of its position. */
+  /** The name under which the walk's position is saved in `PatternPositions`. */
   readonly #name: string;
   readonly #found: string[];
   #slotIndex: number;
   #cursor: SlotCursor | undefined;
-  /** The ends of slots that it has yet to reach. A slot in whose middle it began counts twice. */
+  /** The number of slots that the walk has yet to read to their end. If it began in the middle of a slot, that slot counts twice. */
   #leftSlots: number;
-  /** Doubles while indexes have few matching keys, so that a round over many slots takes few round trips. */
+  /**
+   * How many slots the next step reads. It doubles while the indexes have few matching keys, so that many slots take few round
+   * trips.
+   */
   #stepSlots = 1;
   #deletedCount = 0;
 
@@ -127,7 +133,7 @@ export class PatternWalk {
         this.#found.push(...keys);
         this.#cursor = next === undefined ? undefined : { kind: cursor.kind, from: next };
       }
-      // This slot has more keys, so the slots behind it are asked again later.
+      // This slot has more keys. Discard the replies of the later slots, which a later step reads again.
       if (this.#cursor !== undefined) break;
       this.#slotIndex = (this.#slotIndex + 1) % this.#slots.length;
       this.#leftSlots--;

@@ -15,7 +15,7 @@ import { type CallTarget, commandCall } from "../slot-call.ts";
 import { Parts } from "./parts.ts";
 
 const DBSIZE = commandNamed("dbsize");
-/** Slots that are counted without letting others run in between. */
+/** The number of slots that are counted before other work may run. */
 const SLOTS_A_SLICE = 128;
 
 interface KeyRequest extends Omit<CallTarget, "slot"> {
@@ -42,7 +42,7 @@ export async function askRandomKey(world: CallWorld, request: KeyRequest, random
     if (slot === undefined) return render(protocol, (reply) => reply.nil());
     const [reply] = (await parts.ask([commandCall({ table, slot, protocol }, command, argv)])) as [Buffer];
     if (!isNilReply(reply)) return reply;
-    // Its keys have expired, or were deleted meanwhile.
+    // The slot's keys have expired or were deleted since they were counted. Draw another slot.
     keyCounts[slot] = 0;
   }
 }

@@ -1,8 +1,8 @@
 /**
- * WAIT: how many followers have all that a connection wrote, wherever its slots are led. Each leader is asked about its
- * own slots and waits by itself; the smallest number is the answer. A leader that cannot be asked counts as 0.
- * WAITAOF is the same with replicas that have synced the writes to disk, and it also asks that of the leaders.
- * When a slot is handed over, its new leader is asked. When it may have lost the writes, the answer is 0.
+ * WAIT and WAITAOF across leaders. WAIT counts the followers that have all of a connection's writes. Each leader waits for the
+ * followers of its own slots, and the smallest count is the reply. An unreachable leader counts as 0.
+ * WAITAOF counts the replicas that have synced the writes to disk, and also reports whether the leaders have.
+ * After a hand-over, the slot's new leader is asked. If a slot may have lost the writes, the reply is 0.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -15,13 +15,13 @@ import { Parts } from "./parts.ts";
 
 /** How long a link to a leader is waited for. */
 const LINK_WAIT_MS = 1000;
-/** No slot has so many followers, and the number is still written without an exponent. */
+/** Caps the follower count that is sent to a peer. The cap exceeds any real count, and still prints without an exponent. */
 const MAX_COUNT = 1e9;
 
 export interface WaitLimits {
-  /** So many followers end the wait; 0 or less: no wait. */
+  /** The number of followers to wait for. With 0 or less, no follower is waited for. */
   readonly count: number;
-  /** 0: for ever. */
+  /** 0 means no timeout. */
   readonly timeoutMs: number;
   /** For WAITAOF. With a `leaderCount` of 1, the wait also lasts until the leaders have synced. */
   readonly sync?: { readonly leaderCount: number } | undefined;
@@ -37,18 +37,21 @@ const NOBODY: WaitCounts = { leaders: 0, followers: 0 };
 
 export interface WaitQuestion extends WaitLimits {
   readonly table: TableId;
-  /** Undefined: all slots of the table that this node leads. */
+  /** The slots to wait for. Undefined means all slots of the table that this node leads. */
   readonly slots: ReadonlySet<number> | undefined;
-  /** The asker left. */
+  /** Aborts when the waiting client or peer has left. */
   readonly signal: AbortSignal;
 }
 
 interface ClientQuestion extends Omit<WaitQuestion, "table"> {
-  /** The oldest epoch by which one of the writes was executed. */
+  /** The oldest topology epoch under which any of the awaited writes was executed. */
   readonly writeEpoch: number;
 }
 
-/** The followers of slots that this node leads. For a question with `sync`, this node's own count comes before theirs. */
+/**
+ * Waits for the followers of slots that this node leads, and resolves with their count.
+ * With `sync`, it resolves with a pair: this node's own count, then the followers' count.
+ */
 export type WaitFollowers = (question: WaitQuestion) => Promise<number | readonly [leaders: number, followers: number]>;
 
 export class ReplicaWaits {
@@ -60,7 +63,7 @@ export class ReplicaWaits {
     this.#waitFollowers = waitFollowers;
   }
 
-  /** Resolves with the numbers, at the latest when the time is over. Without `slots` it is about the whole table. */
+  /** Resolves with the counts, at the latest at the timeout. Without `slots`, it waits for the whole table. */
   async wait(table: TableView, { writeEpoch, ...question }: ClientQuestion): Promise<WaitCounts> {
     const { routes, clock } = this.#world;
     const { slots = [LED_SLOTS], signal, timeoutMs } = question;
@@ -87,7 +90,7 @@ export class ReplicaWaits {
   async #askLeaders(table: TableView, question: Omit<WaitQuestion, "table">): Promise<WaitCounts> {
     const { self, table: routes } = this.#world.routes;
     const { slots, signal, timeoutMs } = question;
-    // The leaders of the other slots say nothing of a slot that has none.
+    // A wait for the whole table counts 0 if any slot has no leader, because no node can report on that slot.
     if (slots === undefined && routes?.hasLeaderless(table.id)) return NOBODY;
     const targets =
       slots === undefined
@@ -108,7 +111,7 @@ export class ReplicaWaits {
     return counts.length === 0 ? NOBODY : { leaders: least("leaders"), followers: least("followers") };
   }
 
-  /** The call that has a node wait for the followers of one slot, or of all that it leads. */
+  /** Returns the call that asks `node` to wait for the followers of one slot, or of all slots that it leads. */
   callOf(target: CallTarget, node: NodeId, { count, timeoutMs, sync }: WaitLimits): TaskCall {
     const run = () => {
       const leaving = new AbortController();
@@ -116,7 +119,8 @@ export class ReplicaWaits {
       const question = { table: target.table.id, slots, count, timeoutMs, sync, signal: leaving.signal };
       return { reply: this.#waitHere(question), hurry: () => leaving.abort() };
     };
-    // Like a write it is sent only once: a leader that has started again may have lost what is waited for.
+    // Mark a forwarded WAIT as a write, so that it is sent at most once.
+    // A leader that has restarted may have lost the awaited writes.
     const isWrite = node !== this.#world.routes.self;
     const head = sync === undefined ? ["WAIT"] : ["WAITAOF", sync.leaderCount];
     const argv = Argv.of(...head, Math.min(Math.max(0, count), MAX_COUNT), timeoutMs);
@@ -125,16 +129,16 @@ export class ReplicaWaits {
 
   async #waitHere(question: WaitQuestion): Promise<Buffer> {
     const { self, table: routes } = this.#world.routes;
-    // The routes also name the slots that are between two leaders, which the roles of the replicas would leave out.
+    // Take the slots from the routes. The replicas' roles would omit slots whose leader is changing.
     const slots = question.slots ?? new Set(routes?.slotsOf(question.table, self));
-    // What this turn wrote has its place in the log then.
+    // Wait until this turn's writes are in the log.
     await this.#world.turn.ended();
     const found = await this.#waitFollowers({ ...question, slots });
     return Buffer.from(typeof found === "number" ? `:${found}\r\n` : `*2\r\n:${found[0]}\r\n:${found[1]}\r\n`);
   }
 }
 
-/** The limits of a WAIT or WAITAOF that a peer has sent. Undefined for any other command, and NaN for a bad number. */
+/** Parses the arguments of a WAIT or WAITAOF from a peer. Returns undefined for any other command. An invalid number becomes NaN. */
 export function readWaitLimits(argv: Argv): WaitLimits | undefined {
   const name = argv.count === 3 ? "wait" : argv.count === 4 ? "waitaof" : "";
   if (name === "" || argv.lengthOf(0) !== name.length || argv.text(0).toLowerCase() !== name) return undefined;

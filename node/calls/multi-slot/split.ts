@@ -1,7 +1,10 @@
 /**
- * Commands that concern several slots, as tasks that call these slots and join the replies: split by key (MGET), sent
- * to all leaders (DBSIZE), from slot to slot by a cursor (SCAN), over all keys in steps (key-range-walk.ts, pattern-walk.ts),
- * or along the ordered index (ordered-walk.ts).
+ * Runs commands over several slots as tasks that call each slot and join the replies. Such a command is
+ * - split by key (MGET),
+ * - sent to all leaders (DBSIZE),
+ * - moved from slot to slot by a cursor (SCAN),
+ * - walked over all keys in steps (key-range-walk.ts, pattern-walk.ts), or
+ * - walked along the ordered index (ordered-walk.ts).
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -42,7 +45,7 @@ import { PatternWalk } from "./pattern-walk.ts";
 import { askRandomKey } from "./random-key.ts";
 import { STOPPED, WalkCalls } from "./walk-calls.ts";
 
-/** Slots that are visited without letting others run in between. */
+/** The number of slots that are visited before other work may run. */
 const SLOTS_A_SLICE = 128;
 
 export interface TableCommand {
@@ -85,7 +88,7 @@ export class SplitCalls {
     });
   }
 
-  /** The call that answers a peer's KEYPIECE over several slots. A text is the error. */
+  /** Returns the call that answers a peer's KEYPIECE over several slots, or an error text. */
   callOfPiece(what: TableCommand): TaskCall | string {
     const argv = what.argv.own();
     const question = readPieceQuestion(argv);
@@ -94,7 +97,7 @@ export class SplitCalls {
     return taskOf(what, this.#world.routes.self, () => walk.overSlots(question));
   }
 
-  /** The call that runs a command on the slots that a node leads by today's topology. */
+  /** Returns the call that runs a command on the slots that `node` leads in the current topology. */
   callOfLeader(what: TableCommand, node: NodeId): TaskCall {
     const { table } = this.#world.routes;
     return taskOf(what, node, (reply) => {
@@ -104,7 +107,7 @@ export class SplitCalls {
     });
   }
 
-  /** A read stops when its task is hurried. A write goes on to its last slot. */
+  /** Starts `makeReply` as a task. A read can be stopped with the task's `hurry`. A write always continues to its last slot. */
   #start({ table, command }: TableCommand, makeReply: (calls: WalkCalls) => Promise<Buffer>): RunningTask {
     const calls = new WalkCalls(this.#world, table.id);
     return command.isWrite ? { reply: makeReply(calls) } : calls.run(() => makeReply(calls));
@@ -134,7 +137,7 @@ export class SplitCalls {
     return this.#beginWalk(what, reply)?.overTable(routes.leaders(id).map(shareOf));
   }
 
-  /** Undefined after an error reply. */
+  /** Returns the walk over the command's key range. If the arguments are invalid, writes an error reply and returns undefined. */
   #beginWalk(what: TableCommand, reply: ReplyWriter): KeyRangeWalk | undefined {
     const range = readKeyRange(what.argv);
     if (typeof range !== "string") return new KeyRangeWalk(this.#world, what, range);
@@ -142,7 +145,7 @@ export class SplitCalls {
     return undefined;
   }
 
-  /** Undefined after an error reply. */
+  /** Starts a PKPATTERNMATCHDEL. If the arguments are invalid, writes an error reply and returns undefined. */
   #deleteMatches({ table, argv }: TableCommand, reply: ReplyWriter): RunningTask | undefined {
     const request = readPatternDelete(argv);
     if (typeof request !== "string")
@@ -173,7 +176,7 @@ export class SplitCalls {
     return undefined;
   }
 
-  /** As an EXEC of this one command, since a SWAPDB that ended halfway could not be repeated. */
+  /** Runs the command atomically on all slots, as an EXEC with one step. A SWAPDB that stopped halfway could not be retried. */
   async #runAsOne({ table, protocol, command, argv }: TableCommand): Promise<Buffer> {
     const call = batchCall({ table, slot: 0, protocol }, [{ command, argv }], undefined);
     const [reply] = (await new Parts(this.#world).ask([call])) as [Buffer];
@@ -186,7 +189,7 @@ export class SplitCalls {
     if (isConsistent) return await this.#runOnSlots(what, allSlotsOf(what), calls);
     const routes = this.#world.routes.table;
     if (routes === undefined || routes.hasLeaderless(id)) return errorReply(ERRORS.slotNotServed);
-    // A peer is asked once for all that it leads. If it goes by another topology, these slots are called one by one.
+    // Each leader gets one call for all its slots. If it refuses because its topology differs, those slots are called one by one.
     const askLeader = async (node: NodeId): Promise<Buffer> => {
       const [reply = STOPPED] = await calls.ask([this.callOfLeader(what, node)]);
       return reply === STOPPED ? this.#runOnSlots(what, routes.slotsOf(id, node), calls) : reply;
@@ -213,7 +216,10 @@ export class SplitCalls {
     return this.#join(what, replies);
   }
 
-  /** Asks random slots, twice as many each time, until one has a value. Each may cost a read of the disk. */
+  /**
+   * Asks random slots until one returns a value. It starts with one slot and doubles the number each round, because each slot may
+   * cost a disk read.
+   */
   async #runOnAnySlot(what: TableCommand, slots: readonly number[]): Promise<Buffer> {
     const { table, protocol, command, argv } = what;
     const parts = new Parts(this.#world);
@@ -245,7 +251,10 @@ export class SplitCalls {
     return render(protocol, (reply) => joinLeaders({ join: fanOut.join, pick }, replies, reply));
   }
 
-  /** Most calls need one slot, which answers at once. Their reply is written here. */
+  /**
+   * Runs a SCAN. Most SCANs need only one slot, which answers at once.
+   * The reply is then written directly, and no task is returned.
+   */
   #scan(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
     const join = new ScanJoin(what.argv, what.table.slots);
     const parts = new Parts(this.#world);
@@ -261,7 +270,8 @@ export class SplitCalls {
       });
     }
     for (const answer of first) join.add(answer);
-    // That answer is safe to send only with this turn's replies, so a call that needs more slots asks for it again.
+    // A SCAN that needs more slots starts over. The first slot's answer cannot be kept, because it is safe to send only with this
+    // turn's replies.
     if (!join.isDone)
       return this.#start(what, (calls) => this.#scanOn(what, new ScanJoin(what.argv, what.table.slots), calls));
     join.write(reply);
@@ -279,7 +289,10 @@ function questionOf({ table, protocol, command }: TableCommand, join: ScanJoin):
   return commandCall({ table, slot: join.slot, protocol }, command, join.question());
 }
 
-/** Leaders of a consistent table change within an epoch, so two nodes may not agree on what one of them leads. */
+/**
+ * Returns all slot numbers of the table. A consistent table is called slot by slot and not leader by leader.
+ * Its leaders change within an epoch, so two nodes may disagree on which slots a node leads.
+ */
 function allSlotsOf({ table }: TableCommand): number[] {
   return Array.from({ length: table.slots }, (_, slot) => slot);
 }

@@ -1,6 +1,6 @@
 /**
  * The calls of one command that walks over keys in steps. The steps take turns with other large work in the backlog.
- * A walk may have minutes to go when its client is killed or its link breaks, so it is stopped then, at the peers too.
+ * A walk can take minutes, so it is stopped when its client is killed or its link breaks. Its calls at peers are stopped too.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -18,13 +18,13 @@ import { type CallTarget, commandCall, type RunningTask, type SlotCall } from ".
 import { Parts } from "./parts.ts";
 
 /**
- * The reply of a walk whose client has gone, or whose node is leaving. No client reads it. A peer hands such a walk back, and only
- * one before protocol 10 sends this text.
+ * The reply of a walk that was stopped because its client has gone or its node is stopping. No client reads it.
+ * Only a peer older than protocol 10 sends this text. Newer peers hand a stopped walk back.
  */
 export const STOPPED = errorReply("TRYAGAIN the scan was stopped");
-/** Values that are read without letting others run in between. */
+/** The number of values that are read before other work may run. */
 const STEP_VALUES = 128;
-/** Pauses of a generator that one job of the backlog passes: about a millisecond. */
+/** How many steps of a generator one backlog job runs. They take about a millisecond. */
 const STEP_PAUSES = 16;
 const GET = commandNamed("get");
 const WRONG_TYPE = errorReply(ERRORS.wrongType);
@@ -40,7 +40,7 @@ export class WalkCalls {
     this.#world = world;
   }
 
-  /** The walk as a task. */
+  /** Starts `makeReply` as a task whose `hurry` stops the walk. */
   run(makeReply: () => Promise<Buffer>): RunningTask {
     const stop = () => {
       this.isStopped = true;
@@ -49,7 +49,7 @@ export class WalkCalls {
     return { reply: makeReply().finally(stop), hurry: stop };
   }
 
-  /** The reply of another task, which is stopped with this one. */
+  /** Starts another task, and returns its reply. Stopping this walk also stops that task. */
   async follow(begin: () => RunningTask): Promise<Buffer> {
     if (this.isStopped) return STOPPED;
     const task = begin();
@@ -66,7 +66,7 @@ export class WalkCalls {
     await Promise.race([event, promise]).finally(() => this.#stops.delete(resolve));
   }
 
-  /** A call that is taken back or handed back answers STOPPED. */
+  /** Runs the calls, and returns their replies. A call that is cancelled or handed back gets the reply `STOPPED`. */
   async ask(calls: readonly SlotCall[], parts = new Parts(this.#world)): Promise<readonly Buffer[]> {
     if (this.isStopped) return [STOPPED];
     const stop = () => parts.cancel();
@@ -96,10 +96,10 @@ export class WalkCalls {
     return reply ?? STOPPED;
   }
 
-  /** The page `[next, [key, value, …]]`. A key that has lost its string since it was found is left out. */
+  /** Reads the keys' values, and returns the reply `[next, [key, value, …]]`. A key that no longer holds a string is left out. */
   async readValues(asked: Omit<CallTarget, "slot"> & { argv: Argv }, keys: KeyList, next: string): Promise<Buffer> {
     const { table, protocol, argv } = asked;
-    // All values come through the same parts, so together they have the limit of one reply.
+    // All values are read through one `Parts`, so the size limit of one reply applies to their total.
     const parts = new Parts(this.#world);
     const pieces: Buffer[] = [];
     let count = 0;

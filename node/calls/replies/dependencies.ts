@@ -1,6 +1,7 @@
 /**
- * What a reply rests on: that this node led a slot when it read or wrote there. Each command that runs here has a dependency, and
- * it is looked at only after a lapse of the lease or on a node with consistent tables, so it is a number and no object.
+ * The dependency of a reply: the reply is valid only if this node led the slot when it read or wrote there. Every local command
+ * has a dependency, but it is checked only after the lease has expired or on a node with consistent tables.
+ * It is therefore encoded as a number, and not as an object.
  */
 
 import type { TableId } from "../../meta/ids.ts";
@@ -9,7 +10,7 @@ import type { SlotCall } from "../slot-call.ts";
 export type Dependency = number;
 /** The dependency of a reply that reveals nothing about this node's data. */
 export const NO_DEPENDENCY: Dependency = 0;
-/** Room for each slot and for LED_SLOTS. */
+/** The number of codes for each table: enough for every slot and for `LED_SLOTS`. */
 const SLOT_CODES = 32_768;
 
 export function dependencyOf(call: Pick<SlotCall, "table" | "slot" | "isWrite">): Dependency {
@@ -25,7 +26,7 @@ export function readDependency(dependency: Dependency): { table: TableId; slot: 
   };
 }
 
-/** Bytes of replies in memory of their own. With a dependency they are one reply. */
+/** Reply bytes that were copied out of the turn's buffer. If they have a dependency, they are exactly one reply. */
 export interface DependentBytes {
   readonly bytes: Buffer;
   readonly dependency: Dependency;
@@ -33,7 +34,7 @@ export interface DependentBytes {
 
 /** The dependencies of the replies in one turn's buffer, in the order of their bytes. */
 export class TurnDependencies {
-  /** Start, end and dependency of each. */
+  /** Three numbers for each reply: its start offset, its end offset and its dependency. */
   #numbers = new Float64Array(3 * 1024);
   #usedCount = 0;
 
@@ -64,7 +65,7 @@ export class TurnDependencies {
     return false;
   }
 
-  /** Copies `buf[start, end)`, cut around each reply that has a dependency. */
+  /** Copies `buf[start, end)` into pieces. Each reply that has a dependency becomes its own piece. */
   cut(buf: Buffer, start: number, end: number): DependentBytes[] {
     const numbers = this.#numbers;
     const pieces: DependentBytes[] = [];

@@ -1,12 +1,12 @@
 /**
- * Replies that are in the log and may not leave yet: the lease had lapsed at the end of their turn, or their table wants
- * followers to have each write (`minInSyncReplicas`).
+ * Holds back replies whose turn is already in the log. A reply is held if the lease had expired at the end of its turn,
+ * or if its table requires followers to acknowledge each write (`minInSyncReplicas`).
  *
  * Invariants
- * 1. A reply leaves only while the lease holds, and only if no failover has taken its slot since it was made.
- * 2. Each is settled once, at the latest when a call would give up waiting for a leader. A stall of this node or
+ * 1. A reply is sent only while the lease holds, and only if its slot has had no failover since the reply was made.
+ * 2. Each reply is settled once, at the latest when a call would give up waiting for a leader. A stall of this node or
  *    of a follower extends the wait.
- * 3. A write that waits for followers also waits for the transactions over slots before it (unconfirmed-groups.ts).
+ * 3. A write that waits for followers also waits for earlier transactions over several slots (unconfirmed-groups.ts).
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -23,23 +23,23 @@ import { type Dependency, dependencyOf, NO_DEPENDENCY, readDependency } from "./
 import { STALE_READ, UNCONFIRMED_WRITE, UNREPLICATED_WRITE } from "./refusals.ts";
 import { type LogEnd, UnconfirmedGroups } from "./unconfirmed-groups.ts";
 
-/** How long writes wait for missing followers. Those of a new leader connect within moments. */
+/** How long writes wait for missing followers. A new leader's followers connect within moments. */
 const FOLLOWERS_WAIT_MS = 2000;
 /** How often deadlines are looked at. */
 const LOOK_AGAIN_MS = 100;
 
-/** What the followers of the slots that are led here have acknowledged. */
+/** The replication progress of the slots that this node leads. */
 export interface Followers {
-  /** Undefined where the slot is not led here. */
+  /** Returns how many followers have acknowledged the slot's log up to `index`, or undefined if this node does not lead the slot. */
   countFollowersAt(target: { table: TableId; slot: number; index: number }): number | undefined;
   onProgress(changed: () => void): () => void;
 }
 
 interface Held {
   readonly dependency: Dependency;
-  /** It was executed by this epoch or a later one. */
+  /** The command was executed under this topology epoch or a later one. */
   readonly epoch: number;
-  /** In the time of `HeldReplies.#nowMs`. */
+  /** The deadline on the clock of `HeldReplies.#nowMs`, which excludes stalls of this node. */
   deadlineMs: number;
   readonly settle: Settle;
 }
@@ -50,7 +50,7 @@ interface SlotWrites extends Pick<SlotCall, "table" | "slot"> {
 }
 
 export class HeldReplies {
-  /** Set by who replicates. */
+  /** Set on a node that has replication. */
   followers: Followers | undefined;
   /** Whether a peer is silent only because its main thread is blocked. */
   isBusy: (node: NodeId) => boolean = () => false;
@@ -63,13 +63,16 @@ export class HeldReplies {
   readonly #groups = new UnconfirmedGroups();
   #forLease: Held[] = [];
   #turnCount = 0;
-  /** The table of which every slot was seen to have its followers, during the present turn. */
+  /** Caches, for the current turn, a table in which every slot was found to have enough followers. */
   #followed: TableView | undefined;
-  /** The epochs at the beginning of the turn that ended last, and of the one after it. */
+  /**
+   * `#endedEpoch` is the topology epoch at the start of the last finished turn.
+   * `#begunEpoch` is the epoch at the start of the current turn.
+   */
   #endedEpoch = 0;
   #begunEpoch = 0;
   #timer: Timer | undefined;
-  /** The stalls during the time in which replies have been held without a break. */
+  /** Measures this node's stalls while replies are held. Reset when no reply is held any more. */
   #stalls: StallTime | undefined;
   #forgetProgress: (() => void) | undefined;
 
@@ -81,7 +84,7 @@ export class HeldReplies {
     this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
   }
 
-  /** A turn is in the log. Says whether its replies may leave at once. */
+  /** Called when a turn is in the log. Returns whether its replies may be sent at once. */
   endTurn(): boolean {
     this.#turnCount++;
     this.#followed = undefined;
@@ -96,7 +99,10 @@ export class HeldReplies {
     else this.#forLease.push(this.#hold(dependency, settle));
   }
 
-  /** Holds the reply to a write of the turn that is ending until enough followers have each slot's log up to its index. */
+  /**
+   * Holds a write's reply until enough followers have acknowledged every log position in `ends`.
+   * The write must belong to the turn that is ending.
+   */
   holdForFollowers(call: SlotCall, ends: readonly LogEnd[], settle: Settle): void {
     if (ends.length > 1) this.#groups.add(call.table, this.#turnCount, ends);
     let openCount = ends.length;
@@ -114,7 +120,8 @@ export class HeldReplies {
     if (waiting === undefined) {
       waiting = { table: call.table, slot: call.slot, writes: [] };
       this.#forFollowers.set(dependency, waiting);
-      // A write that changed nothing has no entry, and no acknowledgement is to come.
+      // Check at once if the followers already have the index. A write that changed nothing has no log entry, so no
+      // acknowledgement will trigger the check.
       if (this.#hasFollowers(call, index)) queueMicrotask(this.#look);
     }
     waiting.writes.push({ held: this.#hold(dependency, settle), index, turn: this.#turnCount });
@@ -134,12 +141,12 @@ export class HeldReplies {
     return true;
   }
 
-  /** Whether as many followers as the table wants are there, and have the log up to `index`. */
+  /** Whether at least `minInSyncReplicas` followers have the slot's log up to `index`. */
   #hasFollowers({ table, slot }: Pick<SlotCall, "table" | "slot">, index: number): boolean {
     return (this.followers?.countFollowersAt({ table: table.id, slot, index }) ?? 0) >= table.minInSync;
   }
 
-  /** Suspends the lane until followers may have come. False: they have been missing for too long. */
+  /** Suspends the lane until more followers may have connected. Returns false instead if they have been missing for too long. */
   awaitFollowers({ table }: SlotCall, lane: { suspend(): () => void }): boolean {
     if (!this.#patience.lasts(table.id)) return false;
     this.#waiters.add(lane.suspend());
@@ -163,7 +170,10 @@ export class HeldReplies {
     return this.#stalls?.discount(nowMs) ?? nowMs;
   }
 
-  /** Acknowledgements are listened to only while something waits, so other tables pay nothing. */
+  /**
+   * Subscribes to the followers' acknowledgements. The subscription lasts only while a reply or a call waits, so it costs nothing
+   * otherwise.
+   */
   #listen(): void {
     this.#stalls ??= new StallTime(this.#clock.monotonicMs());
     this.#forgetProgress ??= this.followers?.onProgress(this.#look);

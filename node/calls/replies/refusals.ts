@@ -1,13 +1,11 @@
-/**
- * The texts for commands that this node could not bring to where their data is, and how an error becomes RESP bytes.
- */
+/** The error texts for commands that could not be routed, executed or confirmed, and the RESP encoding of an error. */
 
 import { codeOf, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { isStoreDamage } from "../../engine/store/store.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 
-/** Replies that were held (held-replies.ts) and cannot leave. */
+/** The errors that replace a held reply (held-replies.ts) that can never be sent. */
 export const UNCONFIRMED_WRITE =
   "ERR outcome unknown: this node's lease expired while the command was executed; check the result before you retry";
 export const UNREPLICATED_WRITE =
@@ -41,10 +39,10 @@ export function outcomeUnknownText(detail: string): string {
 /** The slot has no leader, or its leader is recovering or fenced. */
 export const NOT_SERVED = ERRORS.slotNotServed;
 
-/** There was no link to the leader for as long as a call waits. */
+/** The call's deadline passed while there was no link to the slot's leader. */
 export const UNREACHABLE = ERRORS.clusterDown;
 
-/** A call cannot be made again, because a later one that it must precede was executed, or may have been. */
+/** A call cannot be retried, because a call that must run after it may already have been executed. */
 export const OVERTAKEN =
   "TRYAGAIN not executed: the slot's leader changed or was cut off while commands of this connection were in flight";
 
@@ -55,7 +53,10 @@ export function noTableText(table: string): string {
   return `ERR table '${table}' does not exist`;
 }
 
-/** The error for what a command has thrown. That ends the command and not the node: what it had done was an overlay. */
+/**
+ * Returns the error text for an exception that a command has thrown.
+ * The node keeps running, because the command's changes were only in an overlay.
+ */
 export function failureText(error: unknown, log: Logger): string {
   if (codeOf(error) === "CommandRefused") return messageOf(error);
   if (isStoreDamage(error)) return `ERR ${messageOf(error)}`;
@@ -63,7 +64,7 @@ export function failureText(error: unknown, log: Logger): string {
   return `ERR internal error: ${messageOf(error)}`;
 }
 
-/** The client is to go to the leader itself. */
+/** Returns the MOVED error that redirects a client to the slot's leader. */
 export function movedText(redisSlot: number, host: string, port: number): string {
   return `MOVED ${redisSlot} ${host}:${port}`;
 }

@@ -24,16 +24,22 @@ export interface ReplyTaker {
   hangUp?(why: string): void;
 }
 
-/** What a peer gets for a reply that is settled. A read that may be stale is handed back, so the peer asks the new leader. */
+/**
+ * Returns what to send to a peer for a settled reply: the reply or its error.
+ * A possibly stale read is handed back instead, so that the peer asks the new leader.
+ */
 export function settledForPeer(reply: Reply, error: string | undefined): Reply {
   if (error === undefined) return reply;
   return error === STALE_READ || error === UNCOMMITTED_READ ? HANDED_BACK : [errorReply(error)];
 }
 
-/** Writers that are not in use. There are as many as calls of `render` were ever nested. */
+/** A pool of idle writers. It grows to the deepest nesting of `render` calls. */
 const spareWriters: ReplyWriter[] = [];
 
-/** What `write` writes, in memory of its own. @throws OperatingError `CommandRefused` */
+/**
+ * Calls `write` with a temporary writer, and returns the written bytes in their own buffer.
+ * @throws OperatingError `CommandRefused`
+ */
 export function render(protocol: Protocol, write: (reply: ReplyWriter) => void): Buffer {
   const reply = spareWriters.pop() ?? new ReplyWriter();
   reply.protocol = protocol;
@@ -48,7 +54,7 @@ export function render(protocol: Protocol, write: (reply: ReplyWriter) => void):
   }
 }
 
-/** The reply in one piece, for who has to look into it. */
+/** Returns the reply as one buffer, for callers that must parse it. */
 export function joined(reply: Reply): Buffer {
   return reply.length === 1 ? (reply[0] as Buffer) : Buffer.concat(reply);
 }

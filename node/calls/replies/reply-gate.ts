@@ -1,6 +1,7 @@
 /**
- * Decides at the end of a turn what each reply must wait for. In an asynchronous table that is the node's lease
- * (held-replies.ts). In a consistent table it is the commit of all that its group has executed (shard/replica/leaderships.ts).
+ * Decides at the end of a turn what each reply must wait for. In an asynchronous table, a reply waits for the node's lease
+ * (held-replies.ts). In a consistent table, it waits until its consensus group has committed everything executed so far
+ * (shard/replica/leaderships.ts).
  */
 
 import type { TableId } from "../../meta/ids.ts";
@@ -13,7 +14,7 @@ import { type Dependency, NO_DEPENDENCY, readDependency } from "./dependencies.t
 import type { HeldReplies } from "./held-replies.ts";
 import { UNCOMMITTED_READ, UNCOMMITTED_WRITE } from "./refusals.ts";
 
-/** `lost`: this node is not the elected leader any more. */
+/** What a reply waits for, if anything. `lost` means that this node is no longer the elected leader. */
 type Blocker = Leadership | "lease" | "lost" | undefined;
 
 export class ReplyGate implements TurnGate {
@@ -70,7 +71,7 @@ export class ReplyGate implements TurnGate {
     const executor = this.#executors.find(table, slot);
     const isConsistent = executor === undefined ? this.#tables.get(table)?.isConsistent : executor.isConsistent;
     if (!isConsistent) return this.#isLeased ? undefined : "lease";
-    // Such a call is made of parts, and each of these was held.
+    // A call over all led slots need not wait, because each of its parts has already waited for its commit.
     if (slot === LED_SLOTS) return undefined;
     const leadership = executor?.leadership;
     return leadership?.isSettled(this.#nowMs) ? undefined : (leadership ?? "lost");

@@ -1,14 +1,14 @@
 /**
- * Transactions over several slots that too few followers have, in tables with `minInSyncReplicas`.
+ * Tracks the transactions over several slots that too few followers have acknowledged, in tables with `minInSyncReplicas`.
  *
- * A follower may acknowledge one part of a transaction and lack another, while that slot is being copied. A successor stops
- * fetching before such a part (replication/streams/group-gate.ts), and loses all that lies behind it. So a write counts as
- * replicated only when all parts of the transactions before it are.
+ * A follower may acknowledge a transaction's entry in one slot, and lack its entry in another slot that is still being copied. A
+ * successor stops fetching at such an incomplete transaction (replication/streams/group-gate.ts), and loses all later entries.
+ * So a write counts as replicated only when all earlier transactions are fully replicated.
  */
 
 import type { TableView } from "../tables.ts";
 
-/** Where a slot's log ends behind a write. */
+/** The last index of a slot's log just after a write. */
 export interface LogEnd {
   readonly slot: number;
   readonly index: number;
@@ -21,7 +21,7 @@ interface Batch {
   readonly ends: Map<number, number>;
 }
 
-/** Beyond so many, a table's last batch takes the later turns too. */
+/** The most batches of one table. At this limit, later turns are added to the last batch. */
 export const MAX_BATCHES = 1024;
 
 export class UnconfirmedGroups {
@@ -38,7 +38,7 @@ export class UnconfirmedGroups {
     for (const { slot, index } of ends) batch.ends.set(slot, Math.max(index, batch.ends.get(slot) ?? 0));
   }
 
-  /** Forgets the oldest ends, up to the first that is not settled. */
+  /** Drops the tracked log positions that satisfy `isSettled`, oldest first. In each table, it stops at the first that does not. */
   advance(isSettled: (table: TableView, end: LogEnd) => boolean): void {
     for (const [table, batches] of this.#batches) {
       const firstOpen = batches.findIndex(({ ends }) => {
@@ -53,7 +53,7 @@ export class UnconfirmedGroups {
     }
   }
 
-  /** Whether a write of that turn must wait for one of them. */
+  /** Whether a write made in `turn` must wait for an unconfirmed transaction of the same or an earlier turn. */
   holdsUp(table: TableView, turn: number): boolean {
     return (this.#batches.get(table)?.[0]?.firstTurn ?? Number.POSITIVE_INFINITY) <= turn;
   }

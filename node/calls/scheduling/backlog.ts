@@ -1,13 +1,14 @@
 /**
- * Where commands wait for the thread: heavy ones, so that a small command waits for one slice and not for forty large
- * commands, and those of a table that has had its share while other tables compete. Jobs run in slices of the node's time
- * account, and the table with the least lead goes first (base/time/table-shares.ts).
+ * The queue in which commands wait for the thread. Heavy commands wait here, so that a small command waits for one slice
+ * and not for forty large commands. While tables compete, the commands of a table that has used its share wait here too.
+ * Jobs run in slices of the node's time account. A table's lead is how far it is ahead of its fair share of the thread.
+ * The table with the least lead goes first (base/time/table-shares.ts).
  *
  * Invariants
- * 1. While a table is alone, its small commands never wait here, and each slice does at least one job.
- * 2. Jobs are held back only for a table that is behind theirs and is sending commands. That time counts against their
- *    table's lead, so the wait is bounded.
- * 3. The callers bound the jobs: a lane, a connection, a script and a long run have at most one here.
+ * 1. While only one table is active, its small commands never wait here, and each slice runs at least one job.
+ * 2. A table's jobs are held back only in favour of a table that has less lead and is sending commands.
+ *    The waiting time reduces the held table's lead, so the wait is bounded.
+ * 3. The callers bound the queue: each lane, connection, script and long run has at most one job here.
  */
 
 import { assert, present } from "../../base/assert.ts";
@@ -19,21 +20,30 @@ import { WORK_KINDS } from "../../base/time/work-kinds.ts";
 import { type JobQueue, TableJobs } from "./table-jobs.ts";
 import type { Turn } from "./turn.ts";
 
-/** What heavy commands, or one connection's pipeline, may take of a turn before they come here. */
+/** How much of a turn heavy commands, or one connection's pipeline, may use before they must queue in the backlog. */
 export const SLICE_MS = WORK_KINDS.command.sliceMs;
-/** What commands of unknown cost may take of a turn together before the next ones come here. */
+/** How much of a turn all commands of unknown cost may use together. Further ones queue in the backlog. */
 const DIRECT_MS = 8;
-/** While tables compete: what one of normal weight may take of a turn, and the lead that it may have, before it comes here. */
+/**
+ * Two limits that apply while tables compete. A table of normal weight may use `TABLE_TURN_MS` of a turn, and may be
+ * `DIRECT_LEAD_MS` ahead of its fair share. Beyond either limit, its commands queue in the backlog.
+ */
 const TABLE_TURN_MS = 0.5;
 const DIRECT_LEAD_MS = 1;
-/** While tables compete: a slice, and a slice while a table that is behind has just been active. */
+/**
+ * The length of a slice while tables compete. The shorter `YIELDING_SLICE_MS` applies if a table with less lead has just been
+ * active.
+ */
 const CONTENDED_SLICE_MS = 1;
 const YIELDING_SLICE_MS = 0.25;
-/** A table waits for the next command of one that is behind for this part of its lead. */
+/**
+ * A table that is ahead of its share pauses in case a table that is behind sends another command.
+ * The pause is this fraction of its lead.
+ */
 const PATIENCE = 1 / 4;
 /** A timer cannot wait less, so a shorter wait polls the sockets instead. */
 const TIMER_MS = 1;
-/** How much of a turn's log write goes into the average. */
+/** The weight of the latest log write in the moving average `#appendMs`. */
 const APPEND_SMOOTHING = 1 / 8;
 const NO_LIMIT = Number.POSITIVE_INFINITY;
 /** What `admitSmall` returns when the commands must wait. */
@@ -47,21 +57,21 @@ export class Backlog {
   readonly #tables = new WeakMap<TableShare, TableJobs>();
   readonly #waiting: TableJobs[] = [];
   #jobCount = 0;
-  /** What commands have taken outside a slice, and the number of their turn. */
+  /** The time that commands have used outside slices during the turn `#directTurn`. */
   #directMs = 0;
   #directTurn = -1;
-  /** What the running slice has left for commands. Undefined outside a slice. */
+  /** The time left for commands in the running slice. Undefined outside a slice. */
   #sliceLeftMs: number | undefined;
   #sliceEndMs = 0;
   #running: JobQueue | undefined;
   #isSliceTaken = false;
   #isScheduled = false;
-  /** When the last slice ended, and the table for which it held back the jobs. */
+  /** When the last slice ended. `#heldFor` is the table in whose favour that slice held jobs back, if any. */
   #lastSliceMs = 0;
   #heldFor: TableShare | undefined;
   #holdTimer: Timer | undefined;
   #appendMs = 0;
-  /** Set within `forPeer`. */
+  /** The deadline for the peer's small commands. Set only while `forPeer` runs. */
   #peerEndMs: number | undefined;
 
   constructor(turn: Turn, account: TimeAccount, clock: Clock) {
@@ -72,8 +82,8 @@ export class Backlog {
   }
 
   /**
-   * Until when the table's small commands may run from now on, monotonic ms, or MUST_WAIT: then call `addSmall`.
-   * All commands before `nowMs` must have been charged.
+   * Returns the time until which the table's small commands may run, in monotonic ms.
+   * Returns `MUST_WAIT` if the caller must queue them with `addSmall`. All commands before `nowMs` must have been charged.
    */
   admitSmall(share: TableShare, nowMs: number): number {
     if (!this.shares.isContended) return NO_LIMIT;
@@ -81,7 +91,10 @@ export class Backlog {
     return this.#endMsOf(share, nowMs);
   }
 
-  /** Calls `run`, which takes a peer's commands for the table, and charges the table. The commands ask `mustWait`. */
+  /**
+   * Calls `run`, which executes a peer's commands for the table, and charges the time to the table.
+   * Each small command checks `mustWait` first.
+   */
   forPeer(table: number, run: () => void): void {
     const share = this.shares.of(table);
     const fromMs = this.#clock.monotonicMs();
@@ -102,7 +115,10 @@ export class Backlog {
     return this.#endMsOf(this.shares.of(table), nowMs) === MUST_WAIT;
   }
 
-  /** Whether a command that may take long can run now. One that is known to be heavy does not pass those of its table that wait. */
+  /**
+   * Whether a command that may take long can run now. A command that is known to be heavy does not overtake its table's queued
+   * heavy jobs.
+   */
   admits(table: number, isHeavy: boolean): boolean {
     const { small, heavy, isSlow } = this.#jobsOf(this.shares.of(table));
     if (this.#running === small && (isHeavy || isSlow)) return false;
@@ -111,7 +127,7 @@ export class Backlog {
     return (isHeavy ? spentMs < SLICE_MS && heavy.jobs.length === 0 : spentMs < DIRECT_MS) && !this.mustWait(table);
   }
 
-  /** A command that was admitted has taken so long. */
+  /** Records how long an admitted command took. */
   spend(table: number, elapsedMs: number): void {
     if (this.shares.isContended) this.#jobsOf(this.shares.of(table)).isSlow = elapsedMs > CONTENDED_SLICE_MS;
     if (this.#sliceLeftMs !== undefined) {
@@ -124,12 +140,12 @@ export class Backlog {
     this.#turn.schedule();
   }
 
-  /** The log write of a turn has taken so long. */
+  /** Records how long a turn's log write took. */
   noteAppend(elapsedMs: number): void {
     this.#appendMs += (Math.min(elapsedMs, SLICE_MS) - this.#appendMs) * APPEND_SMOOTHING;
   }
 
-  /** Adds a heavy job. @param table is charged for it. */
+  /** Adds a heavy job, whose time is charged to `table`. */
   add(run: () => void, table: number | undefined): void {
     const jobs = this.#jobsOf(this.shares.of(table ?? NEWCOMERS));
     this.#enqueue(jobs, jobs.heavy, run);
@@ -167,7 +183,10 @@ export class Backlog {
     return this.#tables.getOrInsertComputed(share, createJobs);
   }
 
-  /** Where each turn ends with a sync, short turns would spend most of the thread on that. */
+  /**
+   * Lengthens a time budget if log writes are slow. When each turn ends with an fsync, short turns would spend most of the thread
+   * on syncing.
+   */
   #worthATurn(wantedMs: number): number {
     return Math.max(wantedMs, Math.min(SLICE_MS, 2 * this.#appendMs));
   }
@@ -204,7 +223,7 @@ export class Backlog {
     queueMicrotask(this.#awaitPromises);
   };
 
-  /** The promises that the last job has resolved are part of it. */
+  /** Ends the slice only after the promise callbacks that the last job has triggered, so that their time is charged to the job. */
   readonly #awaitPromises = (): void => process.nextTick(this.#endSlice);
 
   readonly #endSlice = (): void => {
@@ -228,14 +247,15 @@ export class Backlog {
   }
 
   /**
-   * A client that waits for its replies has nothing in the backlog, however busy it is. It gets its share because the jobs of
-   * a table that is ahead wait until a poll of the sockets brings nothing from it, and because their slices are short.
+   * Whether the table's next job may run in this slice, or must yield to a rival table with less lead. A rival whose clients wait
+   * for each reply has no jobs in the backlog, however busy it is. To give it its share, jobs wait until a poll of the sockets
+   * brings no command from the rival. Their slices are also shortened.
    */
   #mayGoOn(share: TableShare, beginMs: number): boolean {
     const rival = this.shares.findRival(share);
     const silentMs = rival === undefined ? NO_LIMIT : beginMs - rival.activeMs;
     const sinceSliceMs = beginMs - this.#lastSliceMs;
-    // A clock that stands still would never end the wait.
+    // `sinceSliceMs > 0` guards against a frozen clock, with which the wait would never end.
     if (sinceSliceMs > 0 && silentMs < Math.max(sinceSliceMs, PATIENCE * this.shares.leadMsOf(share))) {
       this.#heldFor = rival;
       return false;
@@ -245,7 +265,7 @@ export class Backlog {
     return true;
   }
 
-  /** Returns the time of its end. */
+  /** Runs the table's next job. Returns the time at which the job ended. */
   #runJob(table: TableJobs, fromMs: number): number {
     const { share } = table;
     const queue = table.chooseQueue();
@@ -259,7 +279,7 @@ export class Backlog {
     this.#running = undefined;
     const nowMs = this.#clock.monotonicMs();
     this.shares.chargeCommands(share, fromMs, nowMs);
-    // A job that has taken the slice uses it after this.
+    // A job from `nextSlice` uses the rest of the slice after `run` has returned, so charge that time now.
     queue.share.charge((this.#isSliceTaken ? Math.max(nowMs, this.#sliceEndMs) : nowMs) - fromMs);
     return nowMs;
   }

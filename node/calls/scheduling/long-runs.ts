@@ -1,11 +1,12 @@
 /**
- * Commands that are too much work for one turn: their steps are jobs of the backlog, and their replies are collected
- * in pieces. A reply is collected whole before it is sent, so a slow client never keeps a key from being written.
+ * Runs commands that are too much work for one turn. Their steps are jobs of the backlog, and their replies are collected
+ * in pieces. A reply is complete before it is sent, so a slow client never keeps a key from being written.
  *
  * Invariants
- * 1. A few run at once. The others wait in their order and hold nothing; one whose caller has no room is passed over.
- * 2. Where memory is short only the oldest run goes on. The others drop what they have and wait to begin again.
- * 3. A run that waits for a lock gives up its place meanwhile, so that runs over other keys do not wait with it.
+ * 1. Only a few commands run at once. The others wait in order and hold no resources.
+ *    A read whose caller has no room for the reply is skipped.
+ * 2. When memory is short, only the oldest run continues. The others discard their progress and wait to start again.
+ * 3. A run that waits for a lock does not count as running, so that it does not delay runs over other keys.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -20,15 +21,15 @@ import type { TableHolds } from "../scripts/table-holds.ts";
 import type { CommandCall } from "../slot-call.ts";
 import type { Backlog } from "./backlog.ts";
 
-/** More than one, so that a reply of a megabyte need not wait for one of a gigabyte. */
+/** The normal limit on concurrent runs. It is above 1, so that a reply of a megabyte need not wait for a reply of a gigabyte. */
 const MAX_RUNNING = 4;
-/** Beyond these, a table that has no run may begin one, so that it does not wait for those of another table. */
+/** A table that has no run may start one beyond `MAX_RUNNING`, up to this total. It then need not wait for another table's runs. */
 const MAX_RUNNING_WITH_GUESTS = 2 * MAX_RUNNING;
 /** Memory is measured each time that a reply has grown by so much. */
 const MEASURE_BYTES = 1024 * 1024;
-/** What must be free then: the next piece of each run, and as much again for small commands. */
+/** The memory that must be free at each measurement: the next piece of each run, and as much again for small commands. */
 const SPARE_BYTES = 2 * MAX_RUNNING * MEASURE_BYTES;
-/** How long reads wait for memory that nobody frees, and how often they look. */
+/** How long a read waits for free memory before it fails. It polls every `LOOK_AGAIN_MS`. */
 const ROOM_WAIT_MS = 5_000;
 const LOOK_AGAIN_MS = 10;
 
@@ -43,9 +44,9 @@ interface Entry {
   readonly executor: SlotExecutor;
   readonly call: CommandCall;
   readonly owner: LongOwner;
-  /** Memory was short while it ran beside others, so it begins again only when nothing else runs. */
+  /** Set if memory ran short while the command ran alongside others. The command then restarts only when no other run is active. */
   mustRunAlone: boolean;
-  /** Its run, while that has no place because of a lock. It is ready once the lock is released. */
+  /** The suspended run, while it waits for a key lock. `isReady` becomes true when the lock is released. */
   queued?: { readonly progress: Progress; isReady: boolean } | undefined;
 }
 
@@ -54,7 +55,7 @@ interface Progress {
   readonly pauses: RunPauses;
   readonly pieces: Buffer[];
   sizeBytes: number;
-  /** The size up to which there is known to be memory. */
+  /** The size to which the reply may grow before memory is measured again. */
   grantedBytes: number;
 }
 
@@ -68,18 +69,21 @@ interface LongRunsDeps {
 
 export class LongRuns {
   readonly #deps: LongRunsDeps;
-  /** All that have not ended, in the order of their arrival. A lane has at most one here. */
+  /** All unfinished commands, in the order of arrival. Each lane has at most one. */
   readonly #entries = new Set<Entry>();
   readonly #running = new Map<Entry, Progress>();
   #timer: Timer | undefined;
-  /** Since when no read has ended for want of memory, monotonic ms. */
+  /** When the current memory shortage began, in monotonic ms. Cleared when a run completes. */
   #shortSinceMs: number | undefined;
 
   constructor(deps: LongRunsDeps) {
     this.#deps = deps;
   }
 
-  /** Runs a command in steps, none within this call. Returns how to take it back; then the owner hears nothing. */
+  /**
+   * Queues a command to run in steps. No step runs synchronously. Returns a function that cancels the command without notifying
+   * the owner.
+   */
   add(executor: SlotExecutor, call: CommandCall, owner: LongOwner): () => void {
     const entry = { executor, call, owner, mustRunAlone: false };
     this.#entries.add(entry);

@@ -1,12 +1,12 @@
 /**
- * When a call that has met a memory shortage (resp/memory-shortage.ts) is executed again.
+ * The retry schedule of a call that has met a memory shortage (resp/memory-shortage.ts).
  * The pauses double, because each attempt may repeat much work, and the call itself may be what fills the memory.
  */
 
 const FIRST_PAUSE_MS = 10;
 const LONGEST_PAUSE_MS = 1000;
 const WAIT_MS = 5000;
-/** Even a slow command gets an attempt after the cache has given way. */
+/** The retries that a call gets even after `WAIT_MS`, so that a slow command is also tried after the cache has shrunk. */
 const LEAST_RETRIES = 2;
 
 export class MemoryWait {

@@ -1,6 +1,6 @@
 /**
- * A short wait that all calls of a table share: they wait while a shortage is new, and not at all once it has lasted.
- * If each call waited by itself, a pipeline would take minutes to be refused.
+ * A short grace period that all calls of a table share during a shortage, such as missing followers. Calls wait during the
+ * period, and are refused at once after it. If each call had its own wait, a pipeline would take minutes to be refused.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -16,7 +16,10 @@ export class Patience {
     this.#limitMs = limitMs;
   }
 
-  /** Whether a call that meets the shortage now waits. A shortage that no call has met for a while counts as new. */
+  /**
+   * Whether the table's grace period is still running, so that a call should wait.
+   * A new period starts if no call has met the shortage for `limitMs`.
+   */
   lasts(table: TableId): boolean {
     const nowMs = this.#clock.monotonicMs();
     const known = this.#shortages.get(table);

@@ -33,7 +33,7 @@ export class ReadAhead {
     return this.#seenReadCount !== before;
   }
 
-  /** The call has missed one of its keys. */
+  /** After a cache miss on one of the call's keys, starts reading its other keys. */
   noteMiss(call: SlotCall): void {
     if (call.kind !== "command" || !call.command.hasOneKey) this.startFor(call);
   }

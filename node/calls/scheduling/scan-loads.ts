@@ -8,13 +8,13 @@ import { nameOfArguments, type SlotCall } from "../slot-call.ts";
 export class ScanLoads {
   readonly #inFlight = new Map<string, Promise<void>>();
 
-  /** The read of an identical scan, which the call must wait for. */
+  /** Returns the in-flight disk read of an identical scan, if any. The call must wait for that read. */
   find(call: SlotCall): Promise<void> | undefined {
     const name = this.#inFlight.size === 0 ? undefined : nameOfScan(call);
     return name === undefined ? undefined : this.#inFlight.get(name);
   }
 
-  /** The call has missed, and has started this read. Returns `loaded`. */
+  /** Registers the disk read that the call has started after a cache miss. Returns `loaded`. */
   add(call: SlotCall, loaded: Promise<void>): Promise<void> {
     const name = nameOfScan(call);
     if (name === undefined) return loaded;

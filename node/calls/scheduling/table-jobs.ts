@@ -8,7 +8,7 @@ import { chooseNext, Share } from "../../base/time/fair-share.ts";
 import type { TableShare } from "../../base/time/table-shares.ts";
 
 export interface Job {
-  /** Counts the jobs of all tables. */
+  /** The job's sequence number across all tables. */
   readonly number: number;
   readonly run: () => void;
 }
@@ -24,7 +24,7 @@ export class TableJobs {
   readonly share: TableShare;
   readonly small = new JobQueue();
   readonly heavy = new JobQueue();
-  /** Whether the last of its commands of unknown cost took long. */
+  /** Whether the table's most recent command of unknown cost was slow. */
   isSlow = false;
   readonly #queues = [this.small, this.heavy];
 
@@ -37,7 +37,7 @@ export class TableJobs {
     return Math.min(this.small.jobs[0]?.number ?? none, this.heavy.jobs[0]?.number ?? none);
   }
 
-  /** The caller takes the queue's first job, and charges the queue for it. */
+  /** Returns the queue to serve next. The caller must take its first job, and charge the job's time to the queue. */
   chooseQueue(): JobQueue {
     return present(chooseNext(this.#queues, hasJobs), "a job of a table that waits");
   }

@@ -1,52 +1,54 @@
 /**
- * One turn of the event loop, as the replies see it: all that was executed since the last log append.
- * Replies are written into one shared buffer; nothing of them leaves the node before the append of the turn,
- * which is done once, after the sockets of the turn were read.
- * Invariants: each participant is notified of the end of each turn that it joined exactly once; what is executed while
- * the turn ends belongs to the next one.
+ * Collects the replies of one turn, which covers everything executed since the last log append. The replies go into one shared
+ * buffer, and none leaves the node before the turn's append. The append happens once, after the turn's sockets have been read.
+ * Invariants: a participant is notified exactly once of the end of each turn that it joined.
+ * A command that is executed while a turn is ending belongs to the next turn.
  */
 
 import type { TableId } from "../../meta/ids.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
 import { type Dependency, NO_DEPENDENCY, TurnDependencies } from "../replies/dependencies.ts";
 
-/** Learns once that a reply may leave (`error` undefined), or which error takes its place. */
+/** A callback that is called once for a reply: with undefined if the reply may be sent, or with the error to send instead. */
 export type Settle = (error: string | undefined) => void;
 
-/** Keeps replies from leaving while the lease has lapsed, or what they show is not committed (reply-gate.ts). */
+/** Holds replies back while the lease has expired, or while they show uncommitted data (reply-gate.ts). */
 export interface TurnGate {
   /** Whether all replies of the turn may leave at once. */
   endTurn(): boolean;
   holds(dependency: Dependency): boolean;
-  /** Settles at once where the dependency is not held. */
+  /** Calls `settle` when a reply with this dependency may be sent or has failed. The call is immediate if `holds` is false. */
   hold(dependency: Dependency, settle: Settle): void;
   /** Settles when all that was executed in the table is committed. At once in an asynchronous table. */
   holdForTable(table: TableId, settle: Settle): void;
 }
 
-/** Some replies of a turn may have to be held. The gate says which. */
+/** Passed to a turn's participants if some replies may have to be held back. `gate` decides which, from their dependencies. */
 export interface Lapse {
   readonly dependencies: TurnDependencies;
   readonly gate: TurnGate;
 }
 
-/** Someone who has bytes in the turn's buffer. */
+/** An object that is notified when the turn ends, usually because it has replies in the turn's buffer. */
 export interface TurnParticipant {
-  /** The turn is in the log (`error` undefined), or its writes were undone and the replies that used data are that error. */
+  /**
+   * Called when the turn ends. If `error` is undefined, the turn is in the log.
+   * Otherwise its writes were undone, and `error` must replace every reply that used data.
+   */
   onTurnEnd(reply: ReplyWriter, error: string | undefined, lapse: Lapse | undefined): void;
 }
 
 /** When a turn's replies take more room than this, connections wait for the next one: bounds the shared buffer. */
 const FULL_BYTES = 8 * 1024 * 1024;
 /**
- * A link sends one window of 256 KiB in a turn. Followers would fall behind for good if each turn logged more. So once a link
- * has something left over, the next turns take writes only up to this weight. That slows no client by itself: turns get shorter.
+ * The most write weight in one turn while a peer link is behind. A link sends one window of 256 KiB in each turn, so followers
+ * would never catch up if every turn logged more. The limit does not slow clients by itself, because the turns just get shorter.
  */
 const SHORT_WRITE_BYTES = 160 * 1024;
 const SHORT_TURNS = 256;
 
 export class Turn {
-  /** The replies of the turn, of all participants one behind the other. */
+  /** The shared buffer to which all participants append the turn's replies. */
   reply = new ReplyWriter();
   dependencies = new TurnDependencies();
   /** Counts the turns that have ended. */
@@ -68,24 +70,27 @@ export class Turn {
   #fullBytes = FULL_BYTES;
   #besideBytes = 0;
   #writeBytes = 0;
-  /** The number of the first turn that takes any amount of writes again. */
+  /** The number of the first turn to which `SHORT_WRITE_BYTES` no longer applies. */
   #shortUntil = 0;
-  /** What `copyAhead` has copied, and where the copy begins. */
+  /** The source range that `copyAhead` has copied. `at` is the copy's offset in the turn's buffer. */
   #ahead: { readonly buf: Buffer; readonly start: number; readonly end: number; readonly at: number } | undefined;
 
-  /** @param append ends the turn in the log; @param fail is given what was thrown: the node must stop. */
+  /**
+   * @param append writes the turn's entries to the log.
+   * @param fail receives an exception from the end of a turn. The node must then stop.
+   */
   constructor(append: () => string | undefined, fail: (error: unknown) => void, gate?: TurnGate) {
     this.#gate = gate;
     this.#append = append;
     this.#fail = fail;
   }
 
-  /** Set by a participant while it writes its piece. */
+  /** Set by a participant while it writes its replies into the shared buffer. */
   isWriting = false;
 
   /**
-   * Whether nobody may add replies for another participant now. While the turn ends, the other one may still have
-   * replies in the old buffer.
+   * Whether it is unsafe to add replies on behalf of another participant now. That is so while a participant is writing.
+   * It is also so while the turn ends, because participants may still have replies in the old buffer.
    */
   get isBusy(): boolean {
     return this.isWriting || this.#isEnding;
@@ -102,17 +107,17 @@ export class Turn {
     return this.reply.length + this.#besideBytes >= this.#fullBytes;
   }
 
-  /** The backlog stops here, and leaves the rest to the commands that come next. */
+  /** Whether half of the turn's reply space is used. The backlog then stops, and leaves the other half to newly arriving commands. */
   get isHalfFull(): boolean {
     return 2 * (this.reply.length + this.#besideBytes) >= this.#fullBytes;
   }
 
-  /** Lowers what the replies of a turn may take, for a node with little memory. */
+  /** Lowers the size limit for a turn's replies, for a node with little memory. */
   limitTo(sizeBytes: number): void {
     this.#fullBytes = Math.floor(Math.min(FULL_BYTES, sizeBytes));
   }
 
-  /** Counts a reply of this turn that lies in memory of its own. */
+  /** Counts a reply that is outside the shared buffer towards this turn's size limit. */
   noteReplyBeside(sizeBytes: number): void {
     this.#besideBytes += sizeBytes;
   }
@@ -126,7 +131,7 @@ export class Turn {
     }
   }
 
-  /** Puts a reply that lies elsewhere into the turn's buffer, and returns where it begins there. */
+  /** Copies a reply into the turn's buffer, unless `copyAhead` already has. Returns its offset in that buffer. */
   place(buf: Buffer, start: number, end: number): number {
     const ahead = this.#ahead;
     if (ahead?.buf === buf && start >= ahead.start && end <= ahead.end) return ahead.at + start - ahead.start;
@@ -154,24 +159,30 @@ export class Turn {
     this.schedule();
   }
 
-  /** Settles a reply of this turn that lies in memory of its own. */
+  /** Calls `settle` when a reply of this turn may be sent or has failed. Used for replies outside the shared buffer. */
   whenSafe(dependency: Dependency, settle: Settle): void {
     this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.hold(dependency, settle) : settle(error)) });
   }
 
-  /** Settles what reports changes in a table: once this turn is in the log and, in a consistent table, committed. */
+  /**
+   * Calls `settle` once this turn is in the log and, in a consistent table, committed.
+   * Used for messages that report the table's changes.
+   */
   whenCommitted(table: TableId, settle: Settle): void {
     this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.holdForTable(table, settle) : settle(error)) });
   }
 
-  /** Resolves once what was executed so far is in the log and the dependency holds, or with the error that its replies must be. */
+  /**
+   * Resolves with undefined once everything executed so far is in the log and the dependency is confirmed.
+   * On failure, resolves with the error that must replace the replies.
+   */
   ended(dependency = NO_DEPENDENCY): Promise<string | undefined> {
     return new Promise((resolve) => this.whenSafe(dependency, resolve));
   }
 
   /**
-   * Calls `run` once, at the end of this turn, after its append and what its participants do then. What is asked for
-   * while a turn ends still runs at that end.
+   * Calls `run` once at the end of this turn, after the log append and the participants' `onTurnEnd`.
+   * A callback that is added while a turn is ending still runs in that turn.
    */
   readonly atEnd = (run: () => void): void => {
     this.#after.push(run);

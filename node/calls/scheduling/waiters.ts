@@ -1,4 +1,4 @@
-/** Callers that wait for something to change, and look again after a while in any case. They share one timer. */
+/** A list of callbacks that wait for a change. One shared timer wakes them after `longestMs` even without a change. */
 
 import type { Clock, Timer } from "../../base/clock.ts";
 
@@ -18,7 +18,7 @@ export class Waiters {
     this.#timer ??= this.#clock.after(this.#longestMs, () => this.wakeAll());
   }
 
-  /** Wakes all in their order, as soon as what is running now has ended. */
+  /** Wakes all waiters in order, in a microtask. */
   wakeAll(): void {
     const waiting = this.#waiting;
     if (waiting.length === 0) return;

@@ -1,10 +1,11 @@
 /**
- * A script or an EXEC that has interrupted itself (scripts/attendance.ts), from then until it is executed: its needs are met one
- * after the other, and after each it is tried again. If it needs time, it runs in slices, and the next try only commits it.
+ * Drives a script or an EXEC that has interrupted itself (scripts/attendance.ts) until it is executed.
+ * Each interruption states a need. The need is met, and the call is attempted again.
+ * A call that needs more time runs in slices, and the next attempt only commits the result.
  *
  * Invariants
- * 1. Its owner hears exactly one thing, unless it cancels the call, which is then not executed.
- * 2. A run in slices counts only under the hold that it was made under, and only while the table's data are those of its beginning.
+ * 1. The owner gets exactly one result, unless it cancels the call. A cancelled call is not executed.
+ * 2. A run in slices is valid only under the table hold that it began with, and only while the table's data is unchanged.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -31,19 +32,19 @@ import type { Hold, TableHolds } from "./table-holds.ts";
 /** The call has waited for its turn already. */
 const AT_ONCE: Pace = { takesTurns: false };
 
-/** One long command can outlast the node's lease. A finished run waits so long for its renewal, rather than begin again. */
+/** How long a finished run waits for the node's lease to be renewed before it starts over. One long command can outlast the lease. */
 const LEASE_WAIT_MS = 5_000;
 const LEASE_POLL_MS = 5;
-/** How long a read lets eviction work before it holds the table. A paused evictor starts again within half of that. */
+/** How long a read-only call waits for eviction before it holds the table. A paused evictor resumes within half of this time. */
 const EVICTION_WAIT_MS = 200;
 const EVICTION_POLL_MS = 10;
 
 export interface ScriptOwner {
   readonly origin: CallOrigin | undefined;
   readonly outputLimitBytes: number;
-  /** @param announced the reply leaves only after this. */
+  /** @param announced a promise that must resolve before the reply is sent. */
   onExecuted(reply: Reply, announced?: Promise<unknown>): void;
-  /** It was not executed, and is to be routed again. */
+  /** The call was not executed, and must be routed again. */
   onMoved(): void;
   /** @param isShortage the node lacks memory only for now, so the call may be attempted again. */
   fail(text: string, isShortage?: boolean): void;
@@ -98,17 +99,17 @@ export class AttendedCall {
     this.#isOver = true;
   }
 
-  /** Gives another need where one has turned up. */
+  /** Meets one need of the call. Returns the next need, if another has come up. */
   async #meet(need: ScriptNeed): Promise<ScriptNeed | undefined> {
     if ("ready" in need) {
-      // What it waits for may have to read the table.
+      // Release the table first, because the awaited work may have to read it.
       this.#release();
       const error = await need.ready;
       if (typeof error === "string") throw refusal(error);
       return undefined;
     }
     const { holds, backlog, executors } = this.#deps;
-    // Two calls that have run out of time in one turn: the second begins again when the first has ended.
+    // Two calls may run out of time in one turn, and only one gets the table. The other starts over when the first has ended.
     if (!holds.reserve(this.#call)) throw NOT_SERVED;
     if (backlog.shares.isContended || executors.changes.locks.isAny || this.#delaysEviction()) {
       await this.#giveWay();
@@ -130,7 +131,8 @@ export class AttendedCall {
       this.#replies = outcome;
     } catch (thrown) {
       if (thrown !== MISS) throw thrown;
-      // The database is closed until its disk has room. This try will miss, too, and wait for that.
+      // A miss here means that the database is closed until its disk has room.
+      // The next attempt misses too, and waits for the database.
       this.#release();
       return undefined;
     }
@@ -138,15 +140,19 @@ export class AttendedCall {
     return undefined;
   }
 
-  /** Nothing is evicted from a held table. A write has waited for room already, but reads could hold the table for ever. */
+  /**
+   * Whether this call is a read whose hold would delay needed eviction. No key is evicted from a held table.
+   * A write has already waited for room, but a series of reads could hold the table forever.
+   */
   #delaysEviction(): boolean {
     const { isWrite, table } = this.#call;
     return !isWrite && table.limits?.delaysGrowth === true && table.limits.policy !== "noeviction";
   }
 
   /**
-   * Lets the table's other work run before the hold. Between holds that follow each other at once, a client's pipeline would
-   * advance by one command. It takes two turns: one for the command that has waited, and one for those behind it.
+   * Lets the table's other work run before this call takes its hold. With back-to-back holds, a client's pipeline would otherwise
+   * advance by only one command per hold. This yields twice: for the command that has been waiting, and for the commands after
+   * it.
    */
   async #giveWay(): Promise<void> {
     const { clock, backlog } = this.#deps;
@@ -158,7 +164,7 @@ export class AttendedCall {
       await new Promise<void>((resolve) => backlog.add(resolve, this.#call.table.id));
   }
 
-  /** Whether what its last attempt found is still true. If not, a new attempt says what the call waits for or answers. */
+  /** Whether the conditions that the last attempt checked still hold. If not, the call must be attempted again from the start. */
   #mayStillBegin(): boolean {
     const call = this.#call;
     const { holds, executors } = this.#deps;
@@ -195,7 +201,7 @@ export class AttendedCall {
     });
   }
 
-  /** Undefined: it was executed. */
+  /** Attempts the call. Returns its next need, or undefined if it was executed. */
   #attempt(): ScriptNeed | undefined {
     const call = this.#call;
     const { attempt, runner, executors, holds } = this.#deps;
@@ -245,7 +251,7 @@ export class AttendedCall {
     this.#deps.peers.announceRunning(running);
   }
 
-  /** The reply waits until no living node answers BUSY for the script any more. */
+  /** Announces to the peers that the script has ended. The call's reply waits until no live node answers BUSY for the script. */
   #announceEnd(hold: Hold): void {
     const { running } = hold;
     if (running === undefined) return;
@@ -253,7 +259,7 @@ export class AttendedCall {
     this.#attendance.announcements.push(this.#deps.peers.announceEnd(running));
   }
 
-  /** Throws where the call cannot go on from where it is. A long write that began before the hold may have changed the table. */
+  /** Throws if the call is over, or if the held table has changed. A long write that began before the hold can change the table. */
   #checkHold(): void {
     if (this.#isOver || this.#hold?.table.isIntact === false) throw NOT_SERVED;
   }

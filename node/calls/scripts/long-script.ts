@@ -12,11 +12,17 @@ import type { ScriptRunner } from "../../scripts/script-runner.ts";
 import type { CallOrigin } from "../call-origin.ts";
 import { busyText } from "./running-scripts.ts";
 
-/** A library function such as `cjson.encode` cannot be paused. It may take so much CPU time while somebody is hurt by that. */
+/**
+ * The CPU time allowed for a library function that cannot be paused, such as `cjson.encode`.
+ * The limit applies only if other tables are waiting, or the node is about to lose its slots.
+ */
 const MAX_UNPAUSED_MS = 1_000;
-/** A table that has used the thread so shortly before the conversion probably has a command waiting in a socket. */
+/**
+ * Another table counts as waiting if it used the thread within this time before an unpausable function blocked it.
+ * That table probably has a command in an unread socket.
+ */
 const RECENT_MS = 1_000;
-/** A node that is blocked for 30 s loses its slots (peers/busy-peers.ts). */
+/** A stall of this length counts as risky, because a node that is blocked for 30 s loses its slots (peers/busy-peers.ts). */
 const RISKY_STALL_MS = 20_000;
 /** How often the other nodes are sent the script's CPU time. */
 const REPORT_EVERY_MS = 50;
@@ -42,7 +48,7 @@ export interface LongScriptDeps {
   readonly limitMs: () => number;
   readonly shares: Pick<TableShares, "isWantedBeside">;
   readonly peers: { readonly hasPeers: boolean };
-  /** Called again and again with its CPU time, once it has run for longer than a short script does. */
+  /** Called periodically with the script's CPU time, once the script has run for `SHORT_RUN_MS`. */
   readonly onLong: (usedMs: number) => void;
 }
 
@@ -50,9 +56,12 @@ export class LongScript implements Pacer {
   readonly #script: PreparedScript;
   readonly #deps: LongScriptDeps;
   #context: ScriptContext | undefined;
-  /** The clocks when a pause fell due within a library function. */
+  /** The monotonic time and CPU time at which a pause became due inside a library function, which cannot pause. */
   #late: { readonly sinceMs: number; readonly cpuMs: number } | undefined;
-  /** The CPU time of its earlier slices, and the thread's at the start of this one. */
+  /**
+   * `#usedMs` is the CPU time of the script's earlier slices. `#sliceCpuMs` is the thread's CPU time at the start of the current
+   * slice.
+   */
   #usedMs = 0;
   #sliceCpuMs: number;
   #reportMs: number;
@@ -66,8 +75,8 @@ export class LongScript implements Pacer {
   }
 
   /**
-   * Runs the script to its end and writes its reply. A killed one has done nothing, and its reply says so.
-   * @param position its place among the commands of its call.
+   * Runs the script to its end and writes its reply. A killed script has no effects, and replies with an error.
+   * @param position the script's index among the commands of its call.
    */
   async run(run: CommandRunner, position: number, reply: ReplyWriter): Promise<void> {
     const { runner, origin } = this.#deps;

@@ -1,6 +1,7 @@
 /**
- * The scripts that take longer than a turn, on this node and on others. Each node compares their CPU time with its own
- * threshold, after which their table's clients are answered BUSY. Time in which a script waits, or a node stands still, never counts.
+ * Tracks the scripts that run for longer than a turn, on this node and on peers. Once a script's CPU time passes this node's
+ * threshold, this node answers BUSY to the table's clients. Time that a script spends waiting, or on a stalled node, does not
+ * count.
  */
 
 import type { ScriptKind } from "../../lua/sandbox.ts";
@@ -11,7 +12,7 @@ import type { TableView } from "../tables.ts";
 export const NOT_BUSY = "NOTBUSY No scripts in execution right now.";
 
 export interface ScriptTimes {
-  /** Its first start, by this node's monotonic clock. */
+  /** When the script first started, on this node's monotonic clock. */
   readonly sinceMs: number;
   /** Its CPU time, as last reported. */
   readonly usedMs: number;
@@ -23,9 +24,9 @@ export interface RunningScript extends ScriptTimes {
   readonly slot: number;
   readonly kind: ScriptKind;
   readonly name: string;
-  /** Its command, shortened. */
+  /** The command that started the script, truncated. */
   readonly command: readonly string[];
-  /** The table's libraries. The table cannot be asked while the script holds it. */
+  /** The number of the table's function libraries. It is kept here because the table cannot be read while the script holds it. */
   readonly libraryCount: number;
   readonly functionCount: number;
 }
@@ -35,9 +36,9 @@ export function busyText(kind: ScriptKind): string {
 }
 
 export class RunningScripts {
-  /** The one test that every command pays for. */
+  /** Whether any long script is running. If not, commands skip all other checks of this class. */
   isAny = false;
-  /** `busy-reply-threshold`; 0: nobody is answered BUSY. */
+  /** `busy-reply-threshold`. 0 disables BUSY replies. */
   thresholdMs = 5_000;
   readonly #routes: Routes;
   /** At most one for each node and table. */
@@ -57,13 +58,16 @@ export class RunningScripts {
     this.isAny = true;
   }
 
-  /** Without a table: all of the node. */
+  /** Removes a node's script in one table, or all its scripts if `table` is omitted. */
   remove(node: NodeId, table?: TableId): void {
     this.#all = this.#all.filter((one) => one.node !== node || (table !== undefined && one.table !== table));
     this.isAny = this.#all.length > 0;
   }
 
-  /** A node that hangs cannot say that its script has ended, so only the present leader of its slot counts. */
+  /**
+   * Returns a running script of the table. A peer's script counts only while that peer leads the script's slot, because a hung
+   * node never reports that its script has ended.
+   */
   find(table: TableId): RunningScript | undefined {
     const { self, table: routes } = this.#routes;
     return this.#all.find(
@@ -71,7 +75,10 @@ export class RunningScripts {
     );
   }
 
-  /** The error for every command of the table's clients here. In a spread table a script on another node stops only its own slots. */
+  /**
+   * Returns the BUSY error that all of the table's commands get on this node, or undefined.
+   * In a `Spread` table, a peer's script is ignored here, because it blocks only that peer's slots.
+   */
   refusalFor(table: TableView): string | undefined {
     const isOne = table.isTogether || table.slots === 1;
     const script = isOne ? this.find(table.id) : this.own.find((one) => one.table === table.id);

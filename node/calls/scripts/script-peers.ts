@@ -1,4 +1,4 @@
-/** What this node sends to and asks the others about scripts, and how it answers them (docs/formats/peer-wire.md). */
+/** Sends and answers the bus messages about scripts (docs/formats/peer-wire.md). */
 
 import { type Clock, delay } from "../../base/clock.ts";
 import type { ScriptKind } from "../../lua/sandbox.ts";
@@ -13,9 +13,12 @@ import type { RunningScript, RunningScripts } from "./running-scripts.ts";
 import { SharingQueue } from "./sharing-queue.ts";
 
 const KINDS: readonly ScriptKind[] = ["eval", "function"];
-/** So many scripts are asked about in one message. */
+/** The most script hashes in one `exists` message. */
 const MAX_ASKED = 10_000;
-/** How long a new script waits for the peers. Rounds are counted, because a node that stood still has had no chance to hear. */
+/**
+ * How long a new script waits for the peers to confirm it. The wait is counted in rounds, because this node cannot receive
+ * answers while it is stalled.
+ */
 const SHARE_WAIT = { roundCount: 10, roundMs: 10 } as const;
 
 /** The parts of this node that peers reach. */
@@ -52,7 +55,10 @@ export class ScriptPeers implements ScriptSharing, FunctionSharing {
     return this.#deps.bus.hasPeers;
   }
 
-  /** A peer that is late is not waited for: it gets the script later, or searches for it. */
+  /**
+   * Sends a new script to the peers, and waits briefly for them to confirm it.
+   * A slow peer gets the script later, or asks the other nodes for it.
+   */
   share(table: number, { body, isLoaded }: Script): Promise<unknown> {
     const wasFlushed = this.#deps.evals().cache.watchFlushes(table);
     const shared = Promise.withResolvers<void>();
@@ -103,18 +109,21 @@ export class ScriptPeers implements ScriptSharing, FunctionSharing {
     this.#topic.broadcast(this.#describe(script));
   }
 
-  /** Resolves when no living node answers BUSY for the script any more: at once, unless it has run long enough for that. */
+  /**
+   * Announces that the script has ended. Resolves when no live node answers BUSY for it.
+   * Resolves at once if the script never reached the BUSY threshold.
+   */
   announceEnd(script: RunningScript): Promise<unknown> {
     const confirmed = this.#ask("ended", script.table);
     return this.#deps.running.isBusy(script) ? confirmed : Promise.resolve();
   }
 
-  /** What each node says on which a script of the table runs. */
+  /** Asks all peers to kill the table's script. Returns the answers of the peers that were running one. */
   kill(table: number, kind: ScriptKind): Promise<string[]> {
     return this.#ask("kill", table, { numbers: [KINDS.indexOf(kind)] });
   }
 
-  /** The answers that are not empty. */
+  /** Sends a request to all peers, and returns their non-empty answers. */
   async #ask(kind: ScriptMessage["kind"], table: number, content: Partial<ScriptMessage> = {}): Promise<string[]> {
     const answers = await this.#topic.askAll({ texts: [], numbers: [], ...content, kind, table: table as TableId });
     return [...answers.values()].filter(({ length }) => length > 0).map((answer) => answer.toString("latin1"));

@@ -1,4 +1,7 @@
-/** Scripts and functions of one node, put together. The interpreter is loaded only when the first of them is compiled. */
+/**
+ * Assembles a node's support for scripts and functions. The Lua interpreter is loaded only when the first script or function is
+ * compiled.
+ */
 
 import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
@@ -28,7 +31,7 @@ import { NOT_BUSY, type RunningScript, RunningScripts, type ScriptTimes } from "
 import { ScriptPeers } from "./script-peers.ts";
 import { TableHolds } from "./table-holds.ts";
 
-/** So much of a running script's command is sent to other nodes, for FUNCTION STATS. */
+/** Limits on how much of a running script's command is sent to other nodes for FUNCTION STATS. */
 const SHOWN_ARGUMENTS = 32;
 const SHOWN_BYTES = 128;
 
@@ -105,14 +108,14 @@ export class Scripting {
     });
   }
 
-  /** Takes a call that a script has interrupted. Returns how to take it back; then the owner hears nothing. */
+  /** Takes charge of a call that a script has interrupted. Returns a function that cancels the call without notifying the owner. */
   attend(call: SlotCall, owner: ScriptOwner, need: ScriptNeed): () => void {
     const attended = new AttendedCall(call, owner, this.#attending);
     void attended.attend(need);
     return () => attended.cancel();
   }
 
-  /** Ends the table's long script, wherever it runs. Gives the error where none was ended. */
+  /** Kills the table's long script, on whichever node it runs. Returns an error text if no script was killed. */
   async kill(table: TableId, kind: ScriptKind): Promise<string | undefined> {
     const own = this.holds.find(table)?.script?.kill(kind);
     const answers = [...(own === undefined ? [] : [own]), ...(await this.peers.kill(table, kind))];
@@ -133,14 +136,20 @@ export class Scripting {
     }
   }
 
-  /** Lets go of what deleted tables had. A table that is not known yet may be new to other nodes, too. */
+  /**
+   * Frees the scripts, functions and sandboxes of deleted tables. An unknown table is kept, because it may have just been
+   * created.
+   */
   #forgetDeletedTables(): void {
     const exists = (table: number) => this.#deps.tables.get(table as TableId)?.exists !== false;
     for (const part of [this.evals.cache, this.functions.store, this.copies, this.runner.sandboxes])
       part.keepTables(exists);
   }
 
-  /** Nobody announces the libraries that a standby replays, so a copy from before its promotion may be out of date. */
+  /**
+   * Drops the cached function libraries of standbys that were just promoted.
+   * They may be stale, because a standby does not announce the library changes that it replays.
+   */
   #forgetStandbyCopies(): void {
     const before = this.#standbys;
     this.#standbys = new Set(this.#deps.tables.all().flatMap(({ id, standby }) => (standby === undefined ? [] : id)));

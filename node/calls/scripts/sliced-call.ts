@@ -18,7 +18,10 @@ import { LongScript, type LongScriptDeps, type Slices } from "./long-script.ts";
 import type { ScriptTimes } from "./running-scripts.ts";
 import type { Hold } from "./table-holds.ts";
 
-/** When each unfinished script of a call first began, by its step. The time limit goes on when the call begins again. */
+/**
+ * For each call, the time at which each unfinished script first started, by step index.
+ * Restarting the call therefore does not reset the time limit.
+ */
 const firstStarts = new WeakMap<SlotCall, Map<number, number>>();
 
 export interface SlicedCallDeps {
@@ -32,7 +35,7 @@ export interface SlicedCallDeps {
   readonly outputLimitBytes: number;
   /** Throws where the call cannot go on. */
   readonly check: () => void;
-  /** The script has run long enough to be shown as running. It is called again as the script goes on. */
+  /** Called periodically once the script has run long enough to be reported as running. */
   readonly onLong: (script: PreparedScript, times: ScriptTimes) => void;
   readonly peers: LongScriptDeps["peers"];
   readonly onScriptEnd: () => void;
@@ -57,7 +60,10 @@ export class SlicedCall implements Slices {
     this.#reply.outputLimitBytes = deps.outputLimitBytes;
   }
 
-  /** Gives the replies of all commands, or what a script needs from other nodes before the call begins again. */
+  /**
+   * Returns the replies of all commands. If a script first needs data from other nodes, returns that need, and the call must
+   * start over.
+   */
   async run(): Promise<Buffer | ScriptNeed> {
     try {
       this.#beginSlice();
@@ -113,7 +119,7 @@ export class SlicedCall implements Slices {
     this.#sliceFromMs = undefined;
   }
 
-  /** A script only gets ready here, and interrupts its command to be run by `#runScript`. */
+  /** Executes the command at `index`. A script is only prepared here. It is returned as a need, and `#runScript` runs it. */
   #execute(index: number): ScriptNeed | typeof UNFINISHED | undefined {
     const { runner, attendance } = this.#deps;
     runner.attendance = attendance;

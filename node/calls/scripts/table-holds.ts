@@ -15,7 +15,7 @@ import type { SlotCall } from "../slot-call.ts";
 import type { LongScript } from "./long-script.ts";
 import { busyText, type RunningScript, type RunningScripts } from "./running-scripts.ts";
 
-/** Waiting calls look again at least so often, since the script may have become busy meanwhile. */
+/** The polling interval of waiting calls. They poll because the script may have passed the BUSY threshold meanwhile. */
 const LOOK_AGAIN_MS = 100;
 
 export interface Hold {
@@ -23,12 +23,15 @@ export interface Hold {
   readonly table: HeldTable;
   readonly pace: Pace;
   script: LongScript | undefined;
-  /** That script, once it has run long. As in Redis, only a script makes others BUSY; for an EXEC they wait. */
+  /**
+   * Describes `script` once it has run long. As in Redis, only a script causes BUSY replies.
+   * During an EXEC, other calls just wait.
+   */
   running: RunningScript | undefined;
 }
 
 export class TableHolds {
-  /** The one test that every call pays for. */
+  /** Whether any table is held or reserved. If not, calls skip `check`. */
   isAny = false;
   readonly #clock: Clock;
   readonly #account: TimeAccount;
@@ -39,7 +42,7 @@ export class TableHolds {
   /** Numbers the scripts and transactions in the order in which they first waited for a table or asked for it. */
   readonly #tickets = new WeakMap<SlotCall, number>();
   #ticketCount = 0;
-  /** A lane has at most one here. */
+  /** The callbacks of the waiting calls. Each lane has at most one. */
   #waiters: (() => void)[] = [];
   #timer: Timer | undefined;
 
@@ -62,7 +65,10 @@ export class TableHolds {
     return this.#holds.get(table);
   }
 
-  /** Undefined where the call may run; else `held`, or its error. The parts of a task are asked about by themselves. */
+  /**
+   * Returns undefined if the call may run, `held` if it must wait, or the BUSY error.
+   * A task always passes, because each of its parts is checked separately.
+   */
   check(call: SlotCall): string | undefined {
     const hold = this.#holds.get(call.table.id);
     if (hold === undefined) return this.#isBehindReservation(call) ? "held" : undefined;
@@ -72,7 +78,7 @@ export class TableHolds {
     return running !== undefined && this.#running.isBusy(running) ? busyText(running.kind) : "held";
   }
 
-  /** Calls `again` once, when a held call may get another answer. */
+  /** Calls `again` once, when the result of `check` may have changed for a waiting call. */
   wait(table: TableId, again: () => void): void {
     const hold = this.#holds.get(table);
     this.#waiters.push(again);
@@ -80,7 +86,10 @@ export class TableHolds {
     this.#timer ??= this.#clock.after(delayMs, () => this.#wake());
   }
 
-  /** False if the table is held, or reserved by an older call. A reservation ends with `take` or `unreserve`, or goes to an older call. */
+  /**
+   * Reserves the call's table. Returns false if the table is held, or reserved by an older call.
+   * The reservation lasts until `take` or `unreserve`, or until an older call reserves the table.
+   */
   reserve(call: SlotCall): boolean {
     this.#giveTicket(call);
     if (this.#holds.has(call.table.id) || this.#isBehindReservation(call)) return false;
@@ -127,7 +136,7 @@ export class TableHolds {
     if (!this.#tickets.has(call)) this.#tickets.set(call, this.#ticketCount++);
   }
 
-  /** A call without a ticket may try to run in one piece. */
+  /** Whether an older call has reserved the table. Always false for a call without a ticket, which may try to run without a hold. */
   #isBehindReservation(call: SlotCall): boolean {
     const first = this.#reserved.get(call.table.id);
     return first !== undefined && (this.#tickets.get(call) ?? 0) > (this.#tickets.get(first) ?? 0);

@@ -1,6 +1,7 @@
 /**
- * The voters of a node whose volume was restored. They may have forgotten promises and entries, so they take no part in their
- * groups until the manager has made them learners, or a person has accepted the loss.
+ * The replicas that must not vote, because this node's volume was restored from an older copy. They may have lost promises and
+ * log entries. They take no part in their consensus groups until the manager has made them learners, or an administrator has
+ * accepted the loss.
  */
 
 import type { Logger } from "../../base/log.ts";
@@ -16,7 +17,10 @@ export class Abstentions {
   readonly #mark: RestoreMark | undefined;
   readonly #logger: Logger;
   #replicas = new Set<ReplicaId>();
-  /** Until a manager has confirmed a topology, any voter may be one that the volume has forgotten. */
+  /**
+   * Whether `#replicas` is complete. Until a manager has confirmed a topology, every voter on this node is added, because the
+   * restored volume may not know all of them.
+   */
   #isListed: boolean;
 
   constructor(self: NodeId, mark: RestoreMark | undefined, logger: Logger) {
@@ -34,7 +38,7 @@ export class Abstentions {
     return [...this.#replicas];
   }
 
-  /** A peer has found that the volume was restored. `update` must follow. */
+  /** Called when a peer has detected that the volume was restored. The caller must call `update` next. */
   begin(): void {
     this.#isListed = false;
     this.#logger.warn(

@@ -8,10 +8,16 @@
 import type { NodeId } from "../../meta/ids.ts";
 import { RENEW_MS } from "../../meta/lease-rules.ts";
 
-/** Early enough for an answer within the shortest detection time, so that a peer which gives none is replaced no later. */
+/**
+ * The silent rounds before the first liveness probe. The probe can then be answered within the shortest detection time, so
+ * probing does not delay replacing a dead peer.
+ */
 const PROBE_FROM_ROUNDS = 3;
 const PROBE_EVERY_ROUNDS = 2;
-/** How long an answer counts: until the next probe has been answered, with room for one that times out. */
+/**
+ * How long a peer counts as blocked after a probe has said so. This lasts until the next answer, even if one probe in between
+ * times out.
+ */
 const BLOCKED_FOR_ROUNDS = 14;
 
 interface Silence {

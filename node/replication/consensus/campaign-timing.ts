@@ -1,24 +1,24 @@
-/** When a voter without a leader campaigns. No choice here matters for safety: it only keeps voters from getting in each other's way. */
+/** Decides when a voter without a leader campaigns. The timing does not affect safety. It only avoids competing campaigns. */
 
 import type { NodeId } from "../../meta/ids.ts";
 import type { CampaignResult } from "./campaign.ts";
 import type { Electorate, GroupName } from "./core/electorate.ts";
 import type { GroupWorld } from "./group-world.ts";
 
-/** Voters begin so far apart, so that usually only one campaigns. */
+/** The interval between the campaigns of successive voters, so that usually only one campaigns. */
 const STAGGER_MS = 150;
-/** The grants of the other voters end at about the same time as those of this one. */
+/** An extra wait after this voter's grants expire, because the other voters' grants may expire slightly later. */
 const BOUND_MARGIN_MS = 15;
-/** After a lost campaign. The wait doubles, and up to as much again is jitter. */
+/** The backoff after a lost campaign. The wait doubles each time, and jitter adds up to 100 %. */
 const RETRY = { initialMs: 40, maxMs: 640 };
-/** How long a voter leaves the group to the candidate that it has promised or yielded to. */
+/** How long a voter does not campaign after it has promised its vote, or has yielded to another voter. */
 const PATIENCE_MS = 1000;
 const MAX_YIELDS = 3;
 
 export class CampaignTiming {
   readonly #world: GroupWorld;
   readonly #name: GroupName;
-  /** Since when it hears no leader, and before when it does not campaign; monotonic ms. */
+  /** `#leaderlessSinceMs` is when this voter lost its leader. It does not campaign before `#quietUntilMs`. Both are monotonic ms. */
   #leaderlessSinceMs: number | undefined;
   #quietUntilMs = 0;
   #lostCount = 0;
@@ -33,7 +33,10 @@ export class CampaignTiming {
     return this.#yieldCount < MAX_YIELDS;
   }
 
-  /** How long it has yet to wait. @param boundUntilMs the end of its grants, monotonic ms. */
+  /**
+   * Returns how many ms this voter must still wait before it campaigns.
+   * @param boundUntilMs when its grants to the previous leader expire, in monotonic ms.
+   */
   waitMs(electorate: Electorate, boundUntilMs: number): number {
     const { clock, self, dialled, announcements } = this.#world;
     const nowMs = clock.monotonicMs();
@@ -48,7 +51,10 @@ export class CampaignTiming {
     return Math.max(freeMs + rank * STAGGER_MS, this.#quietUntilMs) - nowMs;
   }
 
-  /** The successor of a hand-over is first. The others follow in the topology's order. */
+  /**
+   * Whether node `a` campaigns before node `b`. The successor of a hand-over is first.
+   * The other voters follow in the topology's order.
+   */
   comesBefore(electorate: Electorate, a: NodeId, b: NodeId): boolean {
     const { voters } = electorate;
     const first = this.#successorOf(electorate);
@@ -73,7 +79,7 @@ export class CampaignTiming {
     if (result === "yielded") this.#yieldCount++;
   }
 
-  /** Whatever has ended its term may well end the next one here. */
+  /** Delays this node's next campaign after it has stepped down, because the same problem could end its next term too. */
   noteStepDown(): void {
     this.#keepQuiet(PATIENCE_MS);
   }

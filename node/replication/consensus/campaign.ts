@@ -1,6 +1,7 @@
 /**
- * One attempt of a voter to lead its group: trial → promises → logs.
- * The trial binds nobody, so a voter that is cut off raises no term and disturbs no leader when it returns.
+ * One attempt of a voter to become the leader of its group. It holds a trial vote, collects promises (binding votes), and fetches
+ * the best logs. The trial is like Raft's pre-vote and binds no voter.
+ * So a partitioned voter raises no term, and disturbs no leader when it returns.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -13,7 +14,10 @@ import { type Electorate, type GroupName, hasReplicas } from "./core/electorate.
 import type { GroupWorld } from "./group-world.ts";
 import { gatherLogs } from "./log-gathering.ts";
 
-/** How long answers are waited for. A promise takes a sync, which a busy disk delays. */
+/**
+ * How long a candidate waits for the answers to each round. Promises get longer, because each needs an fsync, which a busy disk
+ * delays.
+ */
 const TRIAL_MS = 500;
 const PROMISES_MS = 3000;
 
@@ -22,7 +26,7 @@ export interface Candidacy {
   readonly logs: readonly ReplicaLog[];
   readonly electorate: Electorate;
   readonly term: number;
-  /** Whether it leaves the group to a voter from which it would need a snapshot. */
+  /** Whether the candidate may give up if it would need a snapshot from another voter. */
   readonly mayYield: boolean;
 }
 
@@ -39,7 +43,7 @@ export class Campaign {
   readonly candidacy: Candidacy;
   /** The highest term that a voter has named. */
   seenTerm = 0;
-  /** The trial is over. */
+  /** Whether the trial vote is over, and the candidate asks for binding promises. */
   isBinding = false;
   readonly #world: GroupWorld;
   readonly #abort = new AbortController();
@@ -92,7 +96,7 @@ export class Campaign {
     return isWon(this.candidacy.electorate, votes, this.#world.syncMark?.isSuspect);
   }
 
-  /** Undefined without a majority. */
+  /** Runs one round of voting. Returns the votes, or undefined if the round was lost or cancelled. */
   async #canvass(timeoutMs: number): Promise<Votes | undefined> {
     const { self, clock, dialled, announcements } = this.#world;
     const { name, logs, term, electorate } = this.candidacy;

@@ -1,4 +1,7 @@
-/** Sends followers the commit index, so that they may execute up to it. No reply waits for this, so a link's notices go together. */
+/**
+ * Sends followers the commit index, so that they may execute their logs up to it.
+ * No reply waits for these notices, so they are batched for each link.
+ */
 
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
@@ -7,7 +10,7 @@ import type { ReplicationLeader } from "../streams/leader.ts";
 import type { LeaderStream } from "../streams/leader-stream.ts";
 
 const GATHER_MS = 10;
-/** Notices of one message: 12 bytes each, so that it stays within a frame. */
+/** Keeps a message within one frame. A notice takes 12 bytes. */
 const MAX_NOTICES_PER_MESSAGE = 50_000;
 
 export class CommitNotices {
@@ -22,7 +25,7 @@ export class CommitNotices {
     this.#leader = leader;
   }
 
-  /** The commit index of a slot that is led here has moved, or a follower has come. */
+  /** Schedules notices for a slot that this node leads. Call it when the commit index has advanced or a follower has connected. */
   note(log: ReplicaLog): void {
     this.#due.add(log);
     this.#timer ??= this.#clock.after(GATHER_MS, () => this.send());

@@ -1,7 +1,7 @@
 /**
- * The consistent tables of one node, put together: its groups, and what they share (docs/decisions/0037-consistent-tables.md).
- * ReplicaRoles makes and drops the replicas, and gives them to `adopt` and `release`.
- * Invariant: in a cluster without such tables this has no timer and sends nothing.
+ * Assembles one node's consensus groups and the services that they share (docs/decisions/0037-consistent-tables.md).
+ * `ReplicaRoles` creates and drops the replicas, and passes them to `adopt` and `release`.
+ * Invariant: in a cluster without consistent tables, `Consensus` runs no timer and sends nothing.
  */
 
 import { type Clock, every, nextTurn, type Timer } from "../../base/clock.ts";
@@ -57,7 +57,7 @@ export interface ConsensusDeps {
   readonly manager: ManagerPort;
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
-  /** Absent: no log is suspect. */
+  /** Reports whether this node's logs may have lost unsynced entries. If absent, no log is suspect. */
   readonly syncMark?: Pick<SyncMark, "isSuspect"> | undefined;
   readonly isMissed: (node: NodeId) => boolean;
   /** Whether the cluster is large enough to skip requests on idle links. */
@@ -69,7 +69,7 @@ export interface ConsensusDeps {
 export interface ConsensusStatistics extends Readonly<ElectionCounts> {
   readonly groupCount: number;
   readonly ledCount: number;
-  /** Groups with a voter here that know no leader. */
+  /** The number of groups in which this node votes and knows no leader. */
   readonly leaderlessCount: number;
   readonly uncommittedEntries: number;
   readonly uncommittedBytes: number;
@@ -84,11 +84,14 @@ export class Consensus {
   readonly #accepted = new Links();
   readonly #formerStreams = new FormerStreams();
   readonly #groups = new Map<number, Group>();
-  /** All consistent replicas, also those whose group is not complete. */
+  /** All local replicas of consistent tables, including those whose group still lacks other local replicas. */
   readonly #logs = new Set<ReplicaLog>();
   #tables = new Set<TableId>();
   readonly #startedMs: number;
-  /** Groups that were ended to go on with other replicas, and until when their grants last. */
+  /**
+   * For each group that was stopped because its local replicas changed, the time at which its grants expire.
+   * The group that replaces it must honour them.
+   */
   readonly #boundUntilMs = new Map<number, number>();
   #rounds: Timer | undefined;
   #ballot = 0;
@@ -192,13 +195,16 @@ export class Consensus {
     return this.#tables.has(table);
   }
 
-  /** What the manager learns about a replica that is the elected leader. */
+  /**
+   * Returns the status that the manager gets for an elected leader. Returns undefined if the replica does not lead, or has not
+   * opened its term yet.
+   */
   standingOf({ leadership }: { readonly leadership: Leadership | undefined }): number | undefined {
     if (!(leadership instanceof LedGroup) || !leadership.isOpen) return undefined;
     return leadership.isEstablished ? REPLICA_SETTLED : REPLICA_ELECTED;
   }
 
-  /** While a table is becoming consistent: how far the replica had followed its former leader. */
+  /** Returns how far the replica had followed its asynchronous leader. Known only while its table is becoming consistent. */
   formerStatusOf(log: ReplicaLog): FollowingStatus | undefined {
     return this.#formerStreams.find(log);
   }
@@ -207,7 +213,7 @@ export class Consensus {
     return this.#world.abstentions.list();
   }
 
-  /** Undefined for a table of which this node has never led a group. */
+  /** Returns the table's commit latencies, or undefined if this node has never led one of its groups. */
   commitDurationsOf(table: TableId): Durations | undefined {
     return this.#world.commitDurations.get(table);
   }
@@ -236,7 +242,7 @@ export class Consensus {
     return { ...this.#world.counts, ...sums, commitLagMs };
   }
 
-  /** The groups that the node leads begin their elections without waiting for the next round. */
+  /** Called when a node has stopped answering. The groups that it leads start their elections without waiting for the next round. */
   noteMissed(node: NodeId): void {
     const { dialled, announcements } = this.#world;
     if (this.#rounds !== undefined && dialled.to(node)) announcements.lookAt(node);
@@ -250,7 +256,10 @@ export class Consensus {
     for (const group of this.#groups.values()) group.noteKept();
   }
 
-  /** Ends the groups that do not have exactly these replicas any more. Those of asynchronous tables are free for other roles. */
+  /**
+   * Stops each group whose local replicas differ from `wanted`. Replicas whose table has become asynchronous are released to take
+   * other roles.
+   */
   async release(wanted: readonly WantedReplica[], topology: Topology): Promise<void> {
     const byGroup = groupReplicas(wanted, topology);
     const ended = [...this.#groups].filter(([key, { logs }]) => {
@@ -269,7 +278,10 @@ export class Consensus {
     this.#tables = new Set(this.#logs.values().map(({ table }) => table));
   }
 
-  /** Gives these replicas their roles by elections from now on. A group waits until all its replicas are made. */
+  /**
+   * Puts these replicas into consensus groups, so that elections decide their roles.
+   * A group starts only once all its local replicas exist.
+   */
   async adopt(wanted: readonly WantedReplica[], topology: Topology): Promise<void> {
     const byGroup = groupReplicas(wanted, topology);
     const fresh = [...byGroup].filter(([key]) => !this.#groups.has(key));
@@ -288,7 +300,10 @@ export class Consensus {
     this.noteKept();
   }
 
-  /** Leaders let their replies leave and release their voters, who then elect others at once. */
+  /**
+   * Stops all groups. Each leader first sends its held replies and then releases its voters, so that they can elect a new leader
+   * at once.
+   */
   async stop(): Promise<void> {
     await Promise.all([...this.#groups.values()].map((group) => group.stop(() => false)));
     this.#rounds ??= { cancel() {} };
@@ -308,7 +323,10 @@ export class Consensus {
     });
   }
 
-  /** An asynchronous leader ends its term like this. Its log is in the first election, so nothing that it wrote is lost. */
+  /**
+   * Ends the asynchronous roles of these replicas, and makes them consistent.
+   * A former leader loses no writes, because its log takes part in the first election.
+   */
   async #takeFromRoles(logs: readonly ReplicaLog[]): Promise<void> {
     const { leader, follower, clock } = this.#deps;
     const led = logs.filter(({ role }) => role === "leader");

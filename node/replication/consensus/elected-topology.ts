@@ -1,6 +1,6 @@
 /**
- * The topology that calls are routed by: the manager's, with the leaders that replicas have elected since. So the leader of a
- * slot can change within an epoch. This is never stored.
+ * The topology by which calls are routed. It is the manager's topology, overlaid with the leaders that replicas have elected
+ * since. A slot's leader can therefore change within an epoch. The result is never stored.
  */
 
 import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
@@ -13,12 +13,12 @@ export interface ElectedLeader {
   readonly term: number;
 }
 
-/** Stands for a leader's replica that this node's topology does not have yet. */
+/** A placeholder id for an elected leader's replica that is not in this node's topology yet. */
 const UNKNOWN_REPLICA = 0 as ReplicaId;
 
 export class ElectedTopology implements TopologySource {
   readonly #source: TopologySource;
-  /** By the first slot of each group. A leader stays here until another is known. */
+  /** The elected leaders, by table and by each group's first slot. An entry stays until another leader is known. */
   readonly #leaders = new Map<TableId, Map<number, ElectedLeader>>();
   readonly #listeners = new Set<() => void>();
   /** The groups whose leaders have changed since `#current` was built. */
@@ -50,7 +50,7 @@ export class ElectedTopology implements TopologySource {
     };
   }
 
-  /** Leaders that arrive together make one change. */
+  /** Records a group's elected leader. Listeners are notified in a microtask, once for all leaders that arrive together. */
   note({ table, slot }: GroupName, leader: ElectedLeader): void {
     const leaders = this.#leaders.get(table) ?? new Map<number, ElectedLeader>();
     const known = leaders.get(slot);
@@ -66,7 +66,7 @@ export class ElectedTopology implements TopologySource {
     });
   }
 
-  /** Slots that have not changed keep their objects, so that the routes need not look at them again. */
+  /** Rebuilds `#current`. Unchanged slots keep their objects, so that `RouteTable` need not route them again. */
   #build(base: Topology | undefined): void {
     const [formerBase, former, changed] = [this.#base, this.#current, Map.groupBy(this.#changed, ({ table }) => table)];
     this.#changed = [];

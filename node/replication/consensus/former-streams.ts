@@ -1,6 +1,7 @@
 /**
- * How far each follower had come when its table began to become consistent. It follows nobody until the first election, which
- * needs the former leader. If that one fails, the manager replaces it as in an asynchronous table, and judges the followers by this.
+ * Remembers each follower's progress at the moment when its table began to become consistent. The follower has no leader until
+ * the first election, which needs the former leader's vote. If the former leader fails first, the manager runs an asynchronous
+ * failover, and judges the followers by this saved progress.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -14,14 +15,14 @@ export class FormerStreams {
     return this.#statuses.get(log);
   }
 
-  /** The replica stops following its asynchronous leader. @param nowMs monotonic. */
+  /** Saves the status of a replica that stops following its asynchronous leader. `nowMs` is monotonic. */
   add(log: ReplicaLog, status: FollowingStatus, nowMs: number): void {
     const wholeMs = status.isInSync ? nowMs : status.wholeMs;
     const state = status.state === "copying" ? "copying" : "away";
     this.#statuses.set(log, { ...status, state, isInSync: false, keepsUp: false, wholeMs });
   }
 
-  /** The node asks for votes, so it has stopped writing as an asynchronous leader. */
+  /** Records that `node` has asked for votes, which proves that it has stopped writing as an asynchronous leader. */
   noteCandidate(logs: readonly ReplicaLog[], node: NodeId, nowMs: number): void {
     for (const log of logs) {
       const status = this.#statuses.get(log);

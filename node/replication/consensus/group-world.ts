@@ -1,4 +1,4 @@
-/** What the groups of one node share. consensus.ts puts it together. */
+/** The services that a node's consensus groups share. consensus.ts assembles them. */
 
 import type { Clock } from "../../base/clock.ts";
 import type { DurationHistogram } from "../../base/durations.ts";
@@ -17,7 +17,7 @@ import type { Links } from "./links.ts";
 import type { LogWitness } from "./log-witness.ts";
 import type { StreamGrants } from "./stream-grants.ts";
 
-/** Since the start. */
+/** Election statistics since the process started. */
 export interface ElectionCounts {
   /** Times that a replica here asked for promises, except in hand-overs. */
   electionCount: number;
@@ -46,10 +46,10 @@ export interface GroupWorld {
   readonly witness: LogWitness;
   readonly abstentions: Abstentions;
   readonly counts: ElectionCounts;
-  /** How long the turns of groups led here have waited for a majority, since the start. */
+  /** For each table, how long turns have waited for a majority while this node led. Counted since the process started. */
   readonly commitDurations: Map<TableId, DurationHistogram>;
   /** Leaders that wait for a grant. */
   readonly ungranted: Set<{ advance(): void }>;
-  /** A number that no request for votes of this process has had. */
+  /** Returns an id for a round of vote requests, unique within this process. */
   newBallot(): number;
 }

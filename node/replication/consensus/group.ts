@@ -1,12 +1,14 @@
 /**
- * This node's part in one group: it follows the leader that it hears, votes and campaigns while it hears none, or leads.
- * All changes of its role are steps of one loop, so only one thing works on its logs at a time. Only `#become` changes the role.
+ * This node's part in one consensus group. The node leads the group, or follows the announced leader.
+ * While it knows no leader, it votes and campaigns. A promise is a binding vote for a term.
+ * Role changes are steps of one loop, so only one task works on the logs at a time. Only `#become` changes the role.
  *
  * Invariants, which are asserted
- * 1. It promises a term once, durably, and only while it follows nobody and no grant of it lasts.
- * 2. It follows no leader of a lower term than it has seen.
- * 3. It votes and leads by the topology on its disk, and refuses a candidate whose voters it knows to be outdated.
- * 4. A leader that steps down takes its data back to the commit index.
+ * 1. The node promises each term at most once, and durably. It promises only while it follows no leader and its grants have
+ *    expired.
+ * 2. The node follows no leader whose term is lower than a term that it has seen.
+ * 3. The node votes and leads by the topology on its disk. It refuses a candidate whose list of voters it knows to be outdated.
+ * 4. A leader that steps down rolls its data back to the commit index.
  */
 
 import { AssertionError, assert } from "../../base/assert.ts";
@@ -27,14 +29,14 @@ import { drain, prepareHandOver } from "./hand-over.ts";
 import { LedGroup } from "./led-group.ts";
 import { LEADERLESS, type Role } from "./role.ts";
 
-/** After a step that has failed. */
+/** The delay before a failed step is retried. */
 const RETRY_MS = 500;
 
 export interface GroupStart {
   readonly name: GroupName;
-  /** This node's replicas, by slot. A learner may not have all. */
+  /** This node's replicas of the group, in slot order. A learner may not have every slot. */
   readonly logs: readonly ReplicaLog[];
-  /** An earlier process or group may have given grants that last until then, monotonic ms. */
+  /** The time until which grants of an earlier process or `Group` may last, in monotonic ms. The node must not vote before then. */
   readonly boundUntilMs: number;
 }
 
@@ -44,7 +46,7 @@ interface Ask {
   readonly ask: VoteAsk;
 }
 
-/** Why the leader is to step down. A planned end waits for the replies that are held. */
+/** The reason why the leader must step down. With `isPlanned`, it first waits for its held replies to be sent. */
 interface Ending {
   readonly reason: string;
   readonly isPlanned?: boolean;
@@ -63,7 +65,10 @@ export class Group {
   /** The topology that `#electorate` comes from. */
   #kept: Topology | undefined;
   #role = LEADERLESS;
-  /** Its grants to the leader that it followed last. A majority has voted since those to earlier ones. */
+  /**
+   * The term of the leader that this node followed last, and when the grants to that leader expire.
+   * Grants to earlier leaders no longer matter, because a majority has voted since.
+   */
   #bound = { term: 0, untilMs: Number.NEGATIVE_INFINITY };
   #campaigning: Promise<void> = Promise.resolve();
   #ending: Ending | undefined;
@@ -93,12 +98,12 @@ export class Group {
     return this.#role.kind === "candidate" ? this.#role.campaign : undefined;
   }
 
-  /** It votes, and knows no leader. */
+  /** Whether this node is a voter of the group and knows no leader. */
   get isLeaderless(): boolean {
     return this.#followed === undefined && this.led === undefined && this.#isVoter;
   }
 
-  /** Takes the newest topology's replicas of its slots. */
+  /** Updates the group's replica assignments from the newest topology. */
   useWanted(wanted: readonly WantedReplica[]): void {
     this.#wanted = wanted;
     this.led?.useFollowers(wanted);
@@ -107,18 +112,18 @@ export class Group {
   /** The topology on the disk has changed. A leader counts the new voters from this call on. */
   noteKept(): void {
     const { kept } = this.#world.manager;
-    // An epoch changes few slots, and a node of a large cluster has hundreds of groups.
+    // Reuse the electorate if it is unchanged. An epoch changes few slots, and a node of a large cluster has hundreds of groups.
     const isSame = kept !== undefined && this.#kept !== undefined && isUnchanged(this.#kept, kept, this.name);
     const electorate = isSame
       ? this.#electorate && { ...this.#electorate, epoch: kept.epoch }
       : findElectorate(kept, this.name);
-    // A table that becomes asynchronous keeps its leader, and is ended by `stop`.
+    // The table has become asynchronous, and keeps its leader. Leave the group as it is until `stop` ends it.
     if (electorate === undefined && this.#electorate?.mark === "leaving") return;
     this.#electorate = electorate;
     this.#kept = kept;
     if (isSame && this.#followed !== undefined && !this.#abstains) return;
     const { led } = this;
-    // The voters of a later term could turn old acknowledgements into a majority.
+    // A leader must not adopt the voters of a later term, because old acknowledgements could form a majority among them.
     if (electorate !== undefined && this.#isVoter && electorate.term <= (led?.term ?? 0))
       led?.useElectorate(electorate);
     else if (led !== undefined) {
@@ -128,7 +133,10 @@ export class Group {
     this.look();
   }
 
-  /** A replica has seen a higher term, and cannot follow until there is a leader in a still higher one. */
+  /**
+   * Called when a replica reports that it has seen a term above this leader's, and so cannot follow.
+   * The leader steps down to be elected in a still higher term.
+   */
   noteOutranked(term: number): void {
     this.#seenTerm = Math.max(this.#seenTerm, term);
     if (this.led === undefined || this.led.term >= term) return;
@@ -142,21 +150,24 @@ export class Group {
   }
 
   takeAsk(channel: Channel, ballot: number, ask: VoteAsk): void {
-    // A node has one campaign at a time.
+    // A node runs one campaign at a time, so its new request replaces its queued one.
     const older = this.#asks.findIndex((one) => one.channel.peer === channel.peer);
     if (older >= 0) this.#asks.splice(older, 1);
     this.#asks.push({ channel, ballot, ask });
     this.look();
   }
 
-  /** Something may have changed. */
+  /** Schedules a step of the role loop. Call it whenever the group's role may have to change. */
   look(): void {
     if (this.#isStopped) return;
     this.#isDue = true;
     this.#running ??= this.#run();
   }
 
-  /** Ends for good. @param staysLeader whether the leader of this term goes on, in an asynchronous table. */
+  /**
+   * Stops the group permanently.
+   * @param staysLeader whether this node, as the leader of `term`, goes on leading the table after it becomes asynchronous.
+   */
   async stop(staysLeader: (term: number) => boolean): Promise<void> {
     this.#isStopped = true;
     await this.#running;
@@ -178,12 +189,12 @@ export class Group {
     return this.#role.kind === "follower" ? this.#role.leader : undefined;
   }
 
-  /** The highest that it has promised, followed or logged. */
+  /** The highest term that this node has promised, followed or logged in the group. */
   get #ownTerm(): number {
     return this.logs.reduce((highest, { term }) => Math.max(highest, term), 0);
   }
 
-  /** The same, or the one that the manager has recorded. */
+  /** The higher of `#ownTerm` and the term that the manager has recorded. */
   get #term(): number {
     return Math.max(this.#ownTerm, this.#electorate?.term ?? 0);
   }
@@ -197,7 +208,7 @@ export class Group {
     return own !== undefined && hasReplicas(own, this.logs) && !this.#abstains;
   }
 
-  /** Monotonic ms. */
+  /** The time until which this node's grants forbid it to vote, in monotonic ms. */
   get #boundUntilMs(): number {
     const { term, untilMs } = this.#bound;
     const isReleased = this.#world.announcements.endedOf(this.name).term >= term;
@@ -223,7 +234,10 @@ export class Group {
     this.#role = role;
   }
 
-  /** One promise stands for all slots, since the group's term is the highest of theirs. Resolves when it is durable. */
+  /**
+   * Stores a promise, and resolves when it is durable. Only the first slot's log stores it.
+   * That is enough, because the group's term is the highest term of its slots.
+   */
   readonly #promise = async (term: number, vote: ReplicaId): Promise<void> => {
     assert(this.#followed === undefined && this.led === undefined, "a node promises only while it has no leader");
     assert(this.#world.clock.monotonicMs() >= this.#boundUntilMs, "a node promises only after its grants have run out");
@@ -231,14 +245,14 @@ export class Group {
     await this.#first.promise(term, vote);
   };
 
-  /** Logs an operating error. A broken invariant is thrown on and ends the process, since a retry could lose committed writes. */
+  /** Logs an operating error. A failed assertion is rethrown and ends the process, because a retry could lose committed writes. */
   #report(error: unknown, text: string): void {
     if (error instanceof AssertionError) throw error;
     this.#world.logger.error({ ...this.name, reason: messageOf(error) }, text);
   }
 
   async #run(): Promise<void> {
-    // Not within the caller, which may be in the middle of a change.
+    // Yield first, because the caller may be in the middle of changing state.
     await Promise.resolve();
     while (this.#isDue && !this.#isStopped) {
       this.#isDue = false;
@@ -264,7 +278,7 @@ export class Group {
     }
     if (leader?.node !== this.#followed?.node || leader?.term !== this.#followed?.term) {
       await this.#unfollow();
-      // The end of the last stream may have raised the term.
+      // This node's term may have risen while the previous stream was closing. Run another step in that case.
       if (leader !== undefined && leader.term < this.#ownTerm) this.#isDue = true;
       else if (leader !== undefined) await this.#follow(leader);
     }
@@ -272,7 +286,7 @@ export class Group {
     if (this.isLeaderless && this.campaign === undefined && !this.#isStopped) this.#campaignWhenDue();
   }
 
-  /** The leader that it may follow. One of a lower term gets one refusal. */
+  /** Returns the announced leader, if this node may follow it. A leader whose term is too low is sent one `outranked` message. */
   #findLeader(): ElectedLeader | undefined {
     const { announcements, dialled, self } = this.#world;
     const leader = announcements.leaderOf(this.name);
@@ -324,7 +338,10 @@ export class Group {
     });
   }
 
-  /** Whether it counts itself a voter does not matter: the candidate may know a newer topology. */
+  /**
+   * Whether this node may vote for the candidate. The node need not be a voter in its own topology, because the candidate may
+   * know a newer one.
+   */
   #mayPromise(channel: Channel, ask: VoteAsk): boolean {
     const { clock, dialled, witness } = this.#world;
     const electorate = this.#electorate;
@@ -332,18 +349,24 @@ export class Group {
     if (this.led !== undefined || this.#followed !== undefined) return false;
     if (clock.monotonicMs() < this.#boundUntilMs || this.#isSuspectFormerLeader(electorate)) return false;
     if (electorate.epoch > ask.epoch && electorate.fingerprint !== ask.fingerprint) return false;
-    // It could not follow a leader that it cannot dial.
+    // Refuse a candidate that this node cannot dial, because it could not follow that leader.
     if (dialled.to(channel.peer as NodeId) === undefined || !witness.trusts(channel)) return false;
     return ask.term > this.#term;
   }
 
-  /** Another candidate would take this node's log for complete, so only this node can win the first election (core/ballot.ts). */
+  /**
+   * Whether this node is the table's former asynchronous leader and has a suspect log. It then votes only for itself in the first
+   * election, because another candidate would assume that this log is complete (core/ballot.ts).
+   */
   #isSuspectFormerLeader({ leader, term, minInSync }: Electorate): boolean {
     const { self, syncMark } = this.#world;
     return minInSync > 0 && leader === self && syncMark?.isSuspect === true && this.#first.last.term < term;
   }
 
-  /** If two trials meet, that of the voter who comes first continues. */
+  /**
+   * Whether this node abandons its campaign for another candidate's. A binding request always wins.
+   * Between two trial votes, the voter that is first in the campaign order continues.
+   */
   #givesWay(candidate: NodeId, ask: VoteAsk): boolean {
     if (ask.isBinding) return true;
     return (
@@ -409,7 +432,8 @@ export class Group {
 
   async #lookAtLeadership(led: LedGroup): Promise<void> {
     const { announcements } = this.#world;
-    // A newer term that has ended has taken this node's own announcement with it.
+    // Any mismatch means that there is a newer term. Even if that term has already ended, its end has removed this node's
+    // announcement.
     if (announcements.leaderOf(this.name)?.term !== led.term || this.#term > led.term)
       this.#ending = { reason: "there is a newer term" };
     if (this.#ending !== undefined) await this.#stepDown(led, this.#ending);
@@ -434,7 +458,7 @@ export class Group {
     if (isPlanned) await drain(this.#world, led);
     else {
       led.fence();
-      // The replies of this turn may still be committed.
+      // Wait one turn, because the current turn's entries may still commit and release their replies.
       await nextTurn();
     }
     notices.send();

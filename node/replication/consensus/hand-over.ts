@@ -5,13 +5,16 @@ import type { Voter } from "./core/electorate.ts";
 import type { GroupWorld } from "./group-world.ts";
 import type { LedGroup } from "./led-group.ts";
 
-/** A successor is near if it gets what the leader has within this time. */
+/** Before the leader is fenced, the successor must reach the leader's current index within this time. */
 const CATCH_UP_MS = 1000;
-/** The longest time for which a fence holds clients up in vain. */
+/** The timeout of each wait behind the fence. It limits how long a failed hand-over stalls clients. */
 const FENCE_MS = 300;
 const LOOK_MS = 2;
 
-/** True: the leader is fenced, holds no reply, and the successor has every entry. Otherwise it serves again. */
+/**
+ * Returns true once the leader is fenced, holds no reply, and the successor has every entry.
+ * Returns false on a timeout, and the leader then keeps serving.
+ */
 export async function prepareHandOver(world: GroupWorld, led: LedGroup, successor: Voter): Promise<boolean> {
   const catchUp = (timeoutMs: number): Promise<boolean> => {
     const indexes = led.logs.map(({ applied }) => applied.index);
@@ -23,7 +26,7 @@ export async function prepareHandOver(world: GroupWorld, led: LedGroup, successo
   return false;
 }
 
-/** Fences the leader, and says whether its replies have left in time. */
+/** Fences the leader. Returns whether all its held replies were sent within `FENCE_MS`. */
 export async function drain(world: GroupWorld, led: LedGroup): Promise<boolean> {
   led.fence();
   await nextTurn();

@@ -1,7 +1,8 @@
 /**
- * Who says that it leads which group. An elected leader notifies every node that has dialled it, whether or not that has a replica.
- * An announcement lasts until its leader ends it or its link closes, and does not count while its node is missed.
- * A node that is blocked by a command is not missed (blocked-peers.ts).
+ * Tracks which node has announced that it leads each consensus group. An elected leader notifies every node that has dialled it,
+ * even a node without a replica. An announcement lasts until its leader ends it or its link closes. It is ignored while its node
+ * is missed, which means silent for the detection time. A node whose thread is blocked by a command is not missed
+ * (blocked-peers.ts).
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -11,7 +12,7 @@ import type { GroupName } from "./core/electorate.ts";
 import type { ElectedLeader, ElectedTopology } from "./elected-topology.ts";
 import type { Links } from "./links.ts";
 
-/** Announcements of one message: 23 bytes each, so that it stays within a frame. */
+/** Keeps a message within one frame. An announcement takes 23 bytes. */
 const MAX_PER_MESSAGE = 20_000;
 
 export interface LeaderAnnouncementsDeps {
@@ -22,7 +23,7 @@ export interface LeaderAnnouncementsDeps {
   readonly onChange: (group: GroupName) => void;
 }
 
-/** A leader has stopped serving in this term, so its grants bind nobody. */
+/** A term whose leader has stopped serving. Grants to that leader no longer keep any node from voting. */
 export interface EndedTerm {
   readonly term: number;
   /** See LeaderAnnouncement. */
@@ -47,7 +48,7 @@ export class LeaderAnnouncements {
     this.#deps = deps;
   }
 
-  /** The announcement of the highest term that counts. */
+  /** Returns the announced leader with the highest term. Nodes that have stopped answering are ignored. */
   leaderOf({ table, slot }: GroupName): ElectedLeader | undefined {
     let leader: ElectedLeader | undefined;
     for (const [node, term] of this.#groups.get(slotKey(table, slot))?.terms ?? []) {
@@ -56,7 +57,7 @@ export class LeaderAnnouncements {
     return leader;
   }
 
-  /** Whether the node was not missed in the last round. */
+  /** Whether the node counted as responsive in the last round. */
   isHeard(node: NodeId): boolean {
     return !this.#missed.has(node);
   }
@@ -65,7 +66,7 @@ export class LeaderAnnouncements {
     return this.#groups.get(slotKey(table, slot))?.ended ?? NONE_ENDED;
   }
 
-  /** This node has begun or ceased to lead. */
+  /** Announces to all peers that this node has started or stopped leading a group. */
   announce(announcement: LeaderAnnouncement): void {
     this.take(this.#deps.self, { announcements: [announcement] });
     if (this.#unsent.push(announcement) > 1) return;
@@ -76,7 +77,7 @@ export class LeaderAnnouncements {
     });
   }
 
-  /** A node has dialled this one. */
+  /** Announces the groups that this node leads to a peer that has just connected. */
   greet(channel: Channel): void {
     const announcements = [...this.#groups.values()].flatMap(({ name, terms }) => {
       const term = terms.get(this.#deps.self);
@@ -93,7 +94,10 @@ export class LeaderAnnouncements {
     }
   }
 
-  /** No leader of an earlier term can have grants either, since a majority has voted in this one. */
+  /**
+   * Records that a term has ended, and drops the announcements up to that term.
+   * Leaders of earlier terms have no valid grants either, because a majority has voted in the ended term.
+   */
   noteEnded(ended: GroupTerm, successor: number): void {
     if (ended.term <= this.endedOf(ended).term) return;
     this.#change(ended, (group) => {
@@ -108,7 +112,7 @@ export class LeaderAnnouncements {
     for (const group of this.#groups.values()) if (group.terms.delete(node)) this.#notify(group.name);
   }
 
-  /** To be called once a round for each peer that has a link, and when such a peer is missed. */
+  /** Rechecks whether a peer has stopped answering. Call it once a round for each linked peer, and as soon as a peer is missed. */
   lookAt(node: NodeId): void {
     const isMissed = this.#deps.isMissed(node);
     if (isMissed === this.#missed.has(node)) return;

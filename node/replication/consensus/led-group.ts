@@ -1,10 +1,12 @@
 /**
- * One term of a group at its leader: commits its turns, and says when commands may run and replies may leave.
+ * The leader's state for one term of a consensus group. It commits turns, and decides when commands may run and replies may be
+ * sent.
  *
  * Invariants, which are asserted
- * 1. A turn is committed when a majority of the voters has synced its end in every slot. Learners never count.
- * 2. The term opens with an entry in every slot. Older entries are committed only by that, and nothing is served before.
- * 3. A reply leaves only while a majority's grants last, so no other leader has been elected.
+ * 1. A turn is committed when a majority of the voters has synced its last entry in every slot. Learners never count.
+ * 2. The term opens with an entry in every slot. Entries of older terms are committed only through those opening entries,
+ *    and no command is served until then.
+ * 3. A reply is sent only while a majority's grants last, which proves that no other leader has been elected.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -22,16 +24,19 @@ import type { Electorate, Voter } from "./core/electorate.ts";
 import type { GroupWorld } from "./group-world.ts";
 import type { Grant } from "./stream-grants.ts";
 
-/** No command runs while so much is uncommitted. */
+/** No command runs while this many bytes are uncommitted. */
 const MAX_UNCOMMITTED_BYTES = 16 * 1024 * 1024;
-/** Replies wait so long for a commit while the voters answer, and a millisecond more for so many bytes. */
+/**
+ * How long replies wait for a commit while the voters still answer: `limitMs`, plus 1 ms for every `bytesPerMs` uncommitted
+ * bytes.
+ */
 const STALL = { limitMs: 8000, bytesPerMs: 10_000 };
 
 export interface LedTerm {
   readonly term: number;
   readonly logs: readonly ReplicaLog[];
   readonly electorate: Electorate;
-  /** The leader cannot go on. */
+  /** Called when the leader must step down. */
   readonly onOver: (reason: string) => void;
 }
 
@@ -51,12 +56,12 @@ export class LedGroup implements Leadership {
   readonly #subscriptions: (() => void)[];
   #electorate: Electorate;
   #others: readonly Voter[] = [];
-  /** When the present voters were taken over: the epoch, and where the logs ended. */
+  /** The epoch at which this leader adopted the current voters, and the last index of each log at that time. */
   #adopted: { readonly epoch: number; indexes?: readonly number[] };
   #grantedUntilMs = Number.NEGATIVE_INFINITY;
   #lastEntry: GroupLink | undefined;
   #ungrantedRounds = 0;
-  /** Rounds since a turn was last committed, while one waits. */
+  /** The number of rounds in which turns have waited without any commit. */
   #waitedRounds = 0;
   #isStalled = false;
   #wasRefusing = true;
@@ -85,7 +90,10 @@ export class LedGroup implements Leadership {
     this.useElectorate(electorate);
   }
 
-  /** Takes the role at once, so that the voters follow while the logs are executed. */
+  /**
+   * Starts the term. The replicas become leaders at once, so that the voters can follow while this node is still executing its
+   * logs.
+   */
   async begin(wanted: readonly WantedReplica[]): Promise<void> {
     const { logs, term } = this;
     const applied = logs.map((log) => log.becomeLeader(term));
@@ -166,7 +174,7 @@ export class LedGroup implements Leadership {
     return this.queue.isCommitted || this.#lastEntry?.slot === slot ? undefined : this.#lastEntry;
   }
 
-  /** Commits what a majority has, and lets replies leave. */
+  /** Commits the turns that a majority has synced, and releases their replies. */
   advance(): void {
     if (this.#isEnded) return;
     const { queue } = this;
@@ -207,8 +215,9 @@ export class LedGroup implements Leadership {
   }
 
   /**
-   * Time is counted in rounds, so that a leader which stood still itself does not blame the voters.
-   * Rounds do not count while the majority depends on blocked voters, which may be replaying this leader's own command.
+   * Checks once a round for a lost majority or a stalled commit. Time is counted in rounds, so that the leader's own stall is not
+   * blamed on the voters. A round does not count while the majority depends on blocked voters, which may be replaying this
+   * leader's own command.
    */
   noteRound(nowMs: number, detectionMs: number): void {
     const { queue } = this;
@@ -236,13 +245,13 @@ export class LedGroup implements Leadership {
     });
   }
 
-  /** No reply waits from now on. Those that do leave if `isKept`, and fail otherwise. */
+  /** Ends the term. The held replies are sent if `isKept`, and fail otherwise. No reply is held afterwards. */
   end(isKept: boolean): void {
     const { host, ungranted } = this.#world;
     this.#isEnded = true;
     for (const forget of this.#subscriptions) forget();
     for (const log of this.logs) log.leadUnder(undefined);
-    // What this turn has published must still find that it failed.
+    // Stay in `unsettled` until the next turn, so that messages published in this turn still learn that their commit failed.
     void nextTurn().then(() => host.leaderships.unsettled.delete(this));
     ungranted.delete(this);
     this.queue.settleAll(isKept);
@@ -271,7 +280,8 @@ export class LedGroup implements Leadership {
 
   #isGranted(nowMs: number): boolean {
     if (nowMs < this.#grantedUntilMs) return true;
-    // Every idle group comes here twice a second, so nothing is allocated. The first grant to run out ends the result.
+    // This loop allocates nothing, because every idle group runs it twice a second.
+    // The result is cached until the earliest counted grant expires.
     let lackingCount = this.#electorate.majority - 1;
     let untilMs = Number.POSITIVE_INFINITY;
     for (const voter of this.#others) {
@@ -285,14 +295,14 @@ export class LedGroup implements Leadership {
     return lackingCount === 0;
   }
 
-  /** Whether the voters that grant would be a majority with those that are blocked. */
+  /** Whether this leader would have a majority if the voters with a blocked thread also gave their grants. */
   #awaitsBlockedVoters(nowMs: number): boolean {
     const counts = (voter: Voter): boolean =>
       this.#world.blocked.has(voter.node) || (this.#grantOf(voter)?.untilMs ?? nowMs) > nowMs;
     return 1 + this.#others.filter(counts).length >= this.#electorate.majority;
   }
 
-  /** A stream that has just opened need not wait for the next round. */
+  /** Requests grants for streams that have just opened, without waiting for the next round. */
   #askGrants(): void {
     const { grants, ungranted } = this.#world;
     ungranted.add(this);
@@ -316,7 +326,7 @@ export class LedGroup implements Leadership {
     if (ends === undefined) return;
     for (const [slot, index] of ends) {
       if (this.#logOf(slot).last.index >= index) continue;
-      // The next entries would have the indexes of these.
+      // The turn's entries did not reach the log. End the term, because later entries would reuse their indexes.
       this.end(false);
       this.#onOver("the binlog cannot be written");
       return;
@@ -324,7 +334,10 @@ export class LedGroup implements Leadership {
     this.#sync();
   };
 
-  /** The leader syncs while the entries travel. All slots share one log, so the last entry stands for all. */
+  /**
+   * Syncs the leader's log while the entries are in flight to the followers.
+   * All slots share one binlog, so syncing the last entry covers them all.
+   */
   #sync(): void {
     const entry = this.#lastEntry;
     if (this.#isSyncing || entry === undefined) return;
@@ -334,7 +347,7 @@ export class LedGroup implements Leadership {
       if (!this.#isEnded && this.#lastEntry !== entry) this.#sync();
       this.advance();
     };
-    // A sync that fails ends the node by itself.
+    // The rejection can be ignored here, because a failed sync stops the node anyway.
     this.#logOf(entry.slot)
       .whenDurable()
       .then(goOn, () => undefined);

@@ -1,4 +1,7 @@
-/** Gives a candidate that has a majority's promises the logs that it must lead on: the best of each slot, without broken links. */
+/**
+ * Completes the logs of a candidate that has a majority's promises.
+ * It fetches the best log of each slot, and truncates entries with broken links (core/broken-links.ts).
+ */
 
 import { assert } from "../../base/assert.ts";
 import { delay, nextTurn } from "../../base/clock.ts";
@@ -11,9 +14,9 @@ import { findLastWhole, type UncommittedTail } from "./core/broken-links.ts";
 import type { GroupWorld } from "./group-world.ts";
 
 const LOOK_MS = 2;
-/** A fetch is given up when nothing has come for so long. */
+/** A fetch is abandoned after this long without progress. */
 const STALL_MS = 2000;
-/** Bytes of entries that are searched for links between two turns. */
+/** How many bytes of entries are searched for links in one turn. */
 const SLICE_BYTES = 1024 * 1024;
 
 export interface Gathering {

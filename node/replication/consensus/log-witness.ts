@@ -1,6 +1,7 @@
 /**
- * Notices a node whose volume was restored. Each node reports to its peers how far its log is durable. A peer that later meets
- * another process of that node with a shorter log says so, and counts none of its votes until it has confirmed that it knows.
+ * Detects a node whose volume was restored from an older copy. Each node reports to its peers how far its log is durable. If a
+ * later process of that node starts with a shorter log, a peer sends it `logLost`.
+ * The peer ignores the node's votes until the node has confirmed that message.
  */
 
 import { isBehind } from "../../binlog/local-record.ts";
@@ -9,18 +10,21 @@ import type { LogHistory } from "../../shard/replica/log-history.ts";
 import type { LogMark } from "../../wire/replication/consensus.ts";
 import type { Channel } from "../channel.ts";
 
-/** A mark of an ended process may still be on its way, so the last few processes of a node are remembered. */
+/**
+ * How many processes of each node are remembered. One is not enough, because a `logMark` of an ended process may still be in
+ * flight.
+ */
 const MAX_PROCESSES = 4;
 
 interface Witnessed {
-  /** The highest place that a trusted process has had durable. */
+  /** The highest durable log position that a trusted process of the node has reported. */
   durable: LogMark["durable"];
-  /** Whether each process is trusted, by its start. */
+  /** Whether each process is trusted, keyed by its `LogMark.start`. */
   readonly processes: Map<number, boolean>;
 }
 
 export class LogWitness {
-  /** A peer has notified this process that its log went back. */
+  /** Whether a peer has notified this process that its log has lost durable entries. */
   isAware = false;
   readonly #history: Pick<LogHistory, "recovered" | "durable">;
   readonly #start: number;
@@ -34,7 +38,7 @@ export class LogWitness {
     this.#start = start;
   }
 
-  /** Sends the mark if the peer does not have it. The first one must come before any vote on the link. */
+  /** Sends this node's durable log position, unless the peer already has it. It must be sent before the first vote on the link. */
   sendMark(channel: Channel): void {
     const { recovered, durable } = this.#history;
     if (this.#sent.get(channel) === durable) return;
@@ -67,7 +71,7 @@ export class LogWitness {
     return !this.#distrusted.has(channel);
   }
 
-  /** The peer has said that this node's log went back, and this node has acted on it. */
+  /** Confirms to the peer that this node has acted on its `logLost` message. */
   confirm(channel: Channel): void {
     this.isAware = true;
     this.#sent.delete(channel);

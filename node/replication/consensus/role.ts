@@ -1,4 +1,4 @@
-/** What a node is in one group. Every change passes through `leaderless`, so a role has ended before the next one begins. */
+/** A node's role in one consensus group. Every change passes through `leaderless`, so a role has ended before the next one begins. */
 
 import type { Campaign } from "./campaign.ts";
 import type { ElectedLeader } from "./elected-topology.ts";

@@ -1,10 +1,12 @@
 /**
- * The grants by which an elected leader answers reads. It asks each node that follows it, and one answer covers all streams of
- * the link. So an idle group costs no message. A large cluster skips some requests on idle links (core/idle-links.ts).
+ * The grants (lease votes) that let an elected leader answer reads. The leader asks each node that follows it.
+ * One grant covers all streams of the link, so an idle group needs no messages of its own.
+ * A large cluster skips some requests on idle links (core/idle-links.ts).
  *
  * Invariants
- * 1. A grant counts from the sending of its request. It travels behind the BinlogSyncClose of any stream that it does not cover.
- * 2. A replica that stops following votes for nobody until BOUND_MS after its node's last grant to that leader.
+ * 1. A grant's lifetime starts when its request was sent. A grant arrives after the BinlogSyncClose of any stream that it does
+ *    not cover.
+ * 2. A replica that stops following does not vote until BOUND_MS after its node's last grant to that leader.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -16,7 +18,7 @@ import type { Channel } from "../channel.ts";
 import { IdleSchedule, maySkipOn } from "../core/idle-links.ts";
 import type { Links } from "./links.ts";
 
-/** Requests whose sending is remembered. The grant of an older one has run out anyway. */
+/** How many requests keep their send time. A grant for an older request would already have expired. */
 const MAX_REMEMBERED = 2 * (GRANT_MS / RENEW_MS) + 4;
 
 export interface StreamGrantsDeps {
@@ -31,7 +33,7 @@ export interface StreamGrantsDeps {
 }
 
 export interface Grant extends StreamGrant {
-  /** By `Lease.nowMs`. */
+  /** When the grant expires, on the clock of `Lease.nowMs`. */
   readonly untilMs: number;
 }
 
@@ -60,7 +62,7 @@ export class StreamGrants {
     return grant !== undefined && id <= grant.lastStream ? grant : undefined;
   }
 
-  /** Until when this node's grants to a leader bind its voters, monotonic ms. */
+  /** Returns the time until which this node's grants to `leader` forbid its replicas to vote, in monotonic ms. */
   boundUntilMs(leader: NodeId): number {
     return (this.#givenMs.get(leader) ?? Number.NEGATIVE_INFINITY) + BOUND_MS;
   }
@@ -72,7 +74,7 @@ export class StreamGrants {
     for (const channel of accepted.all()) if (!isLarge() || !this.#maySkip(channel, nowMs)) this.#ask(channel);
   }
 
-  /** Asks without waiting for the round, as soon as the last request is answered. */
+  /** Requests a grant without waiting for the next round. If a request is in flight, the new one follows its answer. */
   hurry(channel: Channel): void {
     const asked = this.#asked.get(channel);
     if (asked === undefined || asked.isAnswered) this.#ask(channel);
@@ -98,10 +100,10 @@ export class StreamGrants {
 
   #maySkip(channel: Channel, nowMs: number): boolean {
     const { hasStreamsOn, keptEpoch } = this.#deps;
-    // A grant covers only streams, so one from a node that follows nothing here has no use.
+    // Skip a node that follows no slot of this node. A grant covers only streams, so that node's grant would be useless.
     if (!hasStreamsOn(channel)) return maySkipOn(channel);
     const asked = this.#asked.get(channel);
-    // Changes of voters and hand-overs wait for the epoch that a grant reports.
+    // Do not skip until the peer's grant reports the current epoch, because voter changes and hand-overs wait for that report.
     return asked?.schedule.nextRound(channel, nowMs) === true && (asked.grant?.keptEpoch ?? 0) >= keptEpoch();
   }
 

@@ -1,13 +1,14 @@
 /**
- * What a replica that is to lead does next, from what the other replicas said of themselves. Pure.
+ * Decides the next step of a candidate, which is a replica that is about to lead.
+ * The input is what the other replicas have reported. Pure.
  *
  * Invariants
- * 1. The log with the highest {term, index} is the one that is led on; an empty log and one that is being replaced by a
- *    copy never count as more.
- * 2. Nobody leads in a term that an entry of a known log has already, or that its own log has passed.
- * 3. A term of a replica's own making is led only when every other replica has promised it.
- * 4. Where replies wait for w followers, w + 1 replicas have each acknowledged write, so at most w may be left unheard.
- *    A suspect replica, the candidate included, counts as unheard: it may have lost what it acknowledged.
+ * 1. The new leader continues the log with the highest {term, index}. An empty log never wins, and neither does a log that
+ *    a snapshot is replacing.
+ * 2. A replica never leads in a term that an entry of any known log already has, or that its own log has passed.
+ * 3. A replica leads in a term that it chose itself only after every other replica has promised that term.
+ * 4. If replies wait for w followers, w + 1 replicas have each acknowledged write. So at most w replicas may be unheard.
+ *    A suspect replica counts as unheard, even if it is the candidate, because it may have lost writes that it acknowledged.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -17,26 +18,29 @@ import type { Standing } from "../../wire/replication/positions.ts";
 /** Another replica of the slot, as the candidate sees it. */
 export interface OtherReplica {
   readonly node: NodeId;
-  /** Undefined: it has not answered. */
+  /** The replica's reported state and log position. Undefined until it has answered. */
   readonly standing: Standing | undefined;
-  /** Whether an answer is still waited for; without it the candidate leads all the same. */
+  /** Whether the candidate still waits for this replica's answer. If false, the candidate may lead without that answer. */
   readonly isAwaited: boolean;
-  /** It could not be fetched from. */
+  /** Whether the candidate has given up fetching from this replica. */
   readonly isGivenUp: boolean;
-  /** It may stand in for a lost replica whose entries it does not have yet. */
+  /**
+   * Whether the replica is a learner. A learner counts as unheard, because it may replace a lost replica whose entries it does
+   * not have yet.
+   */
   readonly isLearner: boolean;
-  /** It is the target of a move, and no reply has counted on it yet. */
+  /** Whether the replica is the target of a move, and no reply has relied on its acknowledgement yet. */
   readonly isJoining?: boolean;
 }
 
 export interface CandidateView {
-  /** The term that is to be led in. */
+  /** The term in which the candidate wants to lead. */
   readonly term: number;
-  /** No manager gave that term: all others must promise it. */
+  /** Whether all other replicas must promise `term`, because no manager has assigned it. */
   readonly needsAll: boolean;
-  /** The highest term that the own replica has seen. */
+  /** The highest term that the candidate has seen. */
   readonly seenTerm: number;
-  /** The own last entry. */
+  /** The position of the candidate's last log entry. */
   readonly last: LogPosition;
   readonly others: readonly OtherReplica[];
   /** See WantedReplica. */
@@ -47,12 +51,12 @@ export interface CandidateView {
 
 export type CandidateStep =
   | { readonly kind: "wait" }
-  /** Have what that node has more, then decide again. */
+  /** Fetch the newer entries from `node`, then decide again. */
   | { readonly kind: "fetch"; readonly node: NodeId }
   | { readonly kind: "lead" }
   /** Ask all others for a promise of this higher term. */
   | { readonly kind: "raise"; readonly term: number }
-  /** The term is used or passed: only a newer one, from a manager, helps. */
+  /** The term is already used or outdated. Wait for a manager to assign a newer one. */
   | { readonly kind: "yield" };
 
 const WAIT: CandidateStep = { kind: "wait" };
@@ -92,7 +96,7 @@ function hasLog(standing: Standing | undefined): boolean {
   return standing?.kind === "standing" || standing?.kind === "suspect";
 }
 
-/** Whether `a` is the log that wins over `b`. */
+/** Whether a log that ends at `a` is more up to date than a log that ends at `b`. */
 function isMore(a: LogPosition, b: LogPosition): boolean {
   return a.term > b.term || (a.term === b.term && a.index > b.index);
 }
@@ -101,12 +105,12 @@ function lastSeenTerm(standing: Standing | undefined): number {
   return standing === undefined ? 0 : Math.max(standing.term, standing.last.term);
 }
 
-/** It has given the very term to another. */
+/** Whether the replica refuses `term` because it has given that term to another replica. */
 function refusesTerm({ standing }: OtherReplica, term: number): boolean {
   return standing?.kind === "refusing" && standing.term >= term;
 }
 
-/** A leader of an older term may still take entries. */
+/** Whether the replica has reported a final log position. A replica that still leads an older term may append more entries. */
 function isFinal(standing: Standing | undefined): boolean {
   return standing !== undefined && standing.kind !== "leading";
 }

@@ -7,7 +7,7 @@
 import { assert } from "../../base/assert.ts";
 import { canDecide, MAX_CLOCK_OFFSET_MS } from "../../meta/reports/clock-report.ts";
 
-/** A reading that took longer says too little: one of the two nodes or their link has stalled. */
+/** A clock reading with a longer round trip is discarded, because one of the two nodes or their link has stalled. */
 const MAX_ROUND_TRIP_MS = 1000;
 
 /** A peer read its wall clock at some moment between two readings of this node's monotonic clock. */
@@ -18,8 +18,8 @@ export interface ClockReading {
 }
 
 /**
- * The skew that is nearest to the known one and fits the reading. So a slow reply leaves a good estimate alone.
- * Undefined if the reading is of no use.
+ * Returns the skew that fits the reading and is nearest to `knownMs`. A slow reply therefore does not disturb a good estimate.
+ * Returns undefined if the round trip was too long.
  */
 export function refineSkew(knownMs: number | undefined, reading: ClockReading): number | undefined {
   const { wallMs, sentMs, receivedMs } = reading;

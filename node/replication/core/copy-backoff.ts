@@ -1,10 +1,11 @@
 /**
- * When a leader sends the next snapshot to a replica whose last one was outrun: the node logged more during the copy than it
- * keeps, so the replica could not continue from the snapshot. Pure.
+ * Decides when a leader sends another snapshot to a replica whose last copy was outrun. A copy is outrun if the leader
+ * logs more during the copy than it retains, so that the replica cannot continue from the snapshot. Pure.
  *
  * Invariants
- * 1. The first failure causes no pause. Neither does one that came much closer than the last, as resumed copies do.
- * 2. Each other failure doubles the pause, up to a limit.
+ * 1. The first failure causes no pause. Neither does a failure during which much less was logged than during the previous one,
+ *    which is typical of a resumed copy.
+ * 2. Every other failure doubles the pause, up to a limit.
  * 3. A pause ends early when its cause has ended: an option was raised, the node logs much less, or the slot takes no writes.
  *    The last case includes a slot that cannot commit without this replica.
  */
@@ -27,7 +28,7 @@ const MAX_PAUSE_MS = 300_000;
 const PAUSE_PER_COPY = 2;
 /** The rate of writes is measured over this time. */
 const WINDOW_MS = 5000;
-/** Less than this share of the failed copy's log counts as much less. */
+/** The node logs "much less" if it logs under this fraction of the bytes that it logged during the failed copy. */
 const IMPROVED_SHARE = 0.75;
 
 interface Failure {
@@ -60,7 +61,10 @@ export class CopyBackoff {
     return true;
   }
 
-  /** The pause before the next copy. It applies to one stream, so a replica that reconnects meanwhile is copied at once. */
+  /**
+   * Returns and clears the pause before the next copy. The pause applies to one stream, so a replica that reconnects during it is
+   * copied at once.
+   */
   takePause(): CopyPause | undefined {
     const pause = this.#pause;
     this.#pause = undefined;

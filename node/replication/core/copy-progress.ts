@@ -2,10 +2,13 @@
 
 import type { CopyReport } from "../../meta/api/moves-api.ts";
 
-/** What a heartbeat takes. */
+/** The longest failure reason that a heartbeat can carry. */
 const MAX_REASON_LENGTH = 500;
 
-/** Only the copy of a learner is throttled. */
+/**
+ * Returns the failure reason for a copy that the leader's log has outrun.
+ * It suggests more bandwidth only for a learner, because other copies are not throttled.
+ */
 export function logOutrunText(isLearner: boolean): string {
   const other = isLearner ? "placement.bandwidthMiBps" : "write less until the copy has ended";
   return `the source logged more during the copy than it keeps: raise its option copyLogBytes, or ${other}`;
@@ -19,7 +22,7 @@ export class CopyTotals {
 }
 
 export class CopyProgress {
-  /** The size of the last snapshot, and of the log behind it. */
+  /** The bytes received for the last snapshot and for the log after it. */
   copiedBytes = 0;
   failure: CopyReport["failure"];
   readonly #totals: CopyTotals;
@@ -33,13 +36,13 @@ export class CopyProgress {
     this.#totals.receivedBytes += sizeBytes;
   }
 
-  /** An earlier attempt has brought these. */
+  /** Counts bytes that an earlier attempt has already copied. */
   noteResumed(sizeBytes: number): void {
     this.copiedBytes += sizeBytes;
     this.#totals.resumedBytes += sizeBytes;
   }
 
-  /** Reasons that differ only in their numbers count as one. */
+  /** Records a failed attempt. A reason that differs from the previous one only in its numbers counts as a repeat. */
   fail(text: string): void {
     this.#totals.failureCount++;
     const reason = text.slice(0, MAX_REASON_LENGTH);

@@ -1,8 +1,9 @@
 /**
- * What a leader knows of one follower: how far it was sent, how far it has come, whether it keeps up. Pure.
+ * A leader's record of one follower: what was sent, what the follower has acknowledged, and whether it keeps up. Pure.
  *
- * Invariants: appendedIndex ≤ sentIndex; durableIndex ≤ appendedIndex; both only grow while a stream lasts; at most a
- * window of bytes is in flight, and one message more only when nothing is.
+ * Invariants
+ * - durableIndex ≤ appendedIndex ≤ sentIndex. The indexes only grow while a stream lasts.
+ * - At most one window of bytes is in flight. A message may exceed the window only if nothing else is in flight.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -10,16 +11,16 @@ import { assert } from "../../base/assert.ts";
 export type FollowerMode =
   /** No stream. */
   | "away"
-  /** Looking for where the logs part. */
+  /** The two replicas are searching for the index at which their logs diverge. */
   | "probing"
   | "streaming"
-  /** Being copied: no candidate for leadership. */
+  /** The follower is receiving a snapshot, and cannot become the leader. */
   | "copying";
 
 interface Sent {
   readonly lastIndex: number;
   readonly sizeBytes: number;
-  /** The leader's log ended there when it was sent. */
+  /** Whether the message reached the end of the leader's log when it was sent. */
   readonly wasAll: boolean;
 }
 
@@ -27,25 +28,28 @@ export class FollowerTrack {
   mode: FollowerMode = "away";
   /** The highest index sent on the present stream. */
   sentIndex = 0;
-  /** The highest index that its log has; kept when the stream ends. */
+  /** The highest index in the follower's log. It is kept when the stream ends. */
   appendedIndex = 0;
   durableIndex = 0;
-  /** Has everything that the leader had at some moment of the present stream. */
+  /** Whether the follower has everything that the leader had at some moment of the current stream. */
   hasCaughtUp = false;
-  /** A learner that has installed its copy: the log behind that is kept for it also while it is away. */
+  /**
+   * Whether the follower is a learner that has installed its snapshot.
+   * The log after that snapshot is retained even while the learner is disconnected.
+   */
   isAwaited = false;
-  /** Index of the snapshot that is being sent, or from which it is catching up; 0: none. */
+  /** The index of the snapshot that the follower is receiving or catching up from. 0 if there is none. */
   #copyIndex = 0;
   #onTheWay: Sent[] = [];
   #onTheWayBytes = 0;
   #windowBytes = 0;
 
-  /** In the stream and with the leader's tail: what it has acknowledged may be counted on. */
+  /** Whether the follower is streaming and has caught up, so that its acknowledgements can be relied on. */
   get isInSync(): boolean {
     return this.mode === "streaming" && this.hasCaughtUp;
   }
 
-  /** Whether a copy of it was begun and would be in vain without the log behind `appendedIndex`. */
+  /** Whether the follower has an unfinished copy, which would be wasted if the log after `appendedIndex` were deleted. */
   get needsLogForCopy(): boolean {
     if (this.#copyIndex === 0 || this.hasCaughtUp) return false;
     return this.mode === "copying" || this.mode === "streaming" || this.isAwaited;
@@ -56,12 +60,12 @@ export class FollowerTrack {
     return this.#copyIndex > 0 && lastIndex >= this.#copyIndex && !this.hasCaughtUp;
   }
 
-  /** Room for entries now, in bytes; 0: wait for an acknowledgement. */
+  /** How many more bytes of entries may be sent now. At 0, the leader must wait for an acknowledgement. */
   get roomBytes(): number {
     return Math.max(0, this.#windowBytes - this.#onTheWayBytes);
   }
 
-  /** A new stream begins behind `lastIndex`, which the follower has. */
+  /** Starts a new stream after `lastIndex`, which is the follower's last entry. */
   begin(lastIndex: number, windowBytes: number): void {
     this.mode = "streaming";
     if (lastIndex < this.#copyIndex) this.#copyIndex = 0;
@@ -74,7 +78,7 @@ export class FollowerTrack {
     this.#onTheWayBytes = 0;
   }
 
-  /** No stream, or one of another kind. */
+  /** Switches to a mode in which no entries are streamed. */
   become(mode: "away" | "probing" | "copying"): void {
     this.mode = mode;
     if (mode === "copying" || this.hasCaughtUp) this.#copyIndex = 0;
@@ -83,7 +87,7 @@ export class FollowerTrack {
     this.#onTheWayBytes = 0;
   }
 
-  /** The copy is the state at `index`. */
+  /** Records that the snapshot being sent holds the slot's state at `index`. */
   copies(index: number): void {
     assert(this.mode === "copying", "only a follower that is being copied jumps to a snapshot's index");
     this.appendedIndex = index;
@@ -100,8 +104,8 @@ export class FollowerTrack {
   }
 
   /**
-   * Takes an acknowledgement; `leaderLastIndex` is where the leader's log ends now.
-   * False where it claims what was not sent: the follower is broken.
+   * Records an acknowledgement. `leaderLastIndex` is the current end of the leader's log.
+   * Returns false if the follower acknowledges more than it can have, which means that it is faulty.
    */
   acknowledged(appendedIndex: number, durableIndex: number, leaderLastIndex: number): boolean {
     if (appendedIndex > this.sentIndex || durableIndex > appendedIndex) return false;
@@ -109,7 +113,8 @@ export class FollowerTrack {
     this.durableIndex = Math.max(this.durableIndex, durableIndex);
     while (this.#onTheWay[0] !== undefined && this.#onTheWay[0].lastIndex <= appendedIndex) {
       this.#onTheWayBytes -= this.#onTheWay[0].sizeBytes;
-      // Under steady writes the log has always grown by the time that an acknowledgement comes.
+      // Compare with the log's end at the time of sending. Under steady writes, the log has always grown again before the
+      // acknowledgement arrives.
       if (this.#onTheWay[0].wasAll) this.hasCaughtUp = true;
       this.#onTheWay.shift();
     }
@@ -122,7 +127,7 @@ export class FollowerTrack {
   }
 }
 
-/** What the data plane must keep for the followers of a slot (ReplicaLog's FollowerProgress). */
+/** Returns which log entries must be retained for a slot's followers (`FollowerProgress` of `ReplicaLog`). */
 export function progressOf(tracks: Iterable<FollowerTrack>): {
   readonly needFrom: number;
   readonly copiesNeedFrom: number;

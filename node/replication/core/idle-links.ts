@@ -11,9 +11,12 @@ import type { Channel } from "../channel.ts";
 
 /** A cluster of at most this many nodes skips nothing. */
 export const FULL_RATE_NODES = 12;
-/** The longest period that renews a grant before it expires, and before the manager calls a peer quiet. */
+/**
+ * The most rounds between two requests on an idle link. A grant is then still renewed before it expires, and before the manager
+ * considers the peer quiet.
+ */
 export const IDLE_ROUNDS = GRANT_MS / RENEW_MS - 1;
-/** Rounds come late on a busy thread. A request of this age is renewed whatever the count of rounds says. */
+/** A request is repeated at this age regardless of the round count, because rounds run late on a busy thread. */
 const MAX_AGE_MS = (IDLE_ROUNDS - 1) * RENEW_MS + RENEW_MS / 3;
 
 export function maySkipOn(channel: Pick<Channel, "version">): boolean {
@@ -52,7 +55,7 @@ export class IdleSchedule {
     this.#isAnswered = true;
   }
 
-  /** Makes the next round ask. */
+  /** Forces a request in the next round. */
   want(): void {
     this.#isWanted = true;
   }

@@ -1,12 +1,12 @@
 /**
- * How long a follower has lacked an entry, from samples of the leader's last index. Writes pay nothing for it. Pure.
- * The result is a lower bound: an entry counts as written at the first sample that saw it.
+ * Measures a follower's lag in time, from samples of the leader's last index. Sampling adds no cost to writes. Pure.
+ * The result is a lower bound, because an entry counts as written at the first sample that saw it.
  */
 
 export const MAX_MARKS = 16;
 
 export class LagMarks {
-  /** The oldest first. The follower has reached none of them. */
+  /** The samples whose index the follower has not reached yet, oldest first. */
   #marks: { readonly index: number; readonly atMs: number }[] = [];
 
   /** Takes a sample, and returns the lag in milliseconds. */

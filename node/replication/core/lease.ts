@@ -1,8 +1,11 @@
-/** Until when the grants of other nodes let a node serve (meta/lease-rules.ts). Pure. */
+/** Computes how long the lease votes (grants) of its peers let a node serve (meta/lease-rules.ts). Pure. */
 
 import { countNeededGrants } from "../../meta/lease-rules.ts";
 
-/** @param grantsUntilMs for each granter but the node itself; −Infinity where it has granted nothing. */
+/**
+ * Returns the time until which enough peers' lease votes are valid.
+ * @param grantsUntilMs the expiry of each other voter's vote, or −Infinity if it has not voted.
+ */
 export function grantedByPeersUntilMs(grantsUntilMs: readonly number[]): number {
   const needed = countNeededGrants(grantsUntilMs.length);
   return grantsUntilMs.toSorted((a, b) => b - a)[needed - 1] ?? Number.POSITIVE_INFINITY;

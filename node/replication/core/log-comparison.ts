@@ -1,35 +1,39 @@
 /**
- * How a leader brings a follower's log to its own: go on from where both agree, look for that place, or copy all. Pure.
+ * Decides how a leader reconciles a follower's log with its own. It streams from their last common entry, probes for that entry,
+ * or sends a snapshot. Pure.
  *
- * A position is {term, index, CRC of the entry}; each entry carries the CRC of the one before it, so two logs that
- * have one position in common are the same up to it. The position before the first entry (all 0) is common to all.
+ * A position is {term, index, CRC of the entry}. Each entry carries the CRC of the previous one, so two logs that share a
+ * position are identical up to it. All logs share the position before the first entry, which is all zeros.
  */
 
 import type { LogPosition } from "../../wire/replication/binlog-sync.ts";
 import type { SnapshotCause } from "../../wire/replication/snapshot.ts";
 
-/** As much of a slot's log as a comparison looks at. */
+/** The part of a slot's log interface that a comparison needs. */
 export interface LogView {
   readonly last: LogPosition;
   /** The lowest index that the log still holds; `last.index + 1` where it holds none. */
   readonly firstIndex: number;
-  /** Its entries may be the last copies of committed ones, so only those are cut that are shown to differ. */
+  /**
+   * Whether the log belongs to a consistent table. Only entries that are proven to differ are then truncated, because others may
+   * be the last copies of committed entries.
+   */
   readonly isConsistent?: boolean;
   positionAt(index: number): LogPosition | undefined;
-  /** The CRC that the entry at `index` carries of the one before it; undefined where the log lacks the entry. */
+  /** Returns the previous entry's CRC, as stored in the entry at `index`. Returns undefined if the log lacks the entry at `index`. */
   previousCrcAt(index: number): number | undefined;
 }
 
 export type Comparison =
   /** Both agree up to the follower's last entry: send from `from` on. */
   | { readonly kind: "stream"; readonly from: number }
-  /** The follower has what the leader has not: send it positions between these indexes. */
+  /** The follower has entries that the leader lacks. Send it the leader's positions between these indexes. */
   | { readonly kind: "probe"; readonly firstIndex: number; readonly lastIndex: number }
   | { readonly kind: "snapshot"; readonly cause: SnapshotCause };
 
 export const NO_POSITION: LogPosition = { term: 0, index: 0, crc: 0 };
 
-/** Positions of one probe: 64 narrow a million entries down in four rounds and are about a kilobyte. */
+/** The most positions in one probe. 64 positions take about a kilobyte, and narrow down a million entries in four rounds. */
 const MAX_PROBE_POSITIONS = 64;
 
 /** Compares a follower's last position with the leader's log. */
@@ -47,7 +51,10 @@ export function compareLogs(log: LogView, theirs: LogPosition): Comparison {
   return { kind: "probe", firstIndex: 0, lastIndex: Math.min(theirs.index, log.last.index) };
 }
 
-/** Positions of the log spread over the given indexes, both ends among them, as far as the log holds them. */
+/**
+ * Returns evenly spaced positions from `firstIndex` to `lastIndex` inclusive.
+ * The range is clamped to the entries that the log holds.
+ */
 export function probePositions(log: LogView, firstIndex: number, lastIndex: number): LogPosition[] {
   const high = Math.min(lastIndex, log.last.index);
   const lowest = log.firstIndex <= 1 ? 0 : Math.min(log.firstIndex, log.last.index);
@@ -62,17 +69,20 @@ export function probePositions(log: LogView, firstIndex: number, lastIndex: numb
   return positions;
 }
 
-/** What a follower knows of where the logs part: `common` is shared, `different` (above it) is not. */
+/**
+ * What a follower has learned about where its log diverges from the leader's.
+ * `common` is the highest position known to be shared.
+ */
 export interface ProbeBounds {
   readonly common: LogPosition | undefined;
-  /** The lowest index known to differ; Infinity: none. */
+  /** The lowest index known to differ, or Infinity if none is known. */
   readonly differentIndex: number;
 }
 
 export const UNPROBED: ProbeBounds = { common: undefined, differentIndex: Number.POSITIVE_INFINITY };
 
 export type ProbeStep =
-  /** Everything behind `position` is not the leader's: set it aside, and compare again from there. */
+  /** The entries after `position` are not in the leader's log. Truncate them as lost writes, and compare again. */
   | { readonly kind: "cut"; readonly position: Pick<LogPosition, "index"> }
   | { readonly kind: "ask"; readonly firstIndex: number; readonly lastIndex: number; readonly bounds: ProbeBounds }
   | { readonly kind: "snapshot" };
@@ -82,15 +92,15 @@ export function resolveProbe(log: LogView, bounds: ProbeBounds, positions: reado
   let { common, differentIndex } = bounds;
   for (const theirs of positions) {
     const ours = positionOf(log, theirs.index);
-    // What this log does not hold any more says nothing.
+    // Skip a position that this log no longer holds, because it cannot be compared.
     if (ours === undefined && theirs.index <= log.last.index) continue;
     if (ours !== undefined && isSame(ours, theirs)) {
       if (common === undefined || theirs.index > common.index) common = ours;
     } else if (theirs.index < differentIndex) differentIndex = theirs.index;
   }
   if (common === undefined) {
-    // Where the logs part cannot be found any more. What is known to differ is set aside before a copy may replace it.
-    // If the leader's log ends before the first entry that is held here, that is every entry.
+    // The point of divergence can no longer be found. Entries that are known to differ are saved as lost writes before a snapshot
+    // replaces them. If the leader's log ends before this log's first entry, all entries differ.
     const endsBefore = (positions.at(-1)?.index ?? log.firstIndex) < log.firstIndex;
     const from = endsBefore ? log.firstIndex : differentIndex;
     const isHeld = from >= log.firstIndex && from <= log.last.index;

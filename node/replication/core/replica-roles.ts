@@ -1,11 +1,12 @@
 /**
- * What a topology wants of the replicas on one node, and what must change for it. Pure.
+ * Plans which replicas a node must create, drop, lead or follow to match a topology. Pure.
+ * A topology is confirmed if a manager has provided it since the node started.
  *
  * Invariants
- * 1. A replica leads only in a term above every term it has seen: one that a topology gives, confirmed for this start of
- *    the node, or one that it has raised itself and all others have promised. In an older term it never leads.
- * 2. A replica is dropped only by a confirmed topology: an old persisted one may not know it yet.
- * 3. A replica with another id than the topology's is dropped before the new one is made.
+ * 1. A replica leads only in a term above every term that it has seen. The term comes from a confirmed topology,
+ *    or the replica has chosen it and all other replicas have promised it.
+ * 2. Only a confirmed topology drops a replica, because an old stored topology may predate the replica.
+ * 3. A replica with another id than the topology's is dropped before the new one is created.
  */
 
 import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
@@ -27,9 +28,9 @@ export interface WantedReplica {
   readonly successor: Replica | undefined;
   /** See node/meta/topology/slot-moves.ts. */
   readonly joining?: ReplicaId | undefined;
-  /** So many followers have each acknowledged write; 0 where a person has accepted a loss. */
+  /** The number of followers that have each acknowledged write. 0 if an administrator has accepted a loss. */
   readonly minInSync: number;
-  /** Its role comes from elections (consensus/), so a plan only makes and drops it. */
+  /** Set if elections decide the replica's role (consensus/). A plan then only creates and drops the replica. */
   readonly isConsistent?: true;
 }
 
@@ -52,13 +53,19 @@ export interface PresentReplica {
 export interface RolePlan {
   readonly drop: readonly PresentReplica[];
   readonly create: readonly WantedReplica[];
-  /** To lead, in the wanted term, once the others were asked. */
+  /** Replicas that will lead in the topology's term, after asking the other replicas for their positions. */
   readonly lead: readonly WantedReplica[];
-  /** To lead in a term that it raised itself, which all others have promised. */
+  /** Replicas that will lead in a term that they chose themselves, and that all other replicas have promised. */
   readonly leadRaised: readonly WantedReplica[];
-  /** To lead once all others have promised a higher term: no manager has given one since the start. */
+  /**
+   * Replicas that must get a higher term promised by all other replicas, because no manager has assigned one since the node
+   * started.
+   */
   readonly raise: readonly WantedReplica[];
-  /** To follow in the wanted term, or in the higher one that it has seen; also where no replica leads. */
+  /**
+   * Replicas that will be followers, even if their slot has no leader.
+   * Each uses the topology's term, or a higher term that it has seen.
+   */
   readonly follow: readonly WantedReplica[];
 }
 
@@ -88,8 +95,9 @@ export function wantedReplicas(topology: Topology, self: NodeId): WantedReplica[
 }
 
 /**
- * Which of the tables that a confirmed topology does not have were deleted. Others are newer than the metadata, of which an
- * older copy was put back: those above all that it names, and those whose ids it never gave.
+ * Returns a test for whether a table that is missing from a confirmed topology was really deleted. The managers' metadata may
+ * have been restored from a backup that predates the table. So a table does not count as deleted if its id is above all ids in
+ * the topology, or if this metadata never issued the id.
  */
 export function deletedTables({
   tables,
@@ -99,7 +107,10 @@ export function deletedTables({
   return (table) => table < newest && !tables.has(table) && !isInGap(history?.tables ?? [], table);
 }
 
-/** What is wanted where a promise is newer than the topology: that the replica leads which it was made to. */
+/**
+ * Applies a promise whose term is newer than the topology's. Returns `wanted` with the promised term, and with the replica that
+ * got the promise as the leader.
+ */
 export function heedPromise(wanted: WantedReplica, self: NodeId, promise: MadePromise | undefined): WantedReplica {
   if (promise === undefined || wanted.isConsistent || promise.term <= wanted.term) return wanted;
   const { vote, term } = promise;
@@ -108,8 +119,8 @@ export function heedPromise(wanted: WantedReplica, self: NodeId, promise: MadePr
 }
 
 /**
- * What must change. A replica that is both to be made and given a role appears in both lists; one whose role stays as
- * it is appears in none but `follow`, which is repeated whenever its leader may have changed.
+ * Returns the changes that the local replicas need. A new replica appears both in `create` and in the list for its role.
+ * A leader that keeps its role appears in no list. A follower always appears in `follow`, because its leader may have changed.
  */
 export function planRoles(
   wanted: readonly WantedReplica[],
@@ -131,16 +142,18 @@ export function planRoles(
     kept.add(replica.replica);
     const here = find(replica.table, replica.slot);
     const own = here?.replica === replica.replica ? here : undefined;
-    // Another life of the slot is still here: it goes first, and may only by a confirmed topology.
+    // A replica of this slot with another id is still here. It must be dropped first, which needs a confirmed topology.
     if (here !== undefined && own === undefined && !present.isConfirmed) continue;
-    // An old topology may name a voter that was dropped since. Made anew, it would vote without what it had.
+    // Create a consistent replica only from a confirmed topology. An old topology may name a voter that was dropped since, which
+    // would then vote without its former data.
     if (own === undefined && (present.isConfirmed || !replica.isConsistent)) create.push(replica);
     if (replica.isConsistent) continue;
     if (replica.leader?.id !== replica.replica) follow.push(replica);
     else if (own?.role === "leader" && own.term >= replica.term) continue;
     else if (own !== undefined && isRaised(own, replica, present.raisedTerm))
       leadRaised.push({ ...replica, term: own.term });
-    // An earlier process may have notified the manager that it stepped down.
+    // Do not raise the term during a hand-over. An earlier process of this node may have reported to the manager that it stepped
+    // down.
     else if (!present.isConfirmed) (replica.successor === undefined ? raise : follow).push(replica);
     else if (replica.term > (own?.term ?? 0)) lead.push(replica);
     else follow.push(replica);

@@ -1,4 +1,7 @@
-/** Both sides of ApplyAsk (wire/replication/apply.ts): a successor that has executed its log can serve as soon as it leads. */
+/**
+ * Sends and answers ApplyAsk (wire/replication/apply.ts). It asks a successor to execute its log in advance, so that it can serve
+ * as soon as it leads.
+ */
 
 import type { Clock } from "../../base/clock.ts";
 import { MAX_HANDED_SLOTS } from "../../meta/api/leadership-api.ts";
@@ -28,7 +31,8 @@ export class ApplyCalls {
     applyAsk: (channel: Channel, id: number, { slots }: ApplyAsk): void => {
       if (slots.length > MAX_HANDED_SLOTS) throw protocolError(`an ApplyAsk of more than ${MAX_HANDED_SLOTS} slots`);
       const streams = slots.map(({ table, slot }) => this.#follower.streamOf(tableId(table), slot));
-      // Only a log that agrees with the leader's may be executed. A replay that fails ends the node by itself.
+      // Execute only logs that are streaming, because only those are known to match the leader's.
+      // A failed replay stops the node, so it needs no handling here.
       const applied = streams.map((stream) => stream?.state === "streaming" && stream.log.applyAll());
       void Promise.allSettled(applied).then(() => channel.send("applied", id, {}));
     },
@@ -42,7 +46,7 @@ export class ApplyCalls {
     if (this.#channels.get(channel.peer) === channel) this.#channels.delete(channel.peer);
   }
 
-  /** Whether the node said within the time that it has executed all that it has of the slots. */
+  /** Asks the node to execute its logs of the slots. Returns whether it confirmed that within `timeoutMs`. */
   async ask(node: NodeId, slots: ApplyAsk["slots"], timeoutMs: number): Promise<boolean> {
     const channel = this.#channels.get(node);
     if (channel === undefined) return false;

@@ -1,12 +1,13 @@
 /**
- * The replicas here that are to lead and have not asked the others yet: asks them, fetches what one of them has more,
- * and says when each may lead and in which term (core/candidacy.ts, docs/formats/peer-wire.md).
+ * Prepares the local replicas that are about to lead (candidates). A candidate asks the other replicas for their positions,
+ * and fetches any newer entries. It may then lead, in the term that `termOf` returns (core/candidacy.ts,
+ * docs/formats/peer-wire.md).
  *
  * Invariants
- * 1. A candidate follows nobody but the one that it fetches from.
- * 2. Whoever cannot be reached is waited for so long (WAIT_MS) and no longer where a manager gave the term: the slot
- *    must not stay away because one node does. What only that node had is lost then: it sets it aside when it returns.
- * 3. Where no manager gave the term nobody is led without: every other replica has promised the term, durably.
+ * 1. A candidate follows only the replica that it fetches from.
+ * 2. If a manager assigned the term, a candidate waits at most WAIT_MS for an unreachable replica, so that one node cannot keep
+ *    the slot down. Entries that only that replica had are lost. Its node saves them as lost writes when it returns.
+ * 3. If no manager assigned the term, a candidate leads only after every other replica has durably promised the term.
  */
 
 import { assert, present } from "../../base/assert.ts";
@@ -28,7 +29,7 @@ export interface CandidaciesDeps {
   readonly logger: Logger;
   readonly asker: PositionAsker;
   readonly follower: ReplicationFollower;
-  /** Whether a node is known to have gone away, and so is not waited for. */
+  /** Whether a node is known to be down. Candidates do not wait for such a node. */
   readonly hasLeft: (node: NodeId) => boolean;
   readonly isSuspect: (replica: ReplicaId) => boolean;
   /** Some replicas may lead now: `termOf` says which. */
@@ -39,17 +40,17 @@ export interface CandidaciesDeps {
 export interface CandidacyRequest {
   readonly wanted: WantedReplica;
   readonly log: ReplicaLog;
-  /** The term is of the replica's own making: `wanted.term` is only the lowest that it may not be. */
+  /** Whether the replica chooses its own term, which all other replicas must promise. That term must be above `wanted.term`. */
   readonly needsAll: boolean;
 }
 
-/** How long others are waited for: a process of the same cluster that starts at the same time is there by then. */
+/** How long a candidate waits for other replicas. It is enough for a peer that starts at the same time to connect. */
 const WAIT_MS = 3000;
-/** How long after the start a manager is waited for before terms are raised without one. */
+/** How long after startup candidates wait for a manager before they choose their own terms. */
 const MANAGER_WAIT_MS = 1000;
-/** How often is asked again where an answer decided nothing. */
+/** The interval at which a replica is asked again after an inconclusive answer. */
 const ASK_AGAIN_MS = 100;
-/** How often is looked at what a candidate waits for: sooner while one fetches, rarely where only a link can help. */
+/** The intervals at which candidates are polled: normally, during a fetch, and when only a new link can unblock them. */
 const LOOK_MS = 100;
 const LOOK_AT_FETCHES_MS = 20;
 const LOOK_AT_IDLE_MS = 1000;
@@ -59,7 +60,10 @@ interface Other {
   readonly isLearner: boolean;
   readonly isJoining: boolean;
   standing: Standing | undefined;
-  /** What was asked last, and when, monotonic ms; −Infinity: nothing, on the present link. */
+  /**
+   * The term and the monotonic time of the last request to this replica.
+   * `askedMs` is −Infinity if nothing was asked on the current link.
+   */
   askedTerm: number;
   askedMs: number;
   isGivenUp: boolean;
@@ -68,13 +72,16 @@ interface Other {
 interface Candidate extends CandidacyRequest {
   term: number;
   readonly others: readonly Other[];
-  /** Until when those without a link are waited for, and when others that do not answer, monotonic ms. */
+  /**
+   * Deadlines for the other replicas' answers, in monotonic ms. `unlinkedUntilMs` applies to nodes without a link, and `untilMs`
+   * to linked nodes.
+   */
   readonly unlinkedUntilMs: number;
   readonly untilMs: number;
   fetch: { readonly other: Other; stalledSinceMs: number; index: number } | undefined;
   state: "asking" | "fetching" | "promising" | "yielded" | "mayLead";
   isGone: boolean;
-  /** What touches the log and must end before anybody else does. */
+  /** The candidate's pending work on its log. It must finish before any other code uses the log. */
   busy: Promise<void>;
 }
 
@@ -86,7 +93,7 @@ export class Candidacies {
   #timer: Timer | undefined;
   #waiting: (() => void)[] = [];
   #hasNews = false;
-  /** Since the last line of the log about them. */
+  /** The fetches and raised terms since `#logCounts` last logged them. */
   #fetchedCount = 0;
   #raisedCount = 0;
 
@@ -94,7 +101,7 @@ export class Candidacies {
     this.#deps = deps;
   }
 
-  /** The links are being made from now on. */
+  /** Call this when the node begins to connect to its peers. The startup waits count from here. */
   start(): void {
     this.#startedMs = this.#deps.clock.monotonicMs();
     this.#deps.asker.listen({
@@ -118,7 +125,10 @@ export class Candidacies {
     return candidate?.state === "mayLead" ? candidate.term : undefined;
   }
 
-  /** The candidates that need a newer term from a manager. The wait leaves time for a topology that is already in flight. */
+  /**
+   * Returns the candidates that need a newer term from a manager. A candidate is listed only after its deadline, because a newer
+   * topology may already be in flight.
+   */
   listUsedTerms(): UsedTerm[] {
     const nowMs = this.#deps.clock.monotonicMs();
     return [...this.#candidates.values()]
@@ -126,7 +136,7 @@ export class Candidacies {
       .map(({ log, term, others }) => [log.replica, term, highestTermOf(log.term, others)]);
   }
 
-  /** Ends the candidacies of all others. Resolves when nothing of them touches a log any more. */
+  /** Ends all candidacies that are not in `requests`. Resolves when they have stopped using their logs. */
   async retain(requests: readonly CandidacyRequest[]): Promise<void> {
     const kept = new Set<Candidate>();
     for (const request of requests) {
@@ -166,7 +176,7 @@ export class Candidacies {
     this.#notify();
   }
 
-  /** Resolves when no candidate has anything to wait for that is bounded in time. */
+  /** Resolves when every candidate has either finished or passed its deadlines. */
   async settled(): Promise<void> {
     while (this.#isUnsettled()) {
       const { promise, resolve } = Promise.withResolvers<void>();
@@ -190,8 +200,9 @@ export class Candidacies {
         askedMs: Number.NEGATIVE_INFINITY,
         isGivenUp: false,
       })),
-      // By the start and not by the role: a replica may have become a follower of nobody in the meantime. Later on, who
-      // has no link is known to be away, and whoever promotes has asked for the positions itself.
+      // Unlinked nodes are waited for only just after startup. The replica's role cannot indicate startup, because it may already
+      // be a follower without a leader. Later, a node without a link is known to be down, and whoever promotes the replica has
+      // already checked the positions.
       unlinkedUntilMs: this.#startedMs + WAIT_MS,
       untilMs: nowMs + WAIT_MS,
       fetch: undefined,
@@ -212,9 +223,9 @@ export class Candidacies {
       if (other === undefined) continue;
       other.askedMs = Number.NEGATIVE_INFINITY;
       other.isGivenUp = false;
-      // What it said may have changed by the time that it is back; a promise it has kept.
+      // Discard the answer of a replica that has reconnected, because its position may have changed. Its promise still holds.
       if (this.#deps.asker.isLinked(node)) other.standing = undefined;
-      // What it has is known by the time that the fetch from another one ends.
+      // Ask now, so that this replica's position is known by the time the running fetch ends.
       if (candidate.state === "fetching") this.#ask(candidate, other, this.#deps.clock.monotonicMs());
       this.#decide(candidate);
     }
@@ -277,7 +288,7 @@ export class Candidacies {
     }
   }
 
-  /** Asks where the term was not asked for on this link, or long ago and to no avail. */
+  /** Asks a replica for its position, once for each term and link. An inconclusive answer is requested again after `ASK_AGAIN_MS`. */
   #ask(candidate: Candidate, other: Other, nowMs: number): void {
     const { log, term, needsAll } = candidate;
     const isNew = other.askedMs === Number.NEGATIVE_INFINITY || other.askedTerm !== term;
@@ -313,7 +324,7 @@ export class Candidacies {
     this.#look();
   }
 
-  /** Looks how far a fetch is; ends it where it is done, or where nothing comes. */
+  /** Checks a fetch's progress, and ends the fetch if it is complete or has stalled. */
   #followUp(candidate: Candidate, nowMs: number, copiedSources: ReadonlySet<string>): void {
     const { fetch, log, needsAll } = candidate;
     if (fetch === undefined || candidate.state !== "fetching") return;
@@ -322,12 +333,13 @@ export class Candidacies {
     const { isInSync, state } = stream;
     const isMoving = state === "streaming" || state === "copying" || state === "probing" || state === "cutting";
     if (isMoving && (stream.held.isEmpty || log.last.index > fetch.index)) fetch.stalledSinceMs = nowMs;
-    // A snapshot brings parts of transactions, so the other slots wait for it and then bring theirs.
+    // The fetch has not stalled while a slot of the same table gets a snapshot from the same node.
+    // The snapshot holds parts of transactions, and the other slots wait for it before they fetch their parts.
     if (copiedSources.has(sourceOf(candidate))) fetch.stalledSinceMs = nowMs;
     fetch.index = log.last.index;
     const isAtDeadEnd = this.#deps.follower.gate.isAtDeadEnd(stream);
     if (!isInSync && !isAtDeadEnd && nowMs < fetch.stalledSinceMs + WAIT_MS) return;
-    // The rest begins with a part of a transaction that was lost, so it is lost too.
+    // The remaining entries start with part of a transaction that was lost, so they cannot be fetched either.
     if (isAtDeadEnd) fetch.other.isGivenUp = true;
     else if (!isInSync) {
       const { table, slot } = log;
@@ -336,7 +348,7 @@ export class Candidacies {
         "could not fetch missing entries from another replica",
       );
       fetch.other.isGivenUp = !needsAll && candidate.wanted.minInSync === 0;
-      // It counts as unheard until it answers again.
+      // With `minInSyncReplicas`, the source counts as unheard until it answers again.
       if (candidate.wanted.minInSync > 0) Object.assign(fetch.other, { standing: undefined, askedTerm: 0 });
     } else fetch.other.standing = afterFetch(fetch.other.standing, log.last);
     this.#occupy(candidate, async () => {
@@ -380,7 +392,7 @@ export class Candidacies {
     });
   }
 
-  /** Looks again and again at what may have changed by itself, while a candidate waits for something. */
+  /** Polls the candidates for as long as any of them is asking, fetching or promising. */
   #look(): void {
     const states = new Set([...this.#candidates.values()].map(({ state }) => state));
     const isFetching = states.has("fetching");
@@ -410,7 +422,7 @@ export class Candidacies {
     this.#deps.onMayLead();
   }
 
-  /** One line for many slots. */
+  /** Logs totals, so that many slots cause only one line of each kind. */
   #logCounts(): void {
     const [fetched, raised] = [this.#fetchedCount, this.#raisedCount];
     this.#fetchedCount = 0;
@@ -436,12 +448,15 @@ export class Candidacies {
   }
 }
 
-/** A fetch does not make a suspect source complete. If the source has reconnected meanwhile, its new answer is awaited. */
+/**
+ * Returns the source's standing after a completed fetch. A suspect source stays suspect.
+ * The result is undefined if the source has reconnected meanwhile, so that its new answer is awaited.
+ */
 function afterFetch(standing: Standing | undefined, last: Standing["last"]): Standing | undefined {
   return standing && { kind: standing.kind === "suspect" ? "suspect" : "standing", term: standing.term, last };
 }
 
-/** Names the table of a fetch, and the node that it comes from. */
+/** Returns a key made of the candidate's table and the node that it fetches from. */
 function sourceOf({ log, fetch }: Candidate): string {
   return `${log.table}/${fetch?.other.node}`;
 }
@@ -449,7 +464,7 @@ function sourceOf({ log, fetch }: Candidate): string {
 function isSameRequest(a: CandidacyRequest, b: CandidacyRequest): boolean {
   if (a.log !== b.log || a.needsAll !== b.needsAll || a.wanted.replica !== b.wanted.replica) return false;
   if (a.wanted.minInSync !== b.wanted.minInSync) return false;
-  // A term of its own making goes on growing whatever the topology says.
+  // The topology's term does not matter to a candidate that chooses its own term.
   if (!a.needsAll && a.wanted.term !== b.wanted.term) return false;
   const others = new Set(a.wanted.others.map(({ id }) => id));
   return others.size === b.wanted.others.length && b.wanted.others.every(({ id }) => others.has(id));

@@ -1,10 +1,10 @@
 /**
- * Compares this node's wall clock with those of its peers, which their heartbeat replies carry, and corrects the node's time
+ * Compares this node's wall clock with its peers' clocks, which arrive in heartbeat replies, and corrects the node's time
  * (docs/decisions/0048-unfit-leaders.md). It needs no manager.
  *
  * Invariants
- * 1. The nodes of one machine count once. A node that names no machine counts as one.
- * 2. The verdict changes only after the offset has stayed beyond a limit, and the limit for the way back is lower.
+ * 1. All nodes of one machine count as one clock. A node that names no machine counts as its own machine.
+ * 2. `isWrong` changes only after the offset has stayed past a threshold for a while. The threshold for recovering is lower.
  */
 
 import { crc32 } from "node:zlib";
@@ -16,13 +16,19 @@ import type { NodeTime } from "../../shard/time/node-time.ts";
 import type { PeerClock } from "../../wire/heartbeat.ts";
 import { findMedian, refineSkew } from "../core/clock-median.ts";
 
-/** When all clocks step together, as after a laptop's sleep, each node sees its own step first. */
+/**
+ * How long the offset must persist before the clock counts as wrong.
+ * When all clocks jump together, as after a laptop's sleep, each node sees its own jump first.
+ */
 const WRONG_AFTER_MS = 1000;
 const RIGHT_BELOW_MS = MAX_CLOCK_OFFSET_MS - 1000;
 const RIGHT_AFTER_MS = 10_000;
-/** The clock of a silent peer still counts, so that a failover among three machines leaves a majority. It drifts meanwhile. */
+/**
+ * How long a silent peer's clock still counts, although the estimate drifts.
+ * This keeps a majority when one of three machines fails.
+ */
 const REMEMBERED_MS = 3_600_000;
-/** A smaller change of a peer's clock waits for the next round. */
+/** A change of a peer's clock above this is evaluated at once. A smaller change waits for the next round. */
 const NEWS_MS = 1000;
 const UNKNOWN_MACHINE = 0;
 
@@ -31,7 +37,7 @@ export interface ClockWatchDeps {
   readonly logger: Pick<Logger, "info" | "warn">;
   /** The name of the machine that this node runs on. */
   readonly machine?: string | undefined;
-  /** Absent: no time is corrected. */
+  /** The node's time, which this class corrects. If absent, clocks are only compared. */
   readonly time?: NodeTime | undefined;
 }
 
@@ -49,7 +55,7 @@ export class ClockWatch {
   readonly #machine: number;
   readonly #peers = new Map<NodeId, KnownClock>();
   #others: ReadonlySet<NodeId> = new Set();
-  /** Since when the offset has contradicted the verdict, monotonic ms. */
+  /** The monotonic time at which the offset began to contradict `report.isWrong`. */
   #doubtSinceMs: number | undefined;
 
   constructor(deps: ClockWatchDeps) {
@@ -57,7 +63,10 @@ export class ClockWatch {
     this.#machine = deps.machine ? crc32(deps.machine) : UNKNOWN_MACHINE;
   }
 
-  /** What this node reports to a peer. It is never corrected, or a wrong majority could outlive its clocks. */
+  /**
+   * Returns the clock reading that this node reports to peers. It is uncorrected, because a wrong majority's time could otherwise
+   * persist after those clocks are gone.
+   */
   read(): PeerClock {
     return { wallMs: Math.max(0, Math.floor(this.#deps.clock.wallMs())), machine: this.#machine };
   }
@@ -69,7 +78,7 @@ export class ClockWatch {
     const skewMs = refineSkew(knownMs, { wallMs, sentMs, receivedMs });
     if (skewMs === undefined || !this.#others.has(node)) return;
     this.#peers.set(node, { machine, skewMs, heardMs: receivedMs });
-    // The same reply may give this node its lease.
+    // Evaluate the clock now, because the same reply may give this node its lease and let it serve.
     if (knownMs === undefined || Math.abs(skewMs - knownMs) > NEWS_MS) this.judge();
   }
 
@@ -102,7 +111,7 @@ export class ClockWatch {
     if (hasMajority || Math.abs(offsetMs) <= MAX_CLOCK_OFFSET_MS) time?.rewind(wallMs, nowMs);
   }
 
-  /** The skew of each, from the node there that was heard last. */
+  /** Returns the skew of each other machine, taken from its most recently heard node. */
   #listOtherMachines(): number[] {
     const machines = new Map<number | NodeId, KnownClock>();
     for (const [node, known] of this.#peers) {

@@ -1,11 +1,12 @@
 /**
- * Keeps this node's lease: asks every other node for lease votes (grants), and the manager while those are too few. The same
- * heartbeats show which nodes are missed, and their clocks (docs/formats/peer-wire.md, Heartbeat).
+ * Renews this node's lease. It asks every other node for a lease vote (grant), and also the manager while those votes are too
+ * few.
+ * The requests are heartbeats, which also reveal silent nodes and the peers' clocks (docs/formats/peer-wire.md, Heartbeat).
  * A large cluster skips some heartbeats on idle links (core/idle-links.ts).
  *
  * Invariants
- * 1. A grant counts from the sending of its request, and outlives its link.
- * 2. A request names the epoch that the replicas here have carried out, not the newest one that is known.
+ * 1. A vote's lifetime starts when its request was sent. The vote stays valid if its link closes.
+ * 2. A request names the epoch that the local replicas have applied, and not the newest known epoch.
  * 3. No heartbeat is skipped while the peers' votes are about to expire.
  */
 
@@ -38,17 +39,20 @@ export interface GrantAskerDeps {
   readonly onMissed?: ((node: NodeId) => void) | undefined;
 }
 
-/** Heartbeats whose sending is remembered. The grant of an older one has run out anyway. */
+/** How many heartbeats keep their send time. A vote for an older heartbeat would already have expired. */
 const MAX_REMEMBERED = GRANT_MS / RENEW_MS + 4;
-/** The manager is asked when the peers' votes last no longer than this. */
+/** The manager is asked for a vote when the peers' votes expire within this time. */
 const SHORT_MS = 2 * RENEW_MS;
-/** The same after skipped heartbeats. A healthy majority's votes are then one round older, and timers fire a little late. */
+/**
+ * Replaces `SHORT_MS` while heartbeats are being skipped. It is lower, because a healthy majority's votes are then one round
+ * older, and timers fire a little late.
+ */
 const SHORT_WHEN_IDLE_MS = 1.5 * RENEW_MS;
-/** After the votes were short, every peer is asked in so many rounds. */
+/** After the peers' votes have nearly expired, no heartbeat is skipped for this many rounds. */
 const FULL_RATE_ROUNDS = 20;
 /**
- * The first round in which the manager would call a silent peer quiet, and probe it. With a detection time below the default,
- * a probe that began only at the next regular report would time out too late.
+ * The silent rounds after which the manager considers a peer quiet, and probes it. With a detection time below the default, the
+ * node reports this at once. A probe that began at the next regular report would time out too late.
  */
 const QUIET_ROUNDS = GRANT_MS / RENEW_MS + 1;
 
@@ -58,13 +62,16 @@ interface Peer {
   sequence: number;
   /** When each heartbeat was sent, by sequence. */
   readonly sent: Map<number, { readonly leaseMs: number; readonly monotonicMs: number }>;
-  /** In the lease's time. */
+  /** When the peer's vote expires, on the clock of `Lease.nowMs`. */
   untilMs: number;
   /** When it last answered, monotonic ms. */
   heardMs: number | undefined;
-  /** The epoch of its topology at that time. */
+  /** The peer's topology epoch in its last answer. */
   epoch?: number;
-  /** Silence is counted in rounds, so that a node which stood still itself does not blame the others. */
+  /**
+   * The rounds since the peer last answered. Rounds are counted and not time, so that this node's own stall is not blamed on its
+   * peers.
+   */
   silentRounds: number;
   /** How many of the silent rounds sent no heartbeat. */
   skippedRounds: number;
@@ -87,7 +94,10 @@ export class GrantAsker {
   #carriedEpoch = 0;
   #managerUntilMs = Number.NEGATIVE_INFINITY;
   #peersUntilMs = Number.NEGATIVE_INFINITY;
-  /** `#peersUntilMs` cannot grow before so many more peers have voted beyond it. It saves a sort for each reply. */
+  /**
+   * How many more peers must extend their votes past `#peersUntilMs` before that time can advance.
+   * Counting them avoids a sort for each reply.
+   */
   #lackingVotes = 0;
   #fullRateRounds = 0;
   #isAskingManager = false;
@@ -98,7 +108,7 @@ export class GrantAsker {
     this.#deps = deps;
   }
 
-  /** What the links that this node dialled hear about grants. */
+  /** The message handlers for the links that this node dials. */
   readonly handlers = {
     heartbeatReply: (channel: Channel, _id: number, message: HeartbeatReply): void => this.#granted(channel, message),
   };
@@ -116,7 +126,7 @@ export class GrantAsker {
   onOpen(channel: Channel): void {
     const peer = this.#peer(channel.peer as NodeId);
     peer.channel = channel;
-    // Until the manager knows of the link, it hands that node nothing.
+    // Report the new link at once, because the manager hands no slot over to that node until it knows of the link.
     if (this.#timer !== undefined) this.#deps.manager.hurry();
     this.#ask(peer, this.#deps.lease.nowMs());
   }
@@ -128,7 +138,7 @@ export class GrantAsker {
     if (this.#timer !== undefined) this.#deps.manager.hurry();
   }
 
-  /** To be called at once with each topology: the lease goes by its granters and bars from now on. */
+  /** Applies a topology's lease voters and revocations. Call it as soon as the topology arrives. */
   apply({ nodes }: Topology): void {
     for (const node of this.#peers.keys()) if (!nodes.has(node)) this.#peers.delete(node);
     for (const node of nodes.keys()) if (node !== this.#deps.self) this.#peer(node);
@@ -136,7 +146,7 @@ export class GrantAsker {
     this.#renew();
   }
 
-  /** No replica here leads any more that the topology of this epoch has replaced. */
+  /** Records that the topology of `epoch` is applied: every local leader that it replaces has stopped leading. */
   noteCarriedOut(epoch: number): void {
     assert(epoch >= this.#carriedEpoch, "topologies are carried out in the order of their epochs");
     this.#carriedEpoch = epoch;
@@ -166,28 +176,28 @@ export class GrantAsker {
     return this.#peers.get(node)?.epoch ?? 0;
   }
 
-  /** Whether the node has not answered for the time of detection. */
+  /** Whether the node has been silent for the failure detection time. */
   isMissed(node: NodeId): boolean {
     const peer = this.#peers.get(node);
     return peer !== undefined && silenceMsOf(peer) >= this.#detectionMs;
   }
 
   /**
-   * As `isMissed`, for the manager. The peer may have run through both skipped rounds, so only one of them counts.
-   * The loss window allows for a dead node that is missed two rounds early, and no earlier.
+   * Like `isMissed`, but for reports to the manager. Of two skipped rounds, only one counts as silence, because the peer may have
+   * been alive during both. The loss window assumes that a dead node is reported at most two rounds early.
    */
   isReportedMissed(node: NodeId): boolean {
     const peer = this.#peers.get(node);
     return peer !== undefined && reportedSilenceMsOf(peer) >= this.#detectionMs;
   }
 
-  /** Whether the node was there since this one started, and is missed now or has no link. */
+  /** Whether the peer has answered since this node started, but is now silent or disconnected. */
   hasLeft(node: NodeId): boolean {
     const peer = this.#peers.get(node);
     return peer?.heardMs !== undefined && (peer.channel === undefined || this.isMissed(node));
   }
 
-  /** Whether the leading manager has granted just now. */
+  /** Asks the leading manager for a lease vote. Returns whether it gave one. */
   async askManager(): Promise<boolean> {
     const sentMs = this.#deps.lease.nowMs();
     const grantMs = Math.min(await this.#deps.manager.askGrant(this.#carriedEpoch), GRANT_MS);
@@ -227,7 +237,10 @@ export class GrantAsker {
     });
   }
 
-  /** The detection time need not be a multiple of a round. A peer that reaches it before the next round is missed then. */
+  /**
+   * Sets a timer for peers whose silence reaches the detection time before the next round.
+   * The detection time need not be a multiple of a round.
+   */
   #watchDetection(detectionMs: number): void {
     const { clock, manager, onMissed } = this.#deps;
     const restMs = detectionMs % RENEW_MS;

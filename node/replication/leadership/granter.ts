@@ -1,9 +1,10 @@
 /**
- * The granting side of leases: answers the heartbeats of other nodes.
+ * The voting side of leases. It answers the heartbeats of other nodes with lease votes (grants).
  *
  * Invariants
- * 1. A node that the topology bars, retires or does not know gets no grant.
- * 2. What was granted is remembered until it has run out. An earlier process may have granted to any node until this one began.
+ * 1. A node gets no vote if the topology revokes its lease, retires it or does not list it.
+ * 2. Each vote is remembered until it expires. The previous process is assumed to have voted for every node just before this one
+ *    started.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -30,14 +31,17 @@ export class Granter {
     this.#startedMs = clock.monotonicMs();
   }
 
-  /** What the links that this node accepted hear about grants. */
+  /** The message handlers for the links that this node accepts. */
   readonly handlers = {
-    // Nodes of protocol 3 name the slots that they lead. They serve without grants, so the slots do not matter.
+    // Ignored. A node of protocol 3 lists the slots that it leads in this message, but it serves them without lease votes.
     grantSet: (): void => {},
     heartbeat: (channel: Channel, _id: number, message: Heartbeat): void => this.#answer(channel, message),
   };
 
-  /** The nodes that this one grants nothing even after a restart, each with the ms until its last grant has run out. */
+  /**
+   * Returns the nodes that get no more lease votes from this node, even after a restart.
+   * Each comes with the ms until its last vote expires.
+   */
   promises(kept: Topology | undefined): [NodeId, number][] {
     const nowMs = this.#clock.monotonicMs();
     return [...(kept?.nodes.values() ?? [])]

@@ -2,11 +2,12 @@
  * Hands over the slots for which the topology names a successor: catch up → fence → step down → notify the manager.
  *
  * Invariants
- * 1. A leader steps down only when its successor has every entry, and the mark is on this node's disk. A replica that
- *    finds the mark at its start does not raise its own term, so a request that reaches the manager late is still true.
- * 2. A fence ends by itself at a deadline. After stepping down, only a new term gives the slot a leader.
- * 3. A fence begins only right after the manager has answered, so an outage of the managers costs no slot its leader.
- * 4. Of a table whose slots lead together, all that are marked step down in one turn, or none does.
+ * 1. A leader steps down only when its successor has every entry, and the topology that names the successor is on this node's
+ *    disk.
+ *    A replica that starts with such a topology does not raise its own term. So a late report of the step-down is still true.
+ * 2. A fence ends by itself at a deadline. After a step-down, only a new term gives the slot a leader.
+ * 3. A fence begins only right after the manager has answered, so a manager outage leaves no slot without a leader.
+ * 4. In a `Together` table, all slots that have a successor step down in one turn, or none does.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -35,11 +36,14 @@ export interface HandOversDeps {
   readonly manager: ManagerPort;
 }
 
-/** A successor is near if it catches up within this time. The time doubles with each round, for machines that are slower. */
+/**
+ * A successor is close enough for the fence if one round of catching up takes at most this long.
+ * The limit doubles with each round, to allow for slow machines.
+ */
 const NEAR_MS = 5;
 /** The longest round of catching up. */
 const CATCH_UP_MS = 1000;
-/** The longest time for which a fence holds clients up in vain. */
+/** How long a fenced leader waits for its successor. It limits how long a failed hand-over stalls clients. */
 const FENCE_MS = 300;
 const AGAIN_MS = 100;
 
@@ -49,7 +53,7 @@ interface Handed extends WantedReplica {
 
 export class HandOvers {
   readonly #deps: HandOversDeps;
-  /** Successors' nodes are served side by side, so that a slow one holds up no other. */
+  /** The nodes to which a hand-over is running. They proceed in parallel, so that a slow node delays no other. */
   readonly #running = new Set<NodeId>();
   #marked: readonly WantedReplica[] = [];
   #isStopped = false;
@@ -63,7 +67,10 @@ export class HandOvers {
     this.#isStopped = true;
   }
 
-  /** Begins what is due. @param led what this node leads now, if that has changed. */
+  /**
+   * Starts the hand-overs that are due.
+   * @param led the slots that this node leads. Omit it if they have not changed.
+   */
   look(led: readonly WantedReplica[] = this.#marked): void {
     this.#marked = led.filter(({ successor }) => successor !== undefined);
     for (const node of new Set(this.#marked.flatMap(({ successor }) => successor?.node ?? []))) {
@@ -104,7 +111,10 @@ export class HandOvers {
     return this.#deps.manager.kept?.tables.get(table)?.leaders === "Together";
   }
 
-  /** The slots, without those of tables that lead together and have further slots marked for the same node. */
+  /**
+   * Returns `slots` without the incomplete `Together` tables. A table is incomplete if it has more slots to hand to the same node
+   * than `slots` contains.
+   */
   #wholeTables(slots: readonly Handed[]): Handed[] {
     const node = slots[0]?.successor?.node;
     const countMarked = (table: TableId) =>
@@ -116,7 +126,7 @@ export class HandOvers {
 
   readonly #isLed = ({ log, term }: Handed): boolean => !this.#isStopped && log.role === "leader" && log.term === term;
 
-  /** The slots whose successor has executed all but the last moments of the log. */
+  /** Waits for the successor to catch up. Returns the slots in which it has executed nearly the whole log. */
   async #catchUp(node: NodeId, slots: readonly Handed[]): Promise<readonly Handed[]> {
     const { clock, applies } = this.#deps;
     let near = slots;
@@ -129,13 +139,13 @@ export class HandOvers {
     return [];
   }
 
-  /** Gives the slots that this node has stopped leading. It serves the others again. */
+  /** Fences the slots, and steps down in those whose successor has every entry. Returns those slots. The others are served again. */
   async #fenceAndStepDown(slots: readonly Handed[]): Promise<readonly Handed[]> {
     const { leader, follower } = this.#deps;
     const fenced = slots.filter(this.#isLed);
     for (const { log } of fenced) log.setFenced(true);
     const whole = await this.#acknowledged(fenced, FENCE_MS);
-    // Replies that wait for the same acknowledgements leave first.
+    // Wait one turn, so that replies that waited for the same acknowledgements are sent before the step-down.
     await nextTurn();
     const left = this.#wholeTables(whole.filter(this.#isLed));
     for (const { log, table, slot, term } of left) {
@@ -147,7 +157,10 @@ export class HandOvers {
     return left;
   }
 
-  /** The slots whose successor and enough followers acknowledge, within the time, all that is executed or appended now. */
+  /**
+   * Waits until the successor and enough followers have acknowledged each slot's current last entry.
+   * Returns the slots for which that happened within `timeoutMs`.
+   */
   async #acknowledged(slots: readonly Handed[], timeoutMs: number): Promise<readonly Handed[]> {
     const { leader, clock } = this.#deps;
     const targets = slots.map((one) => ({ ...one, index: Math.max(one.log.applied.index, one.log.appendedIndex) }));

@@ -1,12 +1,11 @@
 /**
- * The answering side of positions: says where the logs of the replicas here end, and promises terms
- * (docs/formats/peer-wire.md, Positions).
+ * Answers candidates: reports where the local replicas' logs end, and promises terms (docs/formats/peer-wire.md, Positions).
  *
  * Invariants
- * 1. A promise is durable before it is answered, and so is that the replica follows nobody in an older term.
- * 2. A term is promised to one replica only, and only when it is higher than any seen.
- * 3. An answer counts what was executed or taken before the question came.
- * 4. A node that may have a part of a transaction offers no snapshot: the asker could not leave that part out.
+ * 1. A promise is answered only after it is durable, and the replica has stopped following in any older term.
+ * 2. A term is promised to one replica only, and only if it is higher than every term seen.
+ * 3. An answer includes every entry that was executed or received before the request arrived.
+ * 4. A node that may have only part of a transaction offers no snapshot, because the candidate could not leave that part out.
  */
 
 import { nextTurn } from "../../base/clock.ts";
@@ -31,20 +30,20 @@ export interface PositionAnswererDeps {
   readonly source: TopologySource;
   readonly logger: Logger;
   readonly isSuspect: (replica: ReplicaId) => boolean;
-  /** Promises were made: who is followed may have changed. */
+  /** Called after promises were made, because the local replicas may now have to follow other leaders. */
   readonly onPromised: () => void;
 }
 
 export class PositionAnswerer {
   readonly #deps: PositionAnswererDeps;
-  /** Questions are answered one after the other: a promise is weighed when the one before it is made. */
+  /** Serializes requests for promises, so that each is decided only after the previous promise is stored. */
   #promising: Promise<void> = Promise.resolve();
 
   constructor(deps: PositionAnswererDeps) {
     this.#deps = deps;
   }
 
-  /** What the links that this node accepted hear about positions. */
+  /** The message handlers for the links that this node accepts. */
   readonly handlers = {
     positionsAsk: (channel: Channel, id: number, message: PositionsAsk): void => {
       if (!message.wantsPromise) void this.#answer(channel, id, { slots: message.slots, refused: new Set() });
@@ -61,7 +60,8 @@ export class PositionAnswerer {
 
   async #promiseAndAnswer(channel: Channel, id: number, message: PositionsAsk): Promise<void> {
     const refused = new Set<AskedSlot>();
-    // The manager is about to give the next term of a barred node's slots to another replica.
+    // Promise nothing to a node whose lease is revoked. The manager is about to give the next term of its slots to other
+    // replicas.
     const mayPromise = !isBarred(this.#deps.source.current()?.leases, channel.peer as NodeId);
     await Promise.all(
       message.slots.map(async (asked) => {
@@ -81,7 +81,7 @@ export class PositionAnswerer {
     if (!isMade && (log.term >= asked.term || this.#isLedByAnother(asked, epoch))) return false;
     try {
       await log.promise(asked.term, vote);
-      // A newer term came while this was written: whom the replica follows in that is no matter of this promise.
+      // A newer term arrived while the promise was being written. Do not stop the replica from following in that term.
       if (log.term !== asked.term) return false;
       await follower.unfollow(log.table, log.slot);
       return log.term === asked.term;
@@ -94,7 +94,10 @@ export class PositionAnswerer {
     }
   }
 
-  /** By a topology at least as new as the asker's. */
+  /**
+   * Whether this node's topology does not name the asking replica as the leader.
+   * False if this topology is older than the asker's `epoch`.
+   */
   #isLedByAnother(asked: AskedSlot, epoch: number): boolean {
     const topology = this.#deps.source.current();
     if (topology === undefined || topology.epoch < epoch) return false;
@@ -107,7 +110,7 @@ export class PositionAnswerer {
     id: number,
     { slots, refused }: { readonly slots: readonly AskedSlot[]; readonly refused: ReadonlySet<AskedSlot> },
   ): Promise<void> {
-    // `last` leaves out the turn that is being made.
+    // Wait for the end of the turn, because `log.last` does not include the current turn's entries.
     await nextTurn();
     const standings: SlotStanding[] = [];
     const knowsSuspects = (channel.version ?? SUSPECT_VERSION) >= SUSPECT_VERSION;
@@ -136,7 +139,10 @@ export class PositionAnswerer {
     return isWithheld || this.#deps.follower.isCopying(log.table, log.slot) ? "copying" : "standing";
   }
 
-  /** A learner of only some slots is torn, too: the others lead together without it, and their transactions go on. */
+  /**
+   * Whether this node may have only part of a transaction of the table.
+   * That includes a node that is a learner of only some slots, because transactions over all slots continue without it.
+   */
   #isTorn(table: TableId): boolean {
     const { host, follower, source } = this.#deps;
     const topology = source.current();
@@ -147,7 +153,10 @@ export class PositionAnswerer {
   }
 }
 
-/** An asker that has nothing is left out: any copy is better for it than none. */
+/**
+ * Whether the candidate would need a snapshot to fetch from `log`. False for an empty candidate, for which even a torn snapshot
+ * is better than no data.
+ */
 function needsSnapshot({ last }: AskedSlot, log: ReplicaLog): boolean {
   return last.index > 0 && compareLogs(viewLog(log), last).kind === "snapshot";
 }

@@ -1,8 +1,8 @@
 /**
- * The asking side of positions: one message for all slots that are asked of a node in a turn, and the answers sent
- * apart (docs/formats/peer-wire.md, Positions).
- * Invariants: an answer counts only on the channel that it was asked on; what is asked while there is no channel is
- * dropped: `onLinked` says when to ask.
+ * Asks other nodes where their logs end. All of a turn's requests to one node share a message, and the listener gets the answers
+ * slot by slot (docs/formats/peer-wire.md, Positions).
+ * Invariants: an answer counts only on the channel of its request. A request is dropped if there is no channel, so the caller
+ * must ask again in `onLinked`.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -12,30 +12,30 @@ import { type Channel, slotKey } from "../channel.ts";
 
 export interface PositionAskerDeps {
   readonly epoch: () => number;
-  /** Runs a function once, when all that happens in this turn has happened. */
+  /** Runs a function once, after the other work of this turn. */
   readonly defer: (run: () => void) => void;
 }
 
-/** Who is notified of what arrives. */
+/** Receives the answers and link events of a `PositionAsker`. */
 export interface PositionListener {
   /** There is a link to the node: it can be asked. */
   onLinked(node: NodeId): void;
-  /** What was asked there and not answered never will be. */
+  /** The link to the node has closed. Its open requests will never be answered. */
   onUnlinked(node: NodeId): void;
-  /** A node has answered for some slots; `onAnswered` follows once for all of them. */
+  /** Delivers a node's answer for one slot. `onAnswered` is called once after all slots of the message. */
   onStanding(node: NodeId, asked: AskedSlot, standing: Standing): void;
   onAnswered(): void;
 }
 
-/** Slots of one message: 42 bytes each, so that it stays within a frame. */
+/** Keeps a message within one frame. A slot takes 42 bytes. */
 const MAX_SLOTS_PER_MESSAGE = 20_000;
 
 interface Peer {
   readonly channel: Channel;
   lastId: number;
-  /** By request, then by slot. */
+  /** The slots that await an answer, by request id and then by `slotKey`. */
   readonly asked: Map<number, ReadonlyMap<number, AskedSlot>>;
-  /** To be asked at the end of the turn: without a promise, and with one. */
+  /** The slots to ask about at the end of the turn. Index 0 asks only for positions, and index 1 also for promises. */
   readonly toAsk: readonly [Map<number, AskedSlot>, Map<number, AskedSlot>];
   isDeferred: boolean;
 }
@@ -49,7 +49,7 @@ export class PositionAsker {
     this.#deps = deps;
   }
 
-  /** What the links that this node dialled hear about positions. */
+  /** The message handlers for the links that this node dials. */
   readonly handlers = {
     positionsAnswer: (channel: Channel, id: number, message: PositionsAnswer): void =>
       this.#answered(channel, id, message),
@@ -68,7 +68,7 @@ export class PositionAsker {
     this.#listener?.onUnlinked(node);
   }
 
-  /** There is one listener. */
+  /** Sets the listener, replacing any previous one. */
   listen(listener: PositionListener): void {
     this.#listener = listener;
   }

@@ -11,7 +11,10 @@ import type { HistoryAnswer, HistoryAsk } from "../../wire/replication/history.t
 import type { Channel } from "../channel.ts";
 import type { ReplicaFinder } from "../shown-replicas.ts";
 
-/** `unanswered`: there is no link, or the node does not lead. `unsupported`: it runs a release before 0.4.0. */
+/**
+ * A slot's history, or the reason why there is none. `unanswered` means that the node has no link or does not lead.
+ * `unsupported` means that it runs a release before 0.4.0.
+ */
 export type AskedHistory = TermHistory | "unanswered" | "unsupported";
 
 export class Histories {

@@ -1,10 +1,10 @@
 /**
- * Tracks which followers of tables with `minInSyncReplicas` are intact, and so may replace a leader that is down even if they
- * have restarted since they last followed it. A replica stops being intact in these cases, until it has caught up again:
- * - Its table's `minInSyncReplicas` rises or begins to apply. Earlier writes may have reached fewer followers, and so may those of
- *   a leader that has not heard of the change. Catching up with such a leader does not count.
- * - It begins to take a snapshot.
- * - Its table's slots lead together, and one of them may lack its part of a transaction (group-gate.ts).
+ * Tracks which followers of tables with `minInSyncReplicas` are intact. An intact follower may replace a leader that is down,
+ * even if the follower has restarted since it last followed. In these cases a replica is not intact until it has caught up again:
+ * - Its table's `minInSyncReplicas` rises or begins to apply. Earlier writes may have reached fewer followers. The same holds
+ *   for the writes of a leader that does not know of the change yet, so catching up with such a leader does not count.
+ * - It begins to receive a snapshot.
+ * - Its table is `Together`, and one slot may lack its part of a transaction (group-gate.ts).
  *
  * Invariant: in the first and the last case, the sync mark says "suspect" on disk, so a restart forgets neither.
  */
@@ -27,7 +27,7 @@ export interface IntactReplicasDeps {
   readonly follower: Pick<ReplicationFollower, "streamOf" | "leaderOf" | "gate">;
   /** The newest epoch that a peer is known to have. */
   readonly epochOf: (node: NodeId) => number;
-  /** Absent: nothing outlasts the process. */
+  /** Stores on disk that replicas are not intact. If absent, a restart forgets that. */
   readonly syncMark?: Pick<SyncMark, "isSuspect" | "setIncomplete"> | undefined;
 }
 
@@ -35,7 +35,7 @@ export class IntactReplicas {
   readonly #deps: IntactReplicasDeps;
   /** The replicas that are not intact, and whether a restart must remember that. */
   readonly #doubted = new Map<ReplicaLog, boolean>();
-  /** The tables of which every replica here is doubted beyond a restart. */
+  /** The tables whose local replicas are all in `#doubted`, with a mark that survives a restart. */
   readonly #doubtedTables = new Set<TableId>();
   /** For each table whose `minInSyncReplicas` has risen, an epoch that has the new value. */
   readonly #raisedEpochs = new Map<TableId, number>();
@@ -43,10 +43,10 @@ export class IntactReplicas {
   #unsubscribe: (() => void) | undefined;
   #timer: Timer | undefined;
 
-  /** The source must still have the topology that the node started with. */
+  /** Call this while `deps.source` still has the topology with which the node started. */
   constructor(deps: IntactReplicasDeps) {
     this.#deps = deps;
-    // The mark does not say why a log is suspect, so any table's setting may have risen.
+    // The sync mark does not record why a log is suspect, so assume that `minInSyncReplicas` has risen in every table.
     this.#tables = deps.syncMark?.isSuspect ? undefined : deps.source.current()?.tables;
   }
 
@@ -61,13 +61,13 @@ export class IntactReplicas {
     this.#timer?.cancel();
   }
 
-  /** The replica is about to take a snapshot. */
+  /** Called before the replica receives a snapshot. */
   noteCopy(log: ReplicaLog): void {
     if (this.#isRelevant(log) && !this.#doubted.has(log)) this.#doubt([log], false);
     if (this.#deps.source.current()?.tables.get(log.table)?.leaders === "Together") this.noteTear(log);
   }
 
-  /** The replica is about to differ from the other slots of its table by a part of a transaction. */
+  /** Called before the replica becomes torn, which means that the table's local slots may have only part of a transaction. */
   noteTear(log: ReplicaLog): void {
     if (this.#isRelevant(log)) this.#doubtTable(log.table);
   }
@@ -94,7 +94,7 @@ export class IntactReplicas {
     this.#tables = tables;
     if (before === tables) return;
     for (const [id, table] of this.#tables ?? []) {
-      // Without a stored topology, the replicas that are here may be from before any setting.
+      // If `before` is unknown, any `minInSyncReplicas` counts as raised, because the local replicas may predate the setting.
       if (countAwaitedFollowers(table) <= countAwaitedFollowers(before?.get(id))) continue;
       this.#raisedEpochs.set(id, epoch);
       this.#doubtTable(id);

@@ -23,7 +23,10 @@ import { Gate } from "../gate.ts";
 import type { AskedHistory, Histories } from "./histories.ts";
 
 const RETRY: BackoffOptions = { initialMs: 50, maxMs: 5000 };
-/** A slot may need its new voter on this node to get a leader. After so many questions, all of the old replica is saved. */
+/**
+ * After this many unanswered requests to the leader, the whole removed replica is saved as lost writes.
+ * This applies if the slot has a new voter on this node, which it may need in order to get a leader.
+ */
 const MAX_BLOCKING_ATTEMPTS = 8;
 
 export interface RemovedReplicasDeps {
@@ -40,7 +43,7 @@ export interface RemovedReplicasDeps {
 export class RemovedReplicas {
   readonly #deps: RemovedReplicasDeps;
   readonly #comparing = new Set<ReplicaLog>();
-  /** The crc of the last entry at the time of the comparison. */
+  /** For each replica that was compared with its leader, the CRC of its last entry at that time. */
   readonly #compared = new WeakMap<ReplicaLog, number>();
   /** One replica is saved at a time, which bounds the memory. */
   readonly #saves = new Gate(1);
@@ -50,7 +53,7 @@ export class RemovedReplicas {
     this.#deps = deps;
   }
 
-  /** Whether the replica is being compared, so that no other can be created in its slot. */
+  /** Whether the replica is being compared with its leader. No other replica can be created in its slot meanwhile. */
   isKept(log: ReplicaLog | undefined): boolean {
     return log !== undefined && this.#comparing.has(log);
   }
@@ -77,7 +80,10 @@ export class RemovedReplicas {
     await this.#saves.run(async () => {});
   }
 
-  /** Undefined where the replica cannot have anything that its slot has lost. */
+  /**
+   * Returns the slot's assignment if its term has changed since the replica's last entry.
+   * Returns undefined if the replica cannot hold lost writes.
+   */
   #findChangedSlot({ table, slot, last }: ReplicaLog): SlotAssignment | undefined {
     const topology = this.#deps.source.current();
     const assignment = topology?.assignments.get(table)?.[slot];
@@ -90,7 +96,7 @@ export class RemovedReplicas {
     const { signal } = this.#stopped;
     for (let attempt = 0; !signal.aborted; attempt++) {
       const assignment = this.#findChangedSlot(log);
-      // Restored metadata can name the replica again.
+      // The topology can list the replica again after the managers' metadata was restored. No comparison is needed then.
       if (assignment === undefined || assignment.replicas.some(({ id }) => id === log.replica)) return;
       try {
         const history = await this.#askLeader(log, assignment, attempt);
@@ -123,7 +129,8 @@ export class RemovedReplicas {
     const { signal } = this.#stopped;
     signal.throwIfAborted();
     log.becomeFollower(Math.max(log.term, term));
-    // After a restart only a promise shows that the replica was a voter, whose tail an election may discard.
+    // Treat a former voter as consistent, because an election may discard the end of a voter's log.
+    // After a restart, only a stored promise shows that the replica was a voter.
     const isVoter = !log.isConsistent && consensus !== undefined && log.promised !== undefined;
     if (isVoter) await log.becomeConsistent();
     try {

@@ -1,16 +1,18 @@
 /**
- * Makes the replicas of this node what the topology wants: made, dropped, leading, following (core/replica-roles.ts).
+ * Reconciles this node's replicas with the topology: creates and drops them, and makes them lead or follow
+ * (core/replica-roles.ts).
  *
  * Invariants
- * 1. One topology is carried out at a time; of those that come meanwhile only the newest is next.
+ * 1. One topology is applied at a time. If several arrive meanwhile, only the newest is applied next.
  * 2. A replica stops following before it leads or is dropped, and stops leading before it follows.
- *    It leads once the others were asked (candidacies.ts), but for those that lead already or are new like their slot.
- * 3. What failed is tried again with the next topology, and after a while with the same one.
- * 4. A removed replica ends at once, and is kept until its lost writes are saved (removed-replicas.ts). A new replica of
+ *    Before it leads, it asks the other replicas for their positions (candidacies.ts),
+ *    unless it already leads or its slot is new.
+ * 3. A failed change is retried with the next topology, or with the same topology after a backoff.
+ * 4. A removed replica stops at once, and is kept until its lost writes are saved (removed-replicas.ts). A new replica of
  *    its slot is created after that.
- * 5. A dropped replica's data go beside later topologies, since each takes a synced write, and clients
- *    of a slot that is handed over would wait for all of them. Only a new replica of the same slot waits for that.
- * 6. The replicas of a deleted table end at once, and are kept until the archiver has read them (archive-ends.ts).
+ * 5. A dropped replica's data is deleted in the background. Each deletion takes a synced write, which would otherwise delay later
+ *    topologies and the clients of a hand-over. Only a new replica of the same slot waits for the deletion.
+ * 6. The replicas of a deleted table stop at once, and are kept until the archiver has read them (archive-ends.ts).
  */
 
 import { assert } from "../../base/assert.ts";
@@ -56,7 +58,7 @@ export interface ReplicaRolesDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly random: () => number;
-  /** A topology was carried out: what this node leads now. */
+  /** Called after a topology was applied. `led` lists the asynchronous replicas that now lead on this node. */
   readonly onCarriedOut: (led: readonly WantedReplica[], epoch: number) => void;
 }
 
@@ -67,7 +69,7 @@ export class ReplicaRoles {
   #unsubscribe: (() => void) | undefined;
   #isWanted = false;
   #running: Promise<void> | undefined;
-  /** The removal of each replica that has ended and whose data are not gone yet. These never reject. */
+  /** The running deletions of dropped replicas. The promises never reject. */
   readonly #dropping = new Map<PresentReplica, Promise<void>>();
   #failedDropCount = 0;
   #timer: Timer | undefined;
@@ -94,7 +96,7 @@ export class ReplicaRoles {
     await this.#deps.candidacies.stop();
   }
 
-  /** Resolves when the newest topology has been carried out, but for leaders that wait for others that do not come. */
+  /** Resolves when the newest topology has been applied. It does not wait for candidates that are stuck on unreachable replicas. */
   async settled(): Promise<void> {
     do {
       while (this.#running !== undefined) await this.#running;
@@ -103,7 +105,7 @@ export class ReplicaRoles {
     } while (this.#running !== undefined || this.#dropping.size > 0);
   }
 
-  /** What is wanted, or what may be done for it, has changed. */
+  /** Schedules a reconcile. Call it when the topology has changed, or when a blocked change may have become possible. */
   recheck(): void {
     if (this.#unsubscribe === undefined) return;
     this.#isWanted = true;
@@ -122,7 +124,8 @@ export class ReplicaRoles {
         this.#tryAgain(error, this.#attempts++);
       }
     }
-    // This must happen in the same step as the last look at the flag, or a topology that comes in between would be left lying.
+    // No `await` may come between the last check of `#isWanted` and this line.
+    // A topology that arrived in between would not be applied.
     this.#running = undefined;
   }
 
@@ -142,7 +145,7 @@ export class ReplicaRoles {
     const displaced = displacedIds(topology);
     const placed = wantedReplicas(topology, self).map((replica) => {
       const log = host.find(replica.table, replica.slot);
-      // Whatever was promised for it: its id is another table's.
+      // Ignore the promises of a displaced table, because its id now belongs to another table.
       if (displaced.has(replica.table)) return replica;
       return log?.replica === replica.replica ? heedPromise(replica, self, log.promised) : replica;
     });
@@ -174,9 +177,9 @@ export class ReplicaRoles {
     if (electing.length > 0) await consensus?.adopt(electing, topology);
     await this.#follow(plan.follow);
     await this.#lead(leadNow);
-    // Again: those that are to be raised may have been made just now.
+    // Compute the requests again, because some candidates' replicas may have been created just now.
     await candidacies.pursue(this.#splitLeaders(plan).requests);
-    // Also those that led before: their followers may be others now.
+    // Update all leaders and not only the new ones, because their followers may have changed.
     const led: WantedReplica[] = [];
     for (const replica of wanted) {
       const log = host.find(replica.table, replica.slot);
@@ -221,7 +224,7 @@ export class ReplicaRoles {
     return undefined;
   }
 
-  /** What is left of tables that were deleted while the node was away. */
+  /** Drops the leftover data of tables that were deleted while this node was down. */
   async #dropUnknown(topology: Topology): Promise<void> {
     const count = await this.#deps.host.dropUnknown(deletedTables(topology));
     if (count > 0) this.#deps.logger.info({ count }, "dropped the replicas of deleted tables");
@@ -232,7 +235,8 @@ export class ReplicaRoles {
     const { host, candidacies } = this.#deps;
     const leadNow: WantedReplica[] = [...plan.leadRaised];
     const requests: CandidacyRequest[] = [];
-    // Made now of a slot in its first term it is as new as the slot: nobody has more. In a later one it was lost here.
+    // A replica that is created in term 1 belongs to a new slot, so no other replica has entries to fetch.
+    // In a later term, this node has lost its replica and must ask.
     const made = new Set(plan.create.filter(({ term }) => term === 1).map(({ replica }) => replica));
     for (const wanted of plan.lead) {
       const log = host.find(wanted.table, wanted.slot);
@@ -240,7 +244,7 @@ export class ReplicaRoles {
       // A leader that has missed a term may have been replaced in it, so it asks the others, too.
       const isAlone = wanted.others.length === 0 || made.has(wanted.replica);
       if (isAlone || isAsked || (log?.role === "leader" && wanted.term <= log.term + 1)) leadNow.push(wanted);
-      // What is still to be made becomes a candidate once it is.
+      // A replica that does not exist yet becomes a candidate after it is created.
       else if (log !== undefined) requests.push({ wanted, log, needsAll: false });
     }
     for (const wanted of plan.raise) {
@@ -276,7 +280,7 @@ export class ReplicaRoles {
       const log = host.find(table, slot);
       log?.becomeFollower(log.term);
     }
-    // The log shows the entries of this turn only after it.
+    // Wait for the end of the turn, so that the archiver can read this turn's entries from the log.
     await nextTurn();
     await archiveEnds?.finish(table);
     await host.drop(replicas);
@@ -308,7 +312,7 @@ export class ReplicaRoles {
         log.becomeFollower(Math.max(log.term, replica.term));
       }
       const target = replica.leader;
-      // In an older term than its own a replica has no leader: whoever led then may not lead now.
+      // A replica does not follow in a term older than its own, because that term's leader may have been replaced.
       if (target === undefined || target.id === replica.replica || log.term > replica.term) {
         await follower.unfollow(replica.table, replica.slot);
       } else {
@@ -327,7 +331,8 @@ export class ReplicaRoles {
       await follower.unfollow(replica.table, replica.slot);
       assert(follower.streamOf(log.table, log.slot) === undefined, "a replica stops following before it leads");
       assert(log.replica === replica.replica, "only the replica that the topology names leads");
-      // It serves once its log is applied; no other slot and no later topology waits for that.
+      // The replica serves once its log is applied. This is not awaited, so that it delays neither other slots nor later
+      // topologies.
       const leads = log.becomeLeader(replica.term).then(() => {
         if (replica.others.length > 0) log.begin();
       });

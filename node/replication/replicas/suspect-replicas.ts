@@ -26,7 +26,7 @@ export interface SuspectReplicasDeps {
   readonly source: TopologySource;
   readonly host: ReplicaFinder;
   readonly follower: Pick<ReplicationFollower, "streamOf">;
-  /** Absent: no log is suspect. */
+  /** The mark on disk that shows whether logs may have lost unsynced entries. If absent, no log is suspect. */
   readonly syncMark?: Pick<SyncMark, "isSuspect" | "clearSuspicion"> | undefined;
 }
 
@@ -85,7 +85,8 @@ export class SuspectReplicas {
     for (const [replica, wanted] of this.#current()) {
       const term = this.#findCaughtUpTerm(wanted);
       if (term !== undefined) this.#caughtUpTerms.set(replica, term);
-      // The topology on disk may name a leader that was replaced, and that lacks the later writes itself.
+      // Only a confirmed topology clears a replica. The stored topology may name a leader that was replaced, and that itself
+      // lacks the later writes.
       if (!source.isConfirmed || (this.#caughtUpTerms.get(replica) ?? 0) < wanted.term) continue;
       this.#cleared.add(replica);
       this.#suspects.delete(replica);

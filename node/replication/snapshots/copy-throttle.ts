@@ -1,6 +1,6 @@
 /**
- * Keeps what a node sends to learners within its share of the cluster's bandwidth. Senders take turns, first come first
- * served, and the next turn comes when the bytes of the last one are paid off. No timer runs while nobody waits.
+ * Limits the bytes that a node sends to learners to its share of the cluster's copy bandwidth. Senders are served in the order of
+ * arrival. Each waits until the rate limit has covered the previous sender's bytes. No timer runs while no sender waits.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -27,7 +27,7 @@ export class CopyThrottle {
     this.#paidAtMs = clock.monotonicMs();
   }
 
-  /** Calls `send` in its turn, never from within this call. It returns how many bytes it has sent. */
+  /** Queues `send`, which is never called synchronously. `send` must return the number of bytes that it has sent. */
   enqueue(send: () => number): void {
     this.#waiting.push(send);
     if (this.#isBusy) return;

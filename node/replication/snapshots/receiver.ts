@@ -1,7 +1,10 @@
 /**
- * Takes one snapshot in: offers are answered and chunks written in their order, and the switch is made at the end, in one step.
- * Invariants: it is complete, or nothing of it is ever seen. What was written is kept for the next copy if this one is
- * cancelled, and discarded if it fails here. What waits is bounded by the sender's window, which answers open.
+ * Receives one snapshot. It answers offers and writes chunks in order, and finally switches the slot to the snapshot atomically.
+ *
+ * Invariants
+ * - No part of the snapshot is visible until it is complete.
+ * - A cancelled copy keeps its data, so that the next copy can resume. A copy that fails on this node discards its data.
+ * - The sender's window bounds the queued chunks and offers. Only this receiver's answers advance that window.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -19,24 +22,24 @@ import type {
   SnapshotOffer,
 } from "../../wire/replication/snapshot.ts";
 
-/** Chunks and offers that may wait here: the sender's windows and some to spare; more is a broken sender. */
+/** The most queued chunks and offers. It exceeds the sender's windows, so only a faulty sender reaches it. */
 const MAX_WAITING = 64;
 /** Chunks that do not fill a write wait this long for more. A throttled copy would else sync the disk for each chunk. */
 const GATHER_MS = 25;
 
 export interface SnapshotReceiverDeps {
   readonly clock: Clock;
-  /** Why so many more bytes may not be written; undefined if they may. */
+  /** Returns the reason why `sizeBytes` more bytes must not be written, or undefined. */
   refuse(sizeBytes: number): string | undefined;
   onCopied(sizeBytes: number): void;
   onCompared(comparison: RangeComparison): void;
-  /** So many chunks are written. */
+  /** Called after each write, with the total number of chunks written. */
   onTaken(chunkCount: number): void;
-  /** The slot's state is the snapshot now, also where it was cancelled meanwhile. */
+  /** Called when the snapshot has become the slot's state, even if the receiver was cancelled meanwhile. */
   onCommitted(): void;
-  /** The same, and the stream waits for it. */
+  /** Called after `onCommitted`, unless the receiver was cancelled. */
   onInstalled(): void;
-  /** It came to nothing. */
+  /** Called when the snapshot could not be installed. */
   onFailed(reason: string): void;
 }
 
@@ -59,7 +62,7 @@ export class SnapshotReceiver {
     this.#deps = deps;
   }
 
-  /** False where the chunk is not the next one, or too many wait. */
+  /** Queues a chunk. Returns false if it is out of order or the queue is full. */
   chunk(chunk: SnapshotChunk): boolean {
     if (chunk.number !== this.#receivedCount || this.#waiting.length >= MAX_WAITING) return false;
     this.#receivedCount++;
@@ -68,7 +71,7 @@ export class SnapshotReceiver {
     return true;
   }
 
-  /** False where too many wait. */
+  /** Queues an offer. Returns false if the queue is full. */
   offer(offer: SnapshotOffer): boolean {
     if (this.#waiting.length >= MAX_WAITING) return false;
     this.#waiting.push(offer);
@@ -76,7 +79,7 @@ export class SnapshotReceiver {
     return true;
   }
 
-  /** False where chunks are missing. */
+  /** Records the end of the snapshot. Returns false if chunks are missing. */
   end(end: SnapshotEnd): boolean {
     if (end.chunkCount !== this.#receivedCount) return false;
     this.#end = end;
@@ -84,20 +87,20 @@ export class SnapshotReceiver {
     return true;
   }
 
-  /** Takes no more; `onFailed` is not called. */
+  /** Stops receiving the snapshot. `onFailed` is not called. */
   cancel(): void {
     this.#cancelled.abort();
     this.#isOver = true;
     this.#goOn();
   }
 
-  /** Resolves when it is installed, failed or cancelled, and nothing of it runs any more. */
+  /** Receives the snapshot. Resolves when it is installed, has failed or was cancelled, and all its work has stopped. */
   async run(): Promise<void> {
     const { signal } = this.#cancelled;
     let sink: SnapshotSink | undefined;
     let failure: string | undefined;
     try {
-      // How much a resumed copy lacks is not known yet.
+      // Skip the check for disk space in a resumed copy, because it is not known yet how much data is missing.
       const isDoubtful = !this.#log.hasPartialCopy && this.#deps.refuse(this.#begin.sizeBytes) !== undefined;
       if (isDoubtful) await this.#checkCompressedRoom(signal);
       sink = await this.#log.installSnapshot(this.#begin, signal);
@@ -121,7 +124,7 @@ export class SnapshotReceiver {
     else this.#deps.onFailed(failure);
   }
 
-  /** Works off what comes, until the end was reported or it is cancelled. */
+  /** Processes chunks and offers until the snapshot ends or is cancelled. */
   async #takeAll(sink: SnapshotSink): Promise<void> {
     while (!this.#isOver) {
       if (this.#waiting.length > 0) await this.#takeWaiting(sink);
@@ -164,7 +167,10 @@ export class SnapshotReceiver {
     if (!this.#isOver) this.#deps.onTaken(this.#writtenCount);
   }
 
-  /** The announced size is uncompressed. The first chunk shows how much of it the disk needs. */
+  /**
+   * Checks the disk space for the snapshot's compressed size. The announced size is uncompressed, so the ratio is estimated from
+   * the first chunk.
+   */
   async #checkCompressedRoom(signal: AbortSignal): Promise<void> {
     while (this.#waiting.length === 0 && this.#end === undefined && !this.#isOver) await this.#untilWoken();
     signal.throwIfAborted();
@@ -191,7 +197,7 @@ export class SnapshotReceiver {
   }
 }
 
-/** Empties `chunks` on the way, so that their frames are garbage while the disk is waited for. */
+/** Yields the chunks' entries and empties `chunks`, so that their frames can be garbage collected during the disk write. */
 function* takeEntries(chunks: SnapshotChunk[]): Iterable<SnapshotEntry> {
   for (let chunk = chunks.shift(); chunk !== undefined; chunk = chunks.shift()) yield* chunk.entries;
 }

@@ -1,8 +1,11 @@
 /**
- * Sends the whole state of a slot to one follower, in chunks, never more than a window of them unacknowledged.
- * A follower that can resume is first offered the digests of ranges, and gets only those that it wants.
- * Invariants: SnapshotBegin, chunks numbered from 0 without a gap, then SnapshotEnd; or SnapshotAbort, or silence
- * where the stream is gone. The source is closed whatever happens.
+ * Sends a slot's snapshot to one follower in chunks. At most one window of chunks is unacknowledged.
+ * A follower that can resume is first offered the digests of ranges, and gets only the ranges that it asks for.
+ *
+ * Invariants
+ * - The follower gets SnapshotBegin, chunks numbered from 0 without a gap, and SnapshotEnd.
+ * - A failed snapshot ends with SnapshotAbort, or with no message if the stream is gone.
+ * - The snapshot's source is always closed.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -14,15 +17,21 @@ import type { Channel } from "../channel.ts";
 import { logOutrunText } from "../core/copy-progress.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
 
-/** Bytes of one chunk: it is one frame, and stays below the 128 KiB from which each buffer is mapped anew (bin/pika). */
+/**
+ * The size of a chunk. It fits in one frame, and stays below 128 KiB, from which each buffer needs its own memory mapping
+ * (bin/pika).
+ */
 const CHUNK_BYTES = 96 * 1024;
-/** Chunks on their way without an acknowledgement: as many as a node of 0.1.0 lets wait. */
+/** The most unacknowledged chunks. It is the number that a node of release 0.1.0 can queue. */
 const WINDOW_CHUNKS = 32;
-/** One element of a collection may be far larger than a chunk. */
+/** The window is also limited in bytes, because one element of a collection may be far larger than `CHUNK_BYTES`. */
 const WINDOW_BYTES = WINDOW_CHUNKS * CHUNK_BYTES;
-/** Entries that are held here while their offers are unanswered. */
+/** The most bytes of entries that are kept in memory while their offers are unanswered. */
 const OFFERED_BYTES = 16 * CHUNK_BYTES;
-/** Comparing spares the network and the target's writes, but not the reading. So it runs at this multiple of the limit. */
+/**
+ * Offered ranges may be read at this multiple of the bandwidth limit.
+ * Comparing them still reads the disk, but spares the network and the follower's writes.
+ */
 const COMPARE_SPEEDUP = 8;
 
 interface Offer {
@@ -39,9 +48,9 @@ export interface SnapshotTarget {
   readonly canResume: boolean;
   /** The index that a snapshot must pass to be of use to the follower. */
   readonly lastIndex?: number;
-  /** Given for a learner. */
+  /** Limits the bandwidth. Set only if the follower is a learner. */
   readonly throttle: CopyThrottle | undefined;
-  /** Called when a learner's snapshot is aborted because the log behind it is gone. */
+  /** Called when a learner's snapshot is aborted because the log entries after it have been deleted. */
   readonly onOutrun?: () => void;
   /** Leaves out the ordered index and its state. */
   readonly skipsIndex?: boolean;
@@ -63,7 +72,7 @@ export class SnapshotSender {
     this.#target = target;
   }
 
-  /** The follower has taken so many chunks. False where it claims more than were sent. */
+  /** Records that the follower has written `chunkCount` chunks. Returns false if that is more than were sent. */
   acknowledged(chunkCount: number): boolean {
     if (chunkCount > this.#sentCount) return false;
     while (this.#untaken.length > this.#sentCount - chunkCount) this.#untaken.shift();
@@ -71,7 +80,7 @@ export class SnapshotSender {
     return true;
   }
 
-  /** False where it answers no offer. */
+  /** Records the follower's answer to the oldest unanswered offer. Returns false if it matches no such offer. */
   answered(wants: SnapshotWants): boolean {
     const offer = this.#offers.find((one) => one.wants === undefined);
     if (offer?.ranges.length !== wants.isWanted.length) return false;
@@ -80,21 +89,21 @@ export class SnapshotSender {
     return true;
   }
 
-  /** There may be room again. */
+  /** Resumes sending, because the window or the link may have room again. */
   wake(): void {
     const wake = this.#wake;
     this.#wake = undefined;
     wake?.();
   }
 
-  /** Nobody wants the snapshot any more. */
+  /** Stops sending the snapshot. */
   cancel(): void {
     this.#isCancelled = true;
     this.wake();
   }
 
   /**
-   * Sends it. Resolves with the index of the snapshot, or undefined where it was not sent to its end.
+   * Sends the snapshot. Resolves with its log index, or with undefined if it was not sent completely.
    * @param onPosition is given the snapshot's index as soon as it is known.
    */
   async run(onPosition: (index: number) => void): Promise<number | undefined> {
@@ -134,7 +143,8 @@ export class SnapshotSender {
       await this.#sendChunk(entries);
     }
     if (!this.#isWanted()) return false;
-    // Installed, it would be replaced by a whole new one. Given up, it is resumed from, which is much faster.
+    // The log after the snapshot is gone, so the learner will need another snapshot.
+    // Abort this one, because an aborted copy can be resumed, while an installed one must be replaced in full.
     if (this.#target.throttle !== undefined && this.#log.firstIndex > position.index + 1) {
       this.#target.onOutrun?.();
       throw new OperatingError("LogOutrun", logOutrunText(true));
@@ -167,7 +177,7 @@ export class SnapshotSender {
     }
   }
 
-  /** False where there was nothing to offer. */
+  /** Offers the digests of the entries. Returns false if there are no entries or the snapshot was cancelled. */
   async #sendOffer(entries: readonly SnapshotEntry[]): Promise<boolean> {
     const { channel, stream } = this.#target;
     const sizeBytes = sizeOfEntries(entries);
@@ -202,7 +212,7 @@ export class SnapshotSender {
     await promise;
   }
 
-  /** False when the snapshot is not wanted any more. */
+  /** Waits until `isReached` is true. Returns false if the snapshot is cancelled or its link closes first. */
   async #until(isReached: () => boolean): Promise<boolean> {
     while (this.#isWanted()) {
       if (isReached()) return true;

@@ -15,8 +15,10 @@ export interface ConfirmDeps {
 }
 
 /**
- * Resolves with the number of followers that still lack it, of those that are linked and not learners.
- * A follower counts only while it streams. One that takes a snapshot shows the snapshot's index before it has the data.
+ * Waits for the followers to reach the current end of the log. Resolves with the number that are still behind, ignoring learners
+ * and disconnected followers.
+ * Only a streaming follower can count as caught up. A follower that is receiving a snapshot shows the snapshot's index before it
+ * has the data.
  * @throws OperatingError NotLeading
  */
 export async function confirmFollowers(log: ReplicaLog, timeoutMs: number, deps: ConfirmDeps): Promise<number> {

@@ -18,7 +18,7 @@ import type { StandbyCopyEnd } from "../../wire/replication/standby.ts";
 
 export interface CopyReceiverDeps {
   readonly logger: Logger;
-  /** It is finished or aborted, and takes no more calls. */
+  /** Called when the copy is finished or aborted. It accepts no more calls then. */
   readonly onEnded: () => void;
 }
 
@@ -59,7 +59,7 @@ export class CopyReceiver {
     });
   }
 
-  /** Resolves when nothing of the copy runs any more. It never rejects. A `finish` that has begun is not undone. */
+  /** Aborts the copy, and resolves when all its work has stopped. Never rejects. A `finish` that has begun is not undone. */
   async abort(): Promise<void> {
     this.#fail("the copy was aborted");
     await this.#queue(async () => {}).catch(() => undefined);

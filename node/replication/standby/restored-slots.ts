@@ -1,6 +1,7 @@
 /**
- * The slots that this node leads, as a restore fills them with copies.
- * Invariant: a slot is switched to a copy only while its table is closed, takes copies, and has the source's shape.
+ * Lets a restore fill the slots that this node leads with copies.
+ * Invariant: a slot switches to a copy only while its table is closed to clients, accepts copies, and has the source's
+ * `CopyShape`.
  */
 
 import { present } from "../../base/assert.ts";
@@ -33,7 +34,8 @@ export class LedRestoredSlots implements RestoredSlots {
       if (log.isConsistent) throw refusal("OutOfStep", "the table is consistent");
     };
     check();
-    // The switch records where the term before it has ended, which an empty log does not have.
+    // Make sure that the log has an entry. Switching to the copy records where the previous term ended, and an empty log has no
+    // such position.
     log.begin();
     if (log.appendedIndex === 0) throw refusal("NoRoom", `slot ${slot} cannot begin its log`);
     const { term, last: position } = log;

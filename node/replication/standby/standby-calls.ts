@@ -36,9 +36,12 @@ import type { ReplicaFinder } from "../shown-replicas.ts";
 import { type ConfirmDeps, confirmFollowers } from "./confirm-followers.ts";
 import { CopyReceiver } from "./copy-receiver.ts";
 
-/** A replicator may have given up calls that still run here, so a link is allowed a multiple of its limits. */
+/**
+ * A link may exceed a replicator's limits by this factor, because calls that the replicator has abandoned may still be running
+ * here.
+ */
 const SLACK = 4;
-/** A replicator copies a few slots at once. */
+/** The most unfinished copies on one link. A replicator copies only a few slots at once. */
 const MAX_OPEN_COPIES = 256;
 
 export interface StandbyCallsDeps extends ConfirmDeps {
@@ -48,7 +51,7 @@ export interface StandbyCallsDeps extends ConfirmDeps {
 
 /** What one replicator has in flight. */
 interface Caller {
-  /** By the id of the call that began it. */
+  /** The unfinished copies, by the id of the call that began each. */
   readonly copies: Map<number, CopyReceiver>;
   callCount: number;
   sizeBytes: number;
@@ -96,7 +99,10 @@ export class StandbyCalls {
 
   onDrain(): void {}
 
-  /** Makes the handler of a call. @param sizeOf gives the bytes that the call holds until its reply. */
+  /**
+   * Returns the message handler for one kind of call.
+   * @param sizeOf returns the bytes that a call holds until its reply.
+   */
   #handle<Ask>(
     run: (ask: Ask, caller: Caller, id: number) => Promise<Result>,
     sizeOf: (ask: Ask) => number = () => 0,

@@ -15,9 +15,15 @@ import { ALL_TABLES, ARCHIVE_END_MS, type ArchiveEnding } from "../../wire/repli
 import type { Channel } from "../channel.ts";
 import { waitForProgress } from "../streams/follower-waits.ts";
 
-/** An archiver that reads repeats ArchiveHold much more often. One that hangs or is cut off is given up after this time. */
+/**
+ * The node stops waiting for an archiver that has been silent for this long.
+ * A working archiver repeats ArchiveHold much more often.
+ */
 const SILENCE_MS = 3000;
-/** How long the log of a table stays readable after it has lost its mark. An archiver notices that within a second. */
+/**
+ * How long archivers can still read a table's log after the table has stopped being archived.
+ * An archiver notices the change within a second.
+ */
 const FORMER_MS = 30_000;
 
 interface Ending {
@@ -31,7 +37,7 @@ export class ArchiveEnds {
   readonly #logger: Logger;
   /** The monotonic time of each archiver's last ArchiveHold. */
   readonly #archivers = new Map<Channel, number>();
-  /** By the id of their messages. */
+  /** The log endings that wait for archivers, by the id of their ArchiveEnding message. */
   readonly #endings = new Map<number, Ending>();
   readonly #former = new Map<TableId, { readonly hashSeed: string; readonly untilMs: number }>();
   readonly #listeners = new Set<() => void>();
@@ -67,7 +73,10 @@ export class ArchiveEnds {
     this.#notify();
   }
 
-  /** Must see each topology before the replicas get their roles from it. */
+  /**
+   * Notes which tables have stopped being archived. Call it with each topology, before the replicas get their roles from that
+   * topology.
+   */
   apply(topology: Topology): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [id, { untilMs }] of this.#former) if (untilMs <= nowMs) this.#former.delete(id);
@@ -75,7 +84,7 @@ export class ArchiveEnds {
       if (isArchived && !topology.tables.get(id)?.isArchived)
         this.#former.set(id, { hashSeed, untilMs: nowMs + FORMER_MS });
     }
-    // The first writes of a restore are no state that the archive should end with.
+    // Stop serving the log of a table that is being restored. The archive must not end with the first writes of a restore.
     for (const id of this.#former.keys()) if (topology.tables.get(id)?.isRestoring) this.#former.delete(id);
     this.#topology = topology;
   }
@@ -91,13 +100,13 @@ export class ArchiveEnds {
     return this.#archivers.size > 0 && !this.#topology?.tables.has(table) && this.findFormerSeed(table) !== undefined;
   }
 
-  /** Notifies the archivers that this node stops, so that one which stops too stays for its last entries. */
+  /** Notifies the archivers that this node is stopping. An archiver that is also stopping then waits for this node's last entries. */
   announceStop(): void {
     this.#isStopping = true;
     for (const channel of this.#archivers.keys()) this.#announceOn(channel);
   }
 
-  /** Resolves when each archiver has read the table's logs to their ends, or has had its time. Never rejects. */
+  /** Resolves when each archiver has read the table's logs to their ends, or has timed out. Never rejects. */
   async finish(table: TableId | typeof ALL_TABLES): Promise<void> {
     const clock = this.#clock;
     const id = ++this.#lastId;

@@ -39,9 +39,12 @@ import type { StopRecords } from "./stop-records.ts";
 const SIGNAL_SKEW_MS = 1000;
 /** How long a node waits for its followers to acknowledge its last entries. */
 const LAST_ENTRIES_MS = 1000;
-/** How long it waits for peers that stop too. They may wait 5 s for a manager, and 5 s for clients and followers. */
+/**
+ * How long a stopping node waits for peers that are also stopping. They may wait 5 s for a manager, and 5 s for clients and
+ * followers.
+ */
 const PEERS_LIMIT_MS = 10_000;
-/** How long it waits for the peers to store its final positions. */
+/** How long a stopping node waits for its peers to store its final positions. */
 const KEPT_LIMIT_MS = 2000;
 
 export interface CleanStopDeps {
@@ -52,11 +55,11 @@ export interface CleanStopDeps {
   readonly leader: Pick<ReplicationLeader, "lags" | "onProgress">;
   readonly follower: Pick<ReplicationFollower, "gate">;
   readonly manager: Pick<ManagerPort, "hurry">;
-  /** Absent: this node neither sends nor keeps final positions. */
+  /** This process's start id, and its store of stop records. If absent, the node neither sends nor stores final positions. */
   readonly own?: { readonly startId: string; readonly records: StopRecords } | undefined;
 }
 
-/** A peer that has said that it stops. It is forgotten with its link. */
+/** A peer that has announced that it is stopping. The entry is removed when its link closes. */
 interface StoppingPeer {
   stage: "announced" | "drained" | "finished";
   readonly positions: FinalPosition[];
@@ -66,16 +69,16 @@ export class CleanStop {
   readonly #deps: CleanStopDeps;
   /** The links that this node has dialled. */
   readonly #channels = new Map<NodeId, Channel>();
-  /** By the link that the peer has dialled. */
+  /** The peers that are stopping, by the link that each has dialled. */
   readonly #stopping = new Map<Channel, StoppingPeer>();
   /** The links on which the final positions are not confirmed yet. */
   readonly #unconfirmed = new Set<Channel>();
   readonly #listeners = new Set<() => void>();
-  /** Monotonic ms. Undefined while the node runs, and if it stops after a failure. */
+  /** When this node announced its stop, in monotonic ms. Undefined while the node runs, and if it stops after a failure. */
   #announcedMs: number | undefined;
   #peersUntilMs = 0;
   #notice: Stopping | undefined;
-  /** The replicas that agree with the rest of their table, as of the end of `drain`. */
+  /** The replicas that were not torn at the end of `drain`. Only their final positions are sent. */
   #whole: readonly WantedReplica[] = [];
 
   constructor(deps: CleanStopDeps) {
@@ -122,7 +125,10 @@ export class CleanStop {
     },
   };
 
-  /** Reads the stop records. A restored volume has forgotten promises, so its records prove nothing. */
+  /**
+   * Loads the stop records. On a restored volume they are discarded, because the volume may have lost promises that would void
+   * them.
+   */
   start(isRestored: boolean): void {
     const nodes = this.#deps.source.current()?.nodes;
     this.#deps.own?.records.load((node) => !isRestored && (nodes?.get(node)?.state ?? "retired") !== "retired");
@@ -138,12 +144,12 @@ export class CleanStop {
     this.#send({ isDrained: false });
   }
 
-  /** No client and no peer may have a call open. */
+  /** Gives up the lease, and waits for the last entries to be replicated. Call it only when no client or peer has an open call. */
   async drain(): Promise<void> {
     const { clock, host, leader, follower } = this.#deps;
-    // Otherwise an expiry could still make an entry that no follower gets.
+    // Give up the lease first. A key's expiry could otherwise still log an entry that no follower gets.
     host.lease.surrender();
-    // A follower that stops too may be reopening its streams after a cancelled hand-over.
+    // Also wait for a stopping follower that is not in sync. It may be reopening its streams after a cancelled hand-over.
     const isSent = () =>
       leader.lags().every((lag) => lag.lagEntries === 0 || !(lag.isInSync || this.#isStopping(lag.node)));
     await waitForProgress(isSent, { timeoutMs: LAST_ENTRIES_MS }, { source: leader, clock });
@@ -162,7 +168,7 @@ export class CleanStop {
     });
   }
 
-  /** Every replica must have stopped following. */
+  /** Sends the final log positions to the peers. Call it only after every replica has stopped following. */
   async finish(): Promise<void> {
     const { clock, host, own } = this.#deps;
     if (own === undefined || !this.#isEnabled) return;
@@ -196,7 +202,7 @@ export class CleanStop {
     return topology === undefined ? [] : wantedReplicas(topology, this.#deps.self).filter((one) => !one.isConsistent);
   }
 
-  /** By the nodes that hold the slots' other replicas. */
+  /** Returns the final positions to send to each node. A node gets those of the slots that it shares with this node. */
   #groupPositions(): Map<NodeId, FinalPosition[]> {
     const byNode = new Map<NodeId, FinalPosition[]>();
     for (const { table, slot, replica, others } of this.#whole) {

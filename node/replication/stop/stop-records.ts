@@ -72,7 +72,8 @@ export class StopRecords {
   async keep(node: NodeId, startId: string, positions: readonly FinalPosition[]): Promise<void> {
     const slots = positions.flatMap(({ table, slot, term, last }): RecordedSlot[] => {
       const log = this.#deps.host.find(table, slot);
-      // The peer's next process could lead in a higher term that is promised already.
+      // Skip a slot in which this replica has already promised a higher term, because the peer's next process could lead in that
+      // term.
       if (log === undefined || log.replica === 0 || promisedTermOf(log) > term) return [];
       return [[table, slot, log.replica, promisedTermOf(log), last.term, last.index, last.crc]];
     });
@@ -86,12 +87,12 @@ export class StopRecords {
     }
   }
 
-  /** The peer runs again. */
+  /** Removes a peer's stop record, for example because the peer is running again. */
   forget(node: NodeId): void {
     if (this.#records.delete(node)) this.#remove(node);
   }
 
-  /** For each stopped peer, the replicas here that have all that it had. */
+  /** Returns, for each stopped peer, the local replicas whose logs end at the peer's last entry. */
   report(): StopRecordReport[] {
     return [...this.#records].flatMap(([node, { startId, slots }]) => {
       const replicas = slots.flatMap((slot) => this.#findMatch(slot) ?? []);

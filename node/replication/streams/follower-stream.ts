@@ -1,5 +1,6 @@
 /**
- * One followed replica: opens a stream at its leader (or where a candidate fetches what another replica has more), applies what arrives, and reopens a stream that has ended.
+ * A follower's stream for one slot. It opens the stream at the leader, appends the entries, and reopens the stream when it ends.
+ * A candidate uses the same stream to fetch newer entries from another replica.
  *
  * ```
  * away → opening → streaming            the usual life
@@ -10,7 +11,7 @@
  * Invariants
  * 1. Only messages of the present stream and of the replica's own term change anything.
  * 2. The log changes by appendFromLeader, cutBehind and an installed snapshot, one at a time.
- * 3. What is acknowledged is in the log's file.
+ * 3. An entry is acknowledged only once it is in the log file.
  * 4. A new copy begins only after the data that the last one left behind are deleted, so the disk holds a slot at most twice.
  *    A candidate does not wait for that, because its slot is not served meanwhile.
  */
@@ -40,17 +41,26 @@ import { SnapshotReceiver } from "../snapshots/receiver.ts";
 import type { GroupGate } from "./group-gate.ts";
 import { HeldEntries } from "./held-entries.ts";
 
-/** Bytes of entries on their way to one replica: 1 MiB is a millisecond at 1 GB/s, and 64 slots' fill a link's queue. */
+/**
+ * The most bytes of entries in flight to one replica. 1 MiB takes a millisecond at 1 GB/s, and the windows of 64 slots fill a
+ * link's queue.
+ */
 const WINDOW_BYTES = 1024 * 1024;
-/** A longer entry is checksummed and written in steps, one in a turn. */
+/** An entry above this size is checksummed and written in steps, one step per turn. */
 const STEPPED_FROM_BYTES = 2 * 1024 * 1024;
-/** Soon at first (the leader learns of its role in these moments), then at most every two seconds. */
+/** The backoff for reopening a stream. It starts short, because the leader may be just about to learn its role. */
 const RETRY: BackoffOptions = { initialMs: 20, maxMs: 2000 };
-/** A learner whose copy failed waits as after so many attempts, so that a moment's trouble does not count three times. */
+/**
+ * After a learner's copy fails, its backoff starts at this attempt number.
+ * A brief problem then does not count as three failed copies.
+ */
 const FAILED_COPY_ATTEMPTS = 6;
 /** The longest pause after copies that keep failing on this node, for example on a full disk. */
 const MAX_COPY_PAUSE_MS = 30_000;
-/** Under steady writes some entries are always on their way. A follower keeps up while it lacks none older than this. */
+/**
+ * A follower keeps up while it lacks no entry older than this. Some slack is needed, because under steady writes entries are
+ * always in flight.
+ */
 const KEEP_UP_MS = 500;
 
 export type FollowerState = "away" | "opening" | "streaming" | "probing" | "cutting" | "copying" | "waiting";
@@ -61,16 +71,16 @@ export interface FollowerStreamHost {
   readonly logger: Logger;
   readonly random: () => number;
   readonly epoch: () => number;
-  /** Entries were set aside because the leader does not have them. */
+  /** Called when entries were saved as lost writes, because the leader does not have them. */
   readonly onLost: (log: ReplicaLog, count: number, path: string | undefined) => void;
   readonly totals: CopyTotals;
   readonly gate: GroupGate;
   readonly isLearner: (log: ReplicaLog) => boolean;
   /** A learner has caught up. */
   readonly onLearned: () => void;
-  /** The replica has all that its leader is known to have, and that is about to change. */
+  /** Records that the replica is in sync at this moment. Called just before it may fall behind. */
   noteWhole(log: ReplicaLog): void;
-  /** Gives the stream an id on the channel and takes its messages there. */
+  /** Registers the stream to receive its messages from the channel. Returns the stream's new id. */
   register(stream: FollowerStream, channel: Channel): number;
   unregister(stream: FollowerStream, channel: Channel): void;
   /** The stream's position is to be acknowledged at the end of the turn. */
@@ -82,20 +92,23 @@ export class FollowerStream {
   readonly copy: CopyProgress;
   readonly held: HeldEntries;
   readonly #host: FollowerStreamHost;
-  /** The other side does not lead: this replica is about to, and fetches what that one has more. */
+  /** Whether this replica is a candidate that fetches newer entries from another replica, which is not a leader. */
   readonly isFetch: boolean;
   readonly #stopListening: () => void;
-  /** Since when the other side has only said that it does not lead, monotonic ms. */
+  /** The monotonic time since which the peer has refused every stream with `notLeader`. Undefined after any other answer. */
   unledSinceMs: number | undefined;
-  /** 0: none. */
+  /** The stream's id on its channel, or 0 while no stream is open. */
   id = 0;
-  /** Where the leader's log ended when it last said something; -1: it has said nothing on this stream. */
+  /** The last index of the leader's log, as of its latest message. -1 until the leader has reported it on this stream. */
   leaderLastIndex = -1;
-  /** The last index that was sent on the present stream: entries of an earlier one may still be on their way to the file. */
+  /**
+   * The last index taken from the current stream. It is tracked apart from the log, because entries of an earlier stream may
+   * still be waiting to be written.
+   */
   #sentIndex = 0;
-  /** An end of the leader's log that this log has yet to reach, and when it was reported. */
+  /** A last index that the leader has reported and this log has not reached yet, with the time of that report. */
   #goal: { readonly index: number; readonly reportedMs: number } | undefined;
-  /** When the last goal that was reached on this stream had been reported. */
+  /** The `reportedMs` of the latest `#goal` that this stream has reached. */
   #reachedMs = Number.NEGATIVE_INFINITY;
   #hasCaughtUp = false;
   /** A snapshot came over this link, and the replica has not caught up since. */
@@ -108,10 +121,10 @@ export class FollowerStream {
   #bounds: ProbeBounds = UNPROBED;
   #wantsSnapshot = false;
   #receiver: SnapshotReceiver | undefined;
-  /** Entries that wait while the last of them, a large one, is prepared. */
+  /** Received entries that are not appended yet, because the last one is large and is being prepared in steps. */
   #preparing: readonly Buffer[] | undefined;
   #attempts = 0;
-  /** What the leader of a consistent table has said is committed. */
+  /** The commit index that the leader of a consistent table has reported. */
   #commitIndex = 0;
   #isSyncing = false;
   #timer: Timer | undefined;
@@ -141,12 +154,12 @@ export class FollowerStream {
     return this.#sentIndex;
   }
 
-  /** Has what the leader had when it last said something. */
+  /** Whether the log has every entry that the leader had at its latest message. */
   get isInSync(): boolean {
     return this.#state === "streaming" && this.leaderLastIndex >= 0 && this.log.last.index >= this.leaderLastIndex;
   }
 
-  /** Has what the leader had a moment ago. */
+  /** Whether the log has every entry that the leader had at some time within the last `KEEP_UP_MS`. */
   get keepsUp(): boolean {
     return this.#state === "streaming" && this.#host.clock.monotonicMs() - this.#reachedMs <= KEEP_UP_MS;
   }
@@ -160,13 +173,13 @@ export class FollowerStream {
     return Math.max(0, this.leaderLastIndex - this.log.applied.index);
   }
 
-  /** What is acknowledged: in the log's file, and durable. */
+  /** The acknowledgement for the leader: the last index in the log file, and the last synced index. */
   get acknowledged(): StreamAck {
     const appendedIndex = Math.min(this.log.last.index, this.#sentIndex);
     return { stream: this.id, appendedIndex, durableIndex: Math.min(this.log.durableIndex, appendedIndex) };
   }
 
-  /** The link to the leader's node is there. */
+  /** Opens a stream on a new link to the leader's node. */
   connected(channel: Channel): void {
     this.disconnected();
     this.#channel = channel;
@@ -176,17 +189,18 @@ export class FollowerStream {
 
   /** The link is gone, or belongs to a node that does not lead the slot any more. */
   disconnected(): void {
-    // The leader may have died, and a large entry that has arrived whole is then the only copy.
+    // Append the pending large entry before leaving. The leader may have died, and this may be the entry's only copy.
     if (this.#preparing !== undefined && this.#channel?.isOpen === false) this.#append(this.#preparing);
     this.#leaveStream();
     this.#channel = undefined;
     this.#isBehindCopy = false;
-    // The next leader may still have the log that this replica needs.
+    // Stop waiting for the old copy's deletion. The next leader may still have the log that this replica needs, and send no
+    // snapshot.
     this.#awaitsDeletion = false;
     this.#state = "away";
   }
 
-  /** Ends for good. Resolves when nothing touches the log any more. */
+  /** Stops the stream permanently. Resolves when it has stopped using the log. */
   async stop(): Promise<void> {
     if (this.#state !== "away") this.#channel?.send("binlogSyncClose", this.id, {});
     this.#isStopped = true;
@@ -196,17 +210,19 @@ export class FollowerStream {
   }
 
   onBinlogSync(message: BinlogSync): void {
-    // A large entry fills the window, so a leader sends nothing behind it. If one does, the order holds all the same.
+    // Append a pending large entry first, to keep the order. This is only a safeguard, because such an entry fills the leader's
+    // window.
     if (this.#preparing !== undefined) this.#append(this.#preparing);
     if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "streaming")) return;
     if (this.isInSync) this.#host.noteWhole(this.log);
     this.unledSinceMs = undefined;
-    // The log agrees with the leader's, so none of it is kept any longer for being set aside.
+    // The log matches the leader's, so stop retaining entries that might have had to be saved as lost writes.
     if (this.#state === "opening" && !this.isFetch) this.log.setFollowerProgress(progressOf([]));
     if (this.#state === "opening") this.log.dropPartialCopy();
     const isFirst = this.#state === "opening";
     this.#state = "streaming";
-    // A new stream does not report what is durable here, and WAITAOF needs that also of an idle slot.
+    // Acknowledge at once, because opening a stream does not report the durable index.
+    // WAITAOF needs that index even for an idle slot.
     if (isFirst && (this.log.isConsistent || (!this.isFetch && this.log.last.index > 0))) this.#acknowledge();
     this.leaderLastIndex = message.lastIndex;
     const { entries } = message;
@@ -215,7 +231,7 @@ export class FollowerStream {
     this.#goal ??= { index: message.lastIndex, reportedMs: this.#host.clock.monotonicMs() };
     this.#checkGoal();
     if (entries.length === 0 && this.held.isEmpty) this.#append(entries);
-    // An election repairs what the gate prevents.
+    // A consistent table bypasses the group gate, because its elections remove incomplete transactions.
     else if (this.log.isConsistent || !this.held.hold(entries)) this.take(entries);
     this.#host.gate.advance(this);
   }
@@ -237,14 +253,15 @@ export class FollowerStream {
       const { durableIndex, appendedIndex } = this.acknowledged;
       if (durableIndex < appendedIndex) this.#confirm();
     };
-    // A sync that fails ends the node by itself.
+    // The rejection can be ignored here, because a failed sync stops the node anyway.
     this.log.whenDurable().then(acknowledge, () => undefined);
   }
 
   take(entries: readonly Buffer[]): void {
     const last = entries.at(-1);
     if (last === undefined) return;
-    // Steps would part an entry from its group, and nothing may follow one that is being prepared.
+    // An entry of a group is not appended in steps, because the group must be appended at once.
+    // Neither is an entry with held entries after it, because nothing may be appended during the steps.
     const isStepped = last.length > STEPPED_FROM_BYTES && !isGrouped(last) && this.held.isEmpty;
     if (isStepped) void this.#prepareAndAppend(entries);
     else this.#append(entries);
@@ -275,12 +292,13 @@ export class FollowerStream {
     this.#isBehindCopy = false;
     this.copy.failure = undefined;
     if (!this.isLearner) return;
-    // These entries may have been durable for long at a replica that now goes. A sync that fails ends the node by itself.
+    // Sync now, because the replica that this learner replaces may have had these entries on disk.
+    // A failed sync stops the node anyway.
     this.log.whenDurable().catch(() => undefined);
     this.#host.onLearned();
   }
 
-  /** A large entry ends its message, so only the last one needs steps. */
+  /** Prepares the last entry in steps, and then appends all entries. A large entry is always the last of its message. */
   async #prepareAndAppend(entries: readonly Buffer[]): Promise<void> {
     const prepared = this.log.prepareAppend(entries.at(-1) as Buffer);
     this.#preparing = entries;
@@ -297,7 +315,8 @@ export class FollowerStream {
     this.#sentIndex += entries.length;
     const result = this.log.appendFromLeader(entries, last);
     if (result.kind === "appended") {
-      // What an earlier stream sent may all be in the file: then no turn ends with it.
+      // An earlier stream may already have written all these entries. No log write will trigger an acknowledgement then, so send
+      // it now.
       const isWritten = entries.length > 0 && this.log.last.index >= this.#sentIndex;
       if (isWritten) this.#acknowledge();
       return;
@@ -399,7 +418,10 @@ export class FollowerStream {
     this.#retryCopy(reason);
   }
 
-  /** @param wastedMs the duration of a copy whose data are discarded. Each repeated failure adds it to the pause. */
+  /**
+   * Aborts the copy, and retries after a pause.
+   * @param wastedMs how long the discarded copy took. The pause grows by this time with each repeated failure.
+   */
   #giveCopyUp(reason: string, wastedMs = 0): void {
     const { table, slot } = this.log;
     this.#host.logger.warn({ table, slot, reason }, "a snapshot transfer failed; retrying");
@@ -490,7 +512,7 @@ export class FollowerStream {
 
   #cut(position: Pick<LogPosition, "index">): void {
     this.#state = "cutting";
-    // The other slots still have their parts of the transactions that are cut here.
+    // Truncating this log tears the table, because the other slots still have their parts of the removed transactions.
     if (!this.isFetch) this.#host.gate.noteJump(this.log);
     this.#occupy(async () => {
       try {
@@ -511,7 +533,7 @@ export class FollowerStream {
     });
   }
 
-  /** Runs work on the log; nothing else opens a stream before it is done. */
+  /** Runs exclusive work on the log. No stream is opened until the work is done. */
   #occupy(work: () => Promise<void>): void {
     assert(this.#busy === undefined, "one cut or snapshot works on the log at a time");
     const done = work().finally(() => {
@@ -523,7 +545,7 @@ export class FollowerStream {
   #written(): void {
     if (this.#state !== "streaming" || this.#channel === undefined) return;
     if (this.log.last.index < this.#sentIndex) {
-      // The log could not take them (a full disk); the leader sends them again on a new stream.
+      // The received entries could not be written, for example on a full disk. The leader sends them again on a new stream.
       const { table, slot, last } = this.log;
       this.#host.logger.debug({ table, slot, last }, "entries of the leader could not be written");
       this.#closeAndRetry();

@@ -1,14 +1,13 @@
 /**
- * Clients who wait until followers have what was written (WAIT): what a slot's followers acknowledged against where its
- * log stood. A follower counts while its stream lasts and its log has the entry; whether it is on its disk, it need
- * not be.
- * Invariant: a wait ends with its count, its time, its signal, or with the leadership of one of its slots.
+ * WAIT on one leader. It compares the followers' acknowledgements with each log's end at the start of the wait.
+ * A follower counts while its stream is open and its log has that entry. The entry need not be synced to disk.
+ * Invariant: a wait ends when its count is reached, it times out, its signal aborts, or this node stops leading one of its slots.
  */
 
 import type { Clock } from "../../base/clock.ts";
 import type { TableId } from "../../meta/ids.ts";
 
-/** Where a slot's log stood when the wait began. */
+/** The last index of a slot's log when the wait began. */
 export interface WaitTarget {
   readonly table: TableId;
   readonly slot: number;
@@ -18,22 +17,25 @@ export interface WaitTarget {
 }
 
 export interface WaitOptions {
-  /** So many followers end the wait; 0 or less: it ends at once. */
+  /** The number of followers to wait for. With 0 or less, the wait ends at once. */
   readonly count: number;
-  /** 0: for ever. */
+  /** 0 means no timeout. */
   readonly timeoutMs: number;
-  /** The asker left: the wait ends, whatever it answers. */
+  /** Ends the wait early when the client or peer has left. */
   readonly signal: AbortSignal;
 }
 
 export interface FollowerProgressSource {
-  /** Followers of a slot that is led here whose log has the entry `index`; undefined where it is not led here. */
+  /** Returns how many of the slot's followers have the entry at `target.index`, or undefined if this node does not lead the slot. */
   countFollowersAt(target: WaitTarget): number | undefined;
-  /** Calls `changed` whenever an answer may be another. Returns how to stop that. */
+  /** Calls `changed` whenever a result of `countFollowersAt` may have changed. Returns a function that unsubscribes. */
   onProgress(changed: () => void): () => void;
 }
 
-/** The smallest number of followers that have all of `targets`; 0 where there are none, or one is not led here. */
+/**
+ * Waits for followers, and resolves with the lowest follower count among `targets`.
+ * The result is 0 if `targets` is empty, or if this node does not lead one of them.
+ */
 export async function waitForFollowers(
   targets: readonly WaitTarget[],
   options: WaitOptions,

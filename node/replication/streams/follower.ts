@@ -32,26 +32,26 @@ export interface ReplicationFollowerDeps {
   /** A number in [0, 1), for the jitter. */
   readonly random: () => number;
   readonly epoch: () => number;
-  /** Runs a function once, when all that happens in this turn has happened. */
+  /** Runs a function once, after the other work of this turn. */
   readonly defer: (run: () => void) => void;
-  /** Entries were set aside because the leader does not have them; `path` is the file. */
+  /** Called when entries were saved as lost writes, because the leader does not have them. `path` is their file. */
   readonly onLost: (log: ReplicaLog, count: number, path: string | undefined) => void;
   readonly findLog: (table: TableId, slot: number) => ReplicaLog | undefined;
-  /** Absent: the slots of no table lead together. */
+  /** Whether a table's transactions can span slots, as in a `Together` table. Defaults to false. */
   readonly wantsTogether?: (table: TableId) => boolean;
-  /** When a node last answered, monotonic ms. Absent: all answer at any time. */
+  /** Returns when a node last answered, in monotonic ms. Defaults to the current time. */
   readonly heardMs?: (node: NodeId) => number | undefined;
-  /** Absent: no replica is a learner. */
+  /** Whether the replica is a learner. Defaults to false. */
   readonly isLearner?: (log: ReplicaLog) => boolean;
   /** A learner has caught up. */
   readonly onLearned?: () => void;
-  /** The replica is about to take a snapshot. */
+  /** Called before the replica receives a snapshot. */
   readonly onCopy?: (log: ReplicaLog) => void;
   /** See GroupGateDeps. */
   readonly onTear?: (log: ReplicaLog) => void;
 }
 
-/** How far one following replica is. */
+/** The replication progress of one follower on this node. */
 export interface FollowingStatus {
   readonly table: TableId;
   readonly slot: number;
@@ -62,42 +62,48 @@ export interface FollowingStatus {
   /** See FollowerStream. */
   readonly keepsUp: boolean;
   readonly isLearner: boolean;
-  /** It may lack its part of a transaction that another slot here has (group-gate.ts). */
+  /** Whether the replica may lack its part of a transaction that another local slot has (group-gate.ts). */
   readonly isTorn: boolean;
   /** Entries that the leader is known to have and this replica has not applied. */
   readonly lagEntries: number;
-  /** For one that is not in sync: when it last was, with any leader, monotonic ms; −Infinity: not since the start. */
+  /**
+   * When the replica was last in sync with any leader, in monotonic ms, or −Infinity if never in this process.
+   * Meaningful only while it is not in sync.
+   */
   readonly wholeMs: number;
   /** See FollowerStream. */
   readonly unledSinceMs: number | undefined;
 }
 
-/** Where a replica follows. */
+/** The node from which a replica receives entries. */
 interface FollowedNode {
   readonly node: NodeId;
-  /** It does not lead: this replica is about to, and fetches what that one has more. */
+  /** Whether the replica is a candidate that fetches newer entries from `node`, which is not the leader. */
   readonly isFetch: boolean;
 }
 
 interface Peer {
   readonly node: NodeId;
   channel: Channel | undefined;
-  /** Replicas whose leader is there, by slot. */
+  /** The streams of the local replicas that follow this peer, by `slotKey`. */
   readonly followed: Map<number, FollowerStream>;
 }
 
 interface ChannelStreams {
   readonly byId: Map<number, FollowerStream>;
   readonly toAcknowledge: Set<FollowerStream>;
-  /** Acknowledged as appended and not as durable: by the fsync policy it will be. With the durable index reported last. */
+  /**
+   * The streams with acknowledged entries that are not synced yet, each with the durable index that it last reported.
+   * The fsync policy syncs them later.
+   */
   readonly undurable: Map<FollowerStream, number>;
   lastId: number;
   isDeferred: boolean;
 }
 
-/** How often the durable index of streams without news is reported: as often as policy `everysec` changes it. */
+/** How often idle streams report their durable index. It matches the fsync policy `everysec`. */
 const DURABLE_TICK_MS = 1000;
-/** One failed copy is ordinary, for example in a burst of writes. */
+/** A failing copy is reported after this many failures. A single failure is normal, for example in a burst of writes. */
 const REPORTED_FAILURES = 2;
 /** Acknowledgements in one message: 20 bytes each, so that a message stays within a frame. */
 const MAX_ACKS_PER_MESSAGE = 50_000;
@@ -136,7 +142,7 @@ export class ReplicationFollower {
     };
   }
 
-  /** What the links that this node dialled hear about replication. */
+  /** The message handlers for the links that this node dials. */
   readonly handlers = {
     binlogSync: (channel: Channel, id: number, message: BinlogSync): void =>
       this.#stream(channel, id)?.onBinlogSync(message),
@@ -185,8 +191,8 @@ export class ReplicationFollower {
   }
 
   /**
-   * Follows the replica that leads on `leader`, in a term; or fetches what that replica has, to lead in that term
-   * itself. The same again changes nothing.
+   * Makes the replica follow `source.node` in `term`. With `source.isFetch`, it fetches that node's entries in order to lead in
+   * `term` itself. Repeating a call changes nothing.
    */
   async follow(log: ReplicaLog, term: number, source: FollowedNode): Promise<void> {
     const { node, isFetch } = source;
@@ -202,7 +208,7 @@ export class ReplicationFollower {
     if (peer.channel !== undefined) stream.connected(peer.channel);
   }
 
-  /** Follows nobody in this slot. Resolves when nothing touches its log any more. */
+  /** Stops the slot's stream. Resolves when the stream has stopped using the log. */
   async unfollow(table: TableId, slot: number): Promise<void> {
     const key = slotKey(table, slot);
     const peer = this.#leaderOf.get(key);
@@ -212,7 +218,7 @@ export class ReplicationFollower {
     await stream?.stop();
   }
 
-  /** How far the replica of a slot is in what it follows or fetches; undefined where it does neither. */
+  /** Returns the stream on which the slot's replica follows or fetches, or undefined. */
   streamOf(table: TableId, slot: number): FollowerStream | undefined {
     const key = slotKey(table, slot);
     return this.#leaderOf.get(key)?.followed.get(key);
@@ -228,12 +234,12 @@ export class ReplicationFollower {
     return this.#leaderOf.get(slotKey(table, slot))?.node;
   }
 
-  /** Whether the replica of a slot is being replaced by a copy: its log says nothing then. */
+  /** Whether a snapshot is replacing the slot's replica. Its log position is meaningless meanwhile. */
   isCopying(table: TableId, slot: number): boolean {
     return this.streamOf(table, slot)?.state === "copying";
   }
 
-  /** The replica lacks nothing at this moment. */
+  /** Records that the replica has all of its leader's entries at this moment. */
   noteWhole(log: ReplicaLog): void {
     this.#wholeMs.set(log, this.#deps.clock.monotonicMs());
   }

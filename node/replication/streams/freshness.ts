@@ -1,19 +1,19 @@
 /**
- * Whether a replica that follows is recent enough to answer reads. It is while its stream runs, its leader's node answers
- * heartbeats, and it has executed all that the leader had reported a moment ago.
+ * Decides whether a follower is recent enough to answer reads. Its stream must be running, and its leader's node must be
+ * answering heartbeats. It must also have executed every entry that the leader had reported `FRESH_MS` ago.
  */
 
 import type { Clock } from "../../base/clock.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { ReplicationFollower } from "./follower.ts";
 
-/** For how long the leader may have been silent, and how old the oldest entry may be that is known and not executed. */
+/** The limit both for the leader's silence and for the age of a known entry that is not executed yet. */
 export const FRESH_MS = 500;
 
 interface Progress {
-  /** When the leader had reported nothing that is not executed by now, monotonic ms. */
+  /** The follower has executed every entry that the leader had reported by this monotonic time. */
   wholeMs: number;
-  /** An end of the leader's log that is not executed yet, and when it was looked at. */
+  /** A last index that the leader has reported and the follower has not executed yet, with the time at which a read saw it. */
   goal: { readonly index: number; readonly seenMs: number } | undefined;
 }
 
@@ -26,14 +26,14 @@ export interface FreshnessDeps {
 
 export class Freshness {
   readonly #deps: FreshnessDeps;
-  /** It is brought up to date by reads, so replication pays nothing for it. */
+  /** The progress of each stream. Only reads update it, so it adds no cost to replication. */
   readonly #progress = new WeakMap<object, Progress>();
 
   constructor(deps: FreshnessDeps) {
     this.#deps = deps;
   }
 
-  /** Whether it has executed every entry that its leader has reported. */
+  /** Whether the slot's follower has executed every entry that its leader has reported. */
   hasExecutedAll(table: TableId, slot: number): boolean {
     return this.#deps.follower.streamOf(table, slot)?.lagEntries === 0;
   }

@@ -1,12 +1,13 @@
 /**
- * Lets a follower append the entries of a transaction over several slots only all at once. Each slot has a stream of its own,
- * so such an entry is held at the head of its stream until the rest of its group has reached theirs.
+ * Makes a follower append all entries of a transaction over several slots (a group) at once. Each slot has its own stream.
+ * An entry of a group is therefore held at the head of its stream, until the group's other entries are at the heads of theirs.
  *
  * Invariants
- * 1. The leader's order is the same in all streams, so the oldest group that is held always gets complete.
- * 2. Where a stream cannot wait, because another slot is being copied, that slot is torn until it has caught up. So are all
- *    slots after a snapshot or a cut of one. A node with a torn slot is not promoted, and no candidate takes its snapshots.
- * 3. A candidate that fetches never appends a part of a group.
+ * 1. All streams have the leader's order, so the oldest held group always becomes complete.
+ * 2. A group does not wait for a slot that is being copied. That slot is then torn until it has caught up. After a snapshot or
+ *    a truncation of one slot, all slots of the table are torn in the same way.
+ *    A node with a torn slot is not promoted, and no candidate takes its snapshots.
+ * 3. A candidate that fetches never appends only part of a group.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -18,7 +19,10 @@ import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import { slotKey } from "../channel.ts";
 import type { HeldEntries, HeldHead } from "./held-entries.ts";
 
-/** How long a slot without a running stream is waited for while the leader answers. After a broken link all open within moments. */
+/**
+ * How long a group waits for a slot whose stream is not running, while the leader still answers.
+ * After a broken link, all streams reopen within moments.
+ */
 const HOLD_MS = 1000;
 const LOOK_AGAIN_MS = 100;
 
@@ -30,11 +34,11 @@ export interface GatedStream {
   readonly state: string;
   readonly isInSync: boolean;
   readonly leaderLastIndex: number;
-  /** The last index that it has appended, this turn included. */
+  /** The last index that the stream has appended, including the current turn. */
   readonly takenIndex: number;
   /** Appends entries that were held. */
   take(entries: readonly Buffer[]): void;
-  /** Asks its leader anew where the log ends. */
+  /** Reopens the stream, so that the leader reports the end of its log again. */
   reopen(): void;
 }
 
@@ -46,26 +50,39 @@ export interface GroupGateDeps {
   readonly wantsTogether: (table: TableId) => boolean;
   /** When the node that the replica follows last answered, monotonic ms. */
   readonly leaderHeardMs: (log: ReplicaLog) => number;
-  /** Slots of the replica's table become torn. */
+  /** Called when slots of the replica's table become torn. */
   readonly onTear?: ((log: ReplicaLog) => void) | undefined;
 }
 
-/** `next`: it is at the head of its stream. `owed`: the group is appended without it. `dead`: no log will ever have it. */
+/**
+ * The state of one entry of a group.
+ * - `present`: the group need not wait for the entry, usually because it is already in its slot's log.
+ * - `next`: the entry is at the head of its stream.
+ * - `awaited`: the entry may still arrive.
+ * - `owed`: the group is appended without the entry.
+ * - `dead`: no log will ever have the entry.
+ */
 type Member = "present" | "next" | "awaited" | "owed" | "dead";
 
-/** Where the walks from these streams have ended. Without it each member of an incomplete ring would walk all of the ring. */
+/**
+ * Caches the result of `#walk` for streams whose group is incomplete.
+ * Otherwise each of those streams would walk the group's whole ring of links.
+ */
 type Stuck = Map<GatedStream, Member>;
 
 export class GroupGate {
   readonly #deps: GroupGateDeps;
-  /** The streams whose heads name an entry of a slot, by that slot. */
+  /** For each slot, the streams whose held entry links to an entry of that slot. */
   readonly #waiting = new Map<number, Set<GatedStream>>();
-  /** By slot: the last of its entries without which a group was appended. */
+  /** For each slot, the latest entry that was missing when its group was appended. */
   readonly #owed = new Map<number, GroupLink>();
-  /** The heads of fetches whose groups cannot get complete. */
+  /** The held entries of fetches whose groups can never become complete. */
   readonly #deadEnds = new WeakSet<HeldHead>();
   readonly #jumpCounts = new Map<TableId, number>();
-  /** The table's count of jumps when a stream was opened, and that of the last stream on which a slot has caught up. */
+  /**
+   * `#openedAt` is the table's jump count (see `noteJump`) when each stream was opened.
+   * `#provenAt` is that value for the last stream on which each replica has caught up.
+   */
   readonly #openedAt = new WeakMap<GatedStream, number>();
   readonly #provenAt = new WeakMap<ReplicaLog, number>();
   #timer: Timer | undefined;
@@ -74,7 +91,7 @@ export class GroupGate {
     this.#deps = deps;
   }
 
-  /** The stream has got a message. Appends all that this completes. */
+  /** Called when a stream has received a message. Appends every group that is now complete. */
   advance(first: GatedStream): void {
     if (first.held.isEmpty && this.#waiting.size === 0) return;
     const due = new Set<GatedStream>();
@@ -87,7 +104,7 @@ export class GroupGate {
     return this.#isOwed(log) || (this.#provenAt.get(log) ?? 0) < (this.#jumpCounts.get(log.table) ?? 0);
   }
 
-  /** Whether a fetch has come to a transaction of which another slot has gone on without its part. */
+  /** Whether a fetch is stuck at a transaction that can never be completed, because another slot has continued without its part. */
   isAtDeadEnd({ held: { head } }: GatedStream): boolean {
     return head !== undefined && this.#deadEnds.has(head);
   }
@@ -100,7 +117,7 @@ export class GroupGate {
     this.#provenAt.set(stream.log, this.#openedAt.get(stream) ?? 0);
   }
 
-  /** A snapshot or a cut takes the slot to another moment than the others are at. */
+  /** Records a jump: a snapshot or a truncation has moved this slot to a different point in time than the table's other slots. */
   noteJump(log: ReplicaLog): void {
     const { table } = log;
     if (!this.#deps.wantsTogether(table)) return;
@@ -114,14 +131,14 @@ export class GroupGate {
     this.#timer = undefined;
   }
 
-  /** Appends what lies before the stream's next group. It and those that wait for it are to be looked at. */
+  /** Appends the stream's entries up to its next group. Adds the stream, and the streams that wait for it, to `due`. */
   #moveOn(stream: GatedStream, due: Set<GatedStream>): void {
     stream.take(stream.held.takePlain());
     due.add(stream);
     for (const waiting of this.#takeWaiting(slotKey(stream.log.table, stream.log.slot))) due.add(waiting);
   }
 
-  /** Looks at each stream that is due, or becomes so. */
+  /** Appends the complete groups at the heads of the `due` streams. Each append may add more streams to `due`. */
   #appendGroups(due: Set<GatedStream>): void {
     const stuck: Stuck = new Map();
     for (const stream of due) {
@@ -136,7 +153,7 @@ export class GroupGate {
     }
   }
 
-  /** The streams whose heads are to be appended now. */
+  /** Returns the streams whose heads form the group of `first`, or undefined if that group cannot be appended now. */
   #findGroup(first: GatedStream, stuck: Stuck): readonly GatedStream[] | undefined {
     const { group, end, link } = this.#walk(first, stuck);
     if (link === undefined || end === "awaited" || end === "next" || (end === "dead" && first.isFetch)) {
@@ -159,7 +176,7 @@ export class GroupGate {
       const end = other === first ? "present" : this.#judge(first, link, other);
       const known = end === "next" && other?.isFetch === first.isFetch ? stuck.get(other) : undefined;
       if (known !== undefined) return { group, end: known, link };
-      // Links that go round without coming back are no leader's work.
+      // The length limit stops a cycle of links that never returns to `first`. A correct leader writes no such cycle.
       if (end !== "next" || group.length > REDIS_SLOT_COUNT) return { group, end, link };
       group.push(other as GatedStream);
     }
@@ -178,7 +195,8 @@ export class GroupGate {
     const log = this.#deps.findLog(first.log.table, link.slot);
     if (log === undefined || hasEntry(log, link)) return "present";
     if (first.isFetch) return log.role === "leader" || log.last.term > link.term ? "dead" : "awaited";
-    // A leader that has died sends no other part, and going on then would tear the node that is to take over.
+    // Give up on the entry only if the leader is still answering. A dead leader sends no more parts, and appending without them
+    // would tear the node that must take over.
     const isLate = this.#deps.leaderHeardMs(first.log) >= first.held.sinceMs + HOLD_MS;
     return isLate || other?.state === "copying" || this.#owed.has(slotKey(log.table, log.slot)) ? "owed" : "awaited";
   }
@@ -209,7 +227,7 @@ export class GroupGate {
     return waiting;
   }
 
-  /** What no message reports: a wait that has lasted too long, another role, a finished snapshot. */
+  /** Schedules a poll for changes that no message announces: an expired wait, a changed role or a finished snapshot. */
   #lookLater(): void {
     this.#timer ??= this.#deps.clock.after(LOOK_AGAIN_MS, () => {
       this.#timer = undefined;
@@ -218,7 +236,10 @@ export class GroupGate {
     });
   }
 
-  /** A stream that is opened after a snapshot learns of an end of its log that is not before the snapshot's moment. */
+  /**
+   * Reopens the streams that predate their table's latest jump. A new stream learns a log end that is at least as recent as the
+   * snapshot. Catching up to that end proves that the slot is not torn.
+   */
   #reopenUnproven(): void {
     if (this.#jumpCounts.size === 0) return;
     const streams = [...this.#deps.streams()];
@@ -233,7 +254,10 @@ export class GroupGate {
   }
 }
 
-/** What the log no longer holds is in its database, and is taken to be that entry. */
+/**
+ * Whether the log has the linked entry. An index that the log no longer retains is already in the database, and is assumed to
+ * match.
+ */
 function hasEntry(log: ReplicaLog, { term, index }: GroupLink): boolean {
   return log.last.index >= index && (log.positionAt(index)?.term ?? term) === term;
 }

@@ -14,11 +14,11 @@ export interface HeldHead {
 const header = new EntryHeader();
 const NONE: readonly Buffer[] = [];
 
-/** The stream's window bounds what is held, since nothing of it is acknowledged. */
+/** The stream's window bounds the held entries, because they are not acknowledged until they are appended. */
 export class HeldEntries {
-  /** The first entry, once `takePlain` has found it to be of a group. */
+  /** The first held entry, once `takePlain` has found that it belongs to a group. */
   head: HeldHead | undefined;
-  /** Since when that is so, monotonic ms. */
+  /** When `head` was set, in monotonic ms. */
   sinceMs = 0;
   readonly #clock: Clock;
   #entries: Buffer[] = [];
@@ -32,7 +32,7 @@ export class HeldEntries {
     return this.#first === this.#entries.length;
   }
 
-  /** False where the entries can be appended at once. */
+  /** Holds the entries if they must wait for a group. Returns false if the caller can append them at once. */
   hold(entries: readonly Buffer[]): boolean {
     if (this.isEmpty && !entries.some(isOfGroup)) return false;
     this.#entries = [...this.#entries.slice(this.#first), ...entries];
@@ -40,7 +40,7 @@ export class HeldEntries {
     return true;
   }
 
-  /** Takes those before the first entry of a group. */
+  /** Removes and returns the held entries that precede the first entry of a group. */
   takePlain(): readonly Buffer[] {
     if (this.head !== undefined || this.isEmpty) return NONE;
     const entries = this.#entries;
@@ -72,7 +72,10 @@ export class HeldEntries {
   }
 }
 
-/** One that is too short is left to the log, which refuses it. The link of a noop matters only in elections. */
+/**
+ * Whether the entry must wait for its group. An entry that is too short does not, and the log then rejects it.
+ * A noop does not either, because its link matters only in elections.
+ */
 function isOfGroup(body: Buffer): boolean {
   return isGrouped(body) && body[0] !== KIND_NOOP && body.length >= ENTRY_HEADER_BYTES + GROUP_LINK_BYTES;
 }

@@ -1,7 +1,7 @@
 /**
- * One stream of a leader: a slot's entries to one follower, or what must come before them.
- * The entries sent are those in the log's file: a follower is never ahead of its leader's log.
- * States are those of the FollowerTrack; behind a snapshot the stream waits for the follower to open a new one.
+ * A leader's stream of one slot's entries to one follower. A probe or a snapshot comes first if the follower needs it. Only
+ * entries in the log file are sent, so a follower is never ahead of its leader's log. The stream's state is `FollowerTrack.mode`.
+ * After a snapshot, the follower must open a new stream.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -38,16 +38,16 @@ export interface LeaderStreamOptions {
   readonly log: ReplicaLog;
   /** The term that the log's replica leads in. */
   readonly term: number;
-  /** Where its log ended when it began to lead in it, or soon after; undefined where it does not lead. */
+  /** The end of the log when, or soon after, this replica began to lead in `term`. Undefined for a fetch. */
   readonly startedAt: LogPosition | undefined;
   readonly epoch: number;
   readonly track: FollowerTrack;
   readonly snapshots: Gate;
-  /** Absent for a fetch, whose slot takes no writes. */
+  /** Paces new snapshots after the log has outrun a copy. Absent for a fetch, because its slot takes no writes. */
   readonly retries?: { readonly backoff: CopyBackoff; readonly clock: Clock; sample(): LogSample };
-  /** What limits a learner until it has caught up, or is made a follower. */
+  /** The limits for copying to a learner. They apply until it has caught up or is no longer a learner. */
   readonly learner?: { readonly copies: Gate; readonly throttle: CopyThrottle; isStill(): boolean } | undefined;
-  /** The track has changed: what the slot must keep for its followers may have, too. */
+  /** Called when `track` has changed, which may change the log entries that the slot must retain. */
   readonly onProgress: () => void;
 }
 
@@ -60,8 +60,8 @@ export class LeaderStream {
   #pauseTimer: Timer | undefined;
   #isClosed = false;
   /**
-   * While a learner catches up: up to which of the log's `appendedBytes` it has used them. As many bytes as are newly written
-   * pass beside the throttle, so it catches up however fast clients write.
+   * While a learner catches up, each newly logged byte lets one byte bypass the throttle. So the learner catches up however fast
+   * clients write. This is the value of `log.appendedBytes` up to which that allowance has been used.
    */
   #usedBytes: number | undefined;
   #isQueued = false;
@@ -87,7 +87,7 @@ export class LeaderStream {
     return this.#options.id;
   }
 
-  /** Begins with what the follower said it has. */
+  /** Starts the stream from the position that the follower has reported. */
   open(message: BinlogSyncOpen): void {
     const { log, track } = this.#options;
     this.#windowBytes = message.windowBytes;
@@ -120,13 +120,19 @@ export class LeaderStream {
     return isSnapshotCheaper({ entryCount: log.last.index, sizeBytes: log.sizeBytes });
   }
 
-  /** Whether the follower has entries of an older term where this log went on in its own: nobody will ever have those. */
+  /**
+   * Whether the follower has entries of an older term beyond the index at which this leader's term began.
+   * Those entries are lost writes.
+   */
   #hasOwnTail(theirs: LogPosition): boolean {
     const { startedAt, term } = this.#options;
     return startedAt !== undefined && theirs.term < term && theirs.index > startedAt.index;
   }
 
-  /** The log does not reach back there, but where it began is known: enough for the follower to set its tail aside. */
+  /**
+   * Sends a probe with only the position at which this leader's term began.
+   * The log no longer reaches back that far, but this position is enough for the follower to save its lost writes.
+   */
   #probeStart(): void {
     const { channel, id, term, track, startedAt, onProgress } = this.#options;
     track.become("probing");
@@ -134,7 +140,7 @@ export class LeaderStream {
     channel.send("binlogSyncProbe", id, { term, positions: startedAt ? [startedAt] : [] });
   }
 
-  /** Sends what there is, as far as window and link have room. */
+  /** Sends pending entries while the window and the link have room. */
   pump(): void {
     const { log, learner } = this.#options;
     this.#sender?.wake();
@@ -155,7 +161,7 @@ export class LeaderStream {
     return track.sentIndex < log.last.index && track.roomBytes > 0 && channel.hasBulkRoom;
   }
 
-  /** The learner's turn at the throttle. */
+  /** Sends one message when the throttle admits the learner. Returns the bytes sent. */
   #sendThrottled(): number {
     const sizeBytes = this.#canSend() ? this.#sendEntries() : 0;
     this.#isQueued = false;
@@ -180,7 +186,10 @@ export class LeaderStream {
     return sizeBytes;
   }
 
-  /** Undefined where the log no longer has the next entry, or has it damaged: the follower needs a snapshot then. */
+  /**
+   * Returns the next entries to send. Returns undefined if the next entry is deleted or corrupt, so that the follower needs a
+   * snapshot.
+   */
   #readEntries(): readonly Buffer[] | undefined {
     const { log, track } = this.#options;
     try {
@@ -191,7 +200,7 @@ export class LeaderStream {
     }
   }
 
-  /** False where the follower claims what it was not sent. */
+  /** Handles an acknowledgement. Returns false if it covers entries that were not sent. */
   acknowledged(ack: StreamAck): boolean {
     const { log, track, onProgress } = this.#options;
     if (track.mode !== "streaming") return true;
@@ -205,17 +214,17 @@ export class LeaderStream {
     if (this.#options.track.mode === "probing") this.#sendProbe(ask.firstIndex, ask.lastIndex);
   }
 
-  /** False where the follower claims chunks that it was not sent. */
+  /** Handles an acknowledgement of snapshot chunks. Returns false if it covers chunks that were not sent. */
   snapshotAcknowledged(chunkCount: number): boolean {
     return this.#sender?.acknowledged(chunkCount) ?? true;
   }
 
-  /** False where the follower answers an offer that it was not made. */
+  /** Handles the follower's answer to a snapshot offer. Returns false if no such offer was made. */
   offerAnswered(wants: SnapshotWants): boolean {
     return this.#sender?.answered(wants) ?? false;
   }
 
-  /** Sends the follower the reason why it gets nothing more, and ends. */
+  /** Sends the follower a refusal, and closes the stream. */
   refuse(code: SyncRefusalCode, text: string): void {
     if (this.#isClosed) return;
     const { channel, id, epoch, term } = this.#options;
@@ -253,7 +262,8 @@ export class LeaderStream {
     const { channel, id, track, learner, retries, onProgress } = this.#options;
     const isStreaming = track.mode === "streaming";
     const isOutrun = cause === "logGone" && track.isBehindCopy(isStreaming ? track.sentIndex : this.#openedAtIndex);
-    // Unless it was streaming, the follower's last entry may differ from ours, so a snapshot at that index is progress.
+    // The snapshot must be newer than `lastIndex`. If the follower was not streaming, its last entry may differ from the
+    // leader's, so a snapshot at that same index is useful too.
     const lastIndex = isStreaming ? track.sentIndex : Math.max(0, this.#openedAtIndex - 1);
     assert(this.#sender === undefined, "a stream carries at most one snapshot");
     track.become("copying");
@@ -287,7 +297,7 @@ export class LeaderStream {
     void (learner?.copies ?? snapshots).run(() =>
       sender.run((index) => {
         if (this.#isClosed) return;
-        // The log behind the snapshot is kept for the stream that the follower opens after it.
+        // Retain the log after the snapshot's index, because the follower's next stream continues from there.
         track.copies(index);
         retries?.backoff.noteStarted(retries.sample());
         onProgress();

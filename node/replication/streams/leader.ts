@@ -1,12 +1,12 @@
 /**
- * The leading side of replication on one node: all streams of all followers of the slots that it leads.
+ * The leading side of replication on one node: the streams to all followers of the slots that it leads.
  *
  * Invariants
- * 1. Only a follower that the topology places on the asking node gets a stream; one stream for each follower.
- * 2. A stream belongs to one term: when the slot gets another, it ends and the follower opens a new one.
- * 3. A slot without writes costs nothing: work is done on writes, acknowledgements and changes only.
- * 4. A replica that does not lead gives what it has to one that is about to lead in a term at least as high as its own
- *    (a fetch), and to nobody else; a link has one such stream a slot, so it has no more than this node has replicas.
+ * 1. A follower gets a stream only if the topology places it on the asking node. Each follower has at most one stream.
+ * 2. A stream belongs to one term. When the slot's term changes, the stream ends and the follower opens a new one.
+ * 3. An idle slot costs nothing. Only writes, acknowledgements and changes cause work.
+ * 4. A replica that does not lead sends entries only to a candidate whose term is at least its own (a fetch).
+ *    A link has at most one fetch for each slot, so it never has more fetches than this node has replicas.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -36,12 +36,18 @@ import { CopyThrottle } from "../snapshots/copy-throttle.ts";
 import type { FollowerProgressSource, WaitTarget } from "./follower-waits.ts";
 import { LeaderStream } from "./leader-stream.ts";
 
-/** Snapshots sent at once: each reads the database and fills a window; more would only share the same disk and link. */
+/**
+ * The most snapshots that are sent at once. Each reads the database and fills a window, so more would only compete for the disk
+ * and the link.
+ */
 const MAX_SNAPSHOTS = 4;
-/** The copy of a smaller slot to a learner does not count as one of `maxConcurrentMoves`, and waits for none of them. */
+/**
+ * Only slots of at least this size count towards `maxConcurrentMoves` when copied to a learner.
+ * Smaller slots do not wait for them.
+ */
 const LARGE_SLOT_BYTES = 64 * 1024 * 1024;
 
-/** How far one follower of a led slot is. */
+/** The replication progress of one follower of a slot that this node leads. */
 export interface FollowerLag {
   readonly table: TableId;
   readonly slot: number;
@@ -80,10 +86,10 @@ export class ReplicationLeader implements FollowerProgressSource {
   readonly #topology: (() => Topology | undefined) | undefined;
   readonly #slots = new Map<number, LedSlot>();
   readonly #channels = new Map<Channel, Map<number, LeaderStream>>();
-  /** The fetches among them, by slot. */
+  /** The streams of `#channels` that are fetches, by channel and `slotKey`. */
   readonly #fetches = new Map<Channel, Map<number, LeaderStream>>();
   readonly #snapshots = new Gate(MAX_SNAPSHOTS);
-  /** Copies to learners are throttled, so no other snapshot may have to wait behind them. */
+  /** Copies to learners have their own gates. They are throttled, so other snapshots must not queue behind them. */
   readonly #smallCopies = new Gate(MAX_SNAPSHOTS);
   readonly #largeCopies = new Gate(MAX_SNAPSHOTS);
   readonly #throttle: CopyThrottle;
@@ -106,7 +112,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     this.#epoch = deps.epoch;
   }
 
-  /** What the links that this node accepted hear about replication. */
+  /** The message handlers for the links that this node accepts. */
   readonly handlers = {
     binlogSyncOpen: (channel: Channel, id: number, message: BinlogSyncOpen): void => this.#open(channel, id, message),
     binlogSyncAck: (channel: Channel, _id: number, message: BinlogSyncAck): void => {
@@ -159,7 +165,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     for (const stream of this.#channels.get(channel)?.values() ?? []) stream.pump();
   }
 
-  /** This node leads a slot in a term from now on, or its followers have changed. `onProgress` hears of this slot alone. */
+  /** Starts leading a slot in `wanted.term`, or updates its followers. `onProgress` is called only for this slot's followers. */
   lead(wanted: WantedReplica, log: ReplicaLog, onProgress?: () => void): void {
     this.#largeCopies.setLimit(this.#topology?.()?.copyLimits?.maxConcurrentMoves ?? MAX_SNAPSHOTS);
     assert(log.table === wanted.table && log.slot === wanted.slot, "a slot is led with its own log");
@@ -217,11 +223,15 @@ export class ReplicationLeader implements FollowerProgressSource {
     return lags;
   }
 
-  /** See FollowerProgressSource. @param only no other replica is counted. */
+  /**
+   * See `FollowerProgressSource`.
+   * @param only if given, only this replica is counted.
+   */
   countFollowersAt(target: WaitTarget, only?: ReplicaId): number | undefined {
     const slot = this.#slots.get(slotKey(target.table, target.slot));
     if (slot === undefined) return undefined;
-    // The manager counts on this from the moment that the node knows the epoch, which is before its roles are carried out.
+    // Decide by the newest topology which followers count. The manager relies on that as soon as this node knows the epoch, even
+    // before the roles are applied.
     const assignment = this.#topology?.()?.assignments.get(target.table)?.[target.slot];
     const uncounted = assignment && uncountedOf(assignment);
     let count = 0;
@@ -269,7 +279,8 @@ export class ReplicationLeader implements FollowerProgressSource {
       follower.stream?.refuse(code, "the leadership of the slot has changed");
       assert(follower.stream === undefined, "a stream ends with its term");
     }
-    // What followers lack may have to be set aside, so it stays in the log until that agrees with a leader's.
+    // Retain the entries that followers lack, until this log is known to match a new leader's.
+    // They may have to be saved as lost writes.
     const { needFrom } = progressOf([...slot.followers.values()].map(({ track }) => track));
     slot.log.setFollowerProgress({ ...progressOf([]), needFrom });
     this.#noteProgress();
@@ -325,7 +336,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     return { ...nodeLogUse, atMs: this.#clock.monotonicMs(), lastIndex: last.index, bandwidthMiBps };
   }
 
-  /** Gives what a replica here has to one that is about to lead. */
+  /** Serves a fetch: streams a local replica's entries to a candidate. */
   #give(channel: Channel, streams: Map<number, LeaderStream>, open: { id: number; message: BinlogSyncOpen }): void {
     const { id, message } = open;
     const log = this.#host.find(tableId(message.table), message.slot);
@@ -388,7 +399,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     this.#noteProgress();
   }
 
-  /** Notifies those who wait, once for all acknowledgements that came together. */
+  /** Notifies the progress listeners, once for all acknowledgements that arrived together. */
   #noteProgress(): void {
     if (this.#isProgressDue || this.#progressListeners.size === 0) return;
     this.#isProgressDue = true;

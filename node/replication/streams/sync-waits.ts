@@ -1,7 +1,8 @@
 /**
- * WAITAOF on one leader: who has synced its slots' logs up to where they stood when the wait began.
- * The leader syncs at once if that is asked for. Followers sync by their own policy, and report it within a second.
- * Invariant: a wait ends with its counts, its time, its signal, or with the leadership of one of its slots.
+ * WAITAOF on one leader. It counts the replicas that have synced each log up to its end at the start of the wait. The leader
+ * syncs at once if the command asks for a local sync. Followers sync by their own policy, and report it within a second.
+ * Invariant: a wait ends when its counts are reached, it times out, its signal aborts, or this node stops leading one of its
+ * slots.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -17,7 +18,10 @@ interface SyncWaitDeps {
   };
 }
 
-/** Resolves with 1 or 0 for this node, and the smallest number of followers. Both are 0 if a slot is not led here. */
+/**
+ * Resolves with two counts. The first is 1 if this node has synced, and otherwise 0.
+ * The second is the lowest number of synced followers among the slots. Both are 0 if this node does not lead one of the slots.
+ */
 export async function waitForSyncs(
   targets: readonly WaitTarget[],
   options: WaitOptions & { readonly leaderCount: number },

@@ -8,7 +8,7 @@ import type { NodeId } from "../../../meta/ids.ts";
 import type { VoterLog } from "../../../wire/replication/consensus.ts";
 import type { Electorate } from "./electorate.ts";
 
-/** The logs of those who have voted, the candidate first. */
+/** The log positions of each node that has voted. The candidate is first. */
 export type Votes = ReadonlyMap<NodeId, readonly VoterLog[]>;
 
 export interface BestLog extends VoterLog {
@@ -16,10 +16,11 @@ export interface BestLog extends VoterLog {
 }
 
 /**
- * While a table becomes consistent, only its former leader is sure to have all acknowledged writes. So its vote is needed, unless
- * the logs show that an elected leader has taken those writes over. After a failover, the successor's vote is needed in its place.
- * With `minInSyncReplicas`, the votes must also include one of the replicas that have each acknowledged write.
- * @param isSuspect the candidate's machine has gone down before a sync, so its own log proves nothing.
+ * Whether the votes elect the candidate. A majority is normally enough.
+ * Two more rules apply while a table is becoming consistent, until the logs show that an elected leader has taken over:
+ * - The former leader must vote, because only it is sure to have all acknowledged writes. After a failover, its successor must.
+ * - With `minInSyncReplicas`, enough replicas must vote that each acknowledged write is on at least one of them.
+ * @param isSuspect the candidate's machine went down before a sync, so its own log may lack acknowledged writes.
  */
 export function isWon(electorate: Electorate, votes: Votes, isSuspect = false): boolean {
   const { voters, majority, mark, leader, term, minInSync } = electorate;
@@ -29,7 +30,7 @@ export function isWon(electorate: Electorate, votes: Votes, isSuspect = false): 
   return minInSync === 0 || voters.length - votes.size + Number(isSuspect) <= minInSync;
 }
 
-/** For each slot the highest {term, index}. Of equal logs it is the candidate's. */
+/** Returns, for each slot, the log with the highest {term, index}. The candidate's log wins a tie. */
 export function findBestLogs(votes: Votes): BestLog[] {
   const best: BestLog[] = [];
   for (const [node, logs] of votes) {
@@ -46,7 +47,7 @@ export function findBestLogs(votes: Votes): BestLog[] {
   return best;
 }
 
-/** Whether a better log no longer reaches back to the end of the candidate's. */
+/** Whether the candidate would need a snapshot, because the best log of some slot starts after the end of the candidate's log. */
 export function needsSnapshot(votes: Votes, self: NodeId): boolean {
   const own = votes.get(self) ?? [];
   return findBestLogs(votes).some((best, i) => best.node !== self && best.firstIndex > (own[i]?.last.index ?? 0) + 1);

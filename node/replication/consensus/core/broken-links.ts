@@ -1,12 +1,13 @@
 /**
- * Where a new leader of several slots must cut their logs. Its logs may come from different voters, so an entry may be there
- * without one that it links to: another part of its transaction, or the entry that came before it in the table. Such an entry
- * was never committed. It goes with all behind it, and that may break further links. Pure.
+ * Computes where a new leader of several slots must truncate their logs. An entry can link to an entry of another slot: another
+ * part of its transaction, or the table's preceding entry. The logs may come from different voters, so a link's target may be
+ * missing. An entry with such a broken link was never committed. It is removed with all later entries of its slot, which may
+ * break further links. Pure.
  */
 
 import type { GroupLink } from "../../../binlog/group-link.ts";
 
-/** The entries of one slot behind its commit index. */
+/** The entries of one slot after its commit index. */
 export interface UncommittedTail {
   readonly commitIndex: number;
   /** The term of each entry. */
@@ -14,7 +15,7 @@ export interface UncommittedTail {
   readonly links: readonly { readonly index: number; readonly to: GroupLink }[];
 }
 
-/** @param tails by slot. @returns the last index that each slot keeps. */
+/** Returns the last index that each slot keeps. `tails` and the result are indexed by slot. */
 export function findLastWhole(tails: readonly UncommittedTail[]): number[] {
   const ends = tails.map(({ commitIndex, terms }) => commitIndex + terms.length);
   const dependents = tails.map((): { slot: number; index: number; needs: number }[] => []);

@@ -1,8 +1,8 @@
 /**
- * The turns of an elected leader that are not committed yet, and those who wait for them. Pure.
+ * An elected leader's uncommitted turns, and the callbacks that wait for their commit. Pure.
  *
  * Invariants
- * 1. A turn is committed as a whole, and only after all before it.
+ * 1. A turn is committed as a whole, and only after all earlier turns.
  * 2. Waiters are settled once, in the order of their arrival.
  */
 
@@ -15,7 +15,7 @@ export type TurnEnds = ReadonlyMap<number, number>;
 
 interface Batch {
   readonly ends: Map<number, number>;
-  /** The slots that a majority is not known to have yet. */
+  /** The slots in which a majority has not yet been seen to have this turn's entries. */
   readonly missing: number[];
   readonly sinceMs: number;
   entryCount: number;
@@ -27,9 +27,9 @@ export class CommitQueue {
   entryCount = 0;
   sizeBytes = 0;
   readonly #batches: Batch[] = [];
-  /** The last batch, while its turn is not written. */
+  /** The batch of the current turn, until that turn is written to the log. */
   #open: Batch | undefined;
-  /** Their entries are committed. */
+  /** The waiters whose entries are committed. `releaseReady` settles them. */
   #ready: Settle[] = [];
 
   get isCommitted(): boolean {
@@ -61,19 +61,19 @@ export class CommitQueue {
     this.sizeBytes += sizeBytes;
   }
 
-  /** The turn has ended. Gives its entries, if it had any. */
+  /** Closes the batch of the turn that has ended. Returns the turn's last index in each slot, or undefined if it wrote nothing. */
   seal(): TurnEnds | undefined {
     const open = this.#open;
     this.#open = undefined;
     return open?.ends;
   }
 
-  /** Waits for all that was added so far. */
+  /** Registers a waiter for the commit of all entries added so far. */
   wait(settle: Settle): void {
     (this.#batches.at(-1)?.waiters ?? this.#ready).push(settle);
   }
 
-  /** Takes the oldest turn, if a majority has all of it. */
+  /** Removes and returns the oldest turn, if a majority has all its entries. */
   takeCommitted(hasMajority: (slot: number, index: number) => boolean): TurnEnds | undefined {
     const [batch] = this.#batches;
     if (batch === undefined || batch === this.#open) return undefined;
@@ -90,14 +90,14 @@ export class CommitQueue {
     return ends;
   }
 
-  /** Lets those go whose entries are committed. */
+  /** Settles the waiters whose entries are committed. */
   releaseReady(): void {
     const ready = this.#ready;
     this.#ready = [];
     for (const settle of ready) settle(true);
   }
 
-  /** Ends every wait. The turns stay. */
+  /** Settles every waiter with `isKept`. The uncommitted turns stay in the queue. */
   settleAll(isKept: boolean): void {
     const waiters = [...this.#ready.splice(0), ...this.#batches.flatMap((batch) => batch.waiters.splice(0))];
     for (const settle of waiters) settle(isKept);

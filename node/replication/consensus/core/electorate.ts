@@ -1,6 +1,6 @@
 /**
- * Who votes in a group, by one topology. A group is one slot, or all slots of a table that leads together. Pure.
- * The manager changes one voter at a time, so any majority of one electorate meets any majority of the next.
+ * An electorate is the set of a consensus group's voters in one topology. A group is one slot, or all slots of a `Together`
+ * table. The manager changes one voter at a time, so any majority of one electorate overlaps any majority of the next. Pure.
  */
 
 import { crc32 } from "../../../base/bytes/crc32.ts";
@@ -8,7 +8,7 @@ import type { NodeId, ReplicaId, TableId } from "../../../meta/ids.ts";
 import type { Consensus, SlotAssignment, Topology } from "../../../meta/topology/topology.ts";
 import { majorityOf, votersOf } from "../../../meta/topology/voters.ts";
 
-/** `slot` is the group's first. */
+/** Identifies a consensus group by its table and its first slot. */
 export interface GroupName {
   readonly table: TableId;
   readonly slot: number;
@@ -23,15 +23,15 @@ export interface Voter {
 export interface Electorate {
   readonly epoch: number;
   readonly mark: Consensus;
-  /** In the order in which they campaign: the recorded leader first. */
+  /** The voters in the order in which they campaign. The leader that the topology records is first. */
   readonly voters: readonly Voter[];
   readonly majority: number;
-  /** The same in two topologies that have the same voters and mark. */
+  /** A checksum of the voters and `mark`, for comparing the electorates of two topologies. */
   readonly fingerprint: number;
-  /** The manager's record. Elections are for higher terms. */
+  /** The term that the manager has recorded. An election must use a higher term. */
   readonly term: number;
   readonly leader: NodeId | undefined;
-  /** While the table is joining: so many followers have each write that it acknowledged before. Otherwise 0. */
+  /** While the table is becoming consistent, the number of followers that have each previously acknowledged write. Otherwise 0. */
   readonly minInSync: number;
 }
 
@@ -62,7 +62,10 @@ export function findElectorate(topology: Topology | undefined, name: GroupName):
   };
 }
 
-/** Whether `findElectorate` can differ only in the epoch. It compares by identity, so equal copies count as a change. */
+/**
+ * Whether the group's electorate is the same in both topologies, apart from the epoch.
+ * Objects are compared by identity, so an equal copy counts as a change.
+ */
 export function isUnchanged(before: Topology, now: Topology, { table, slot }: GroupName): boolean {
   const record = now.tables.get(table);
   if (record !== before.tables.get(table)) return false;
@@ -70,12 +73,12 @@ export function isUnchanged(before: Topology, now: Topology, { table, slot }: Gr
   return record?.leaders === "Together" ? slots === slotsBefore : slots?.[slot] === slotsBefore?.[slot];
 }
 
-/** Whether these are the voter's replicas. A wiped node has others. */
+/** Whether the logs have exactly the voter's replica ids. A node whose data was wiped has different ids. */
 export function hasReplicas(voter: Voter, logs: readonly { readonly replica: number }[]): boolean {
   return logs.length === voter.replicas.length && logs.every(({ replica }, i) => replica === voter.replicas[i]);
 }
 
-/** 0, which no replica has, if the node does not vote in the slot. */
+/** Returns the id of the node's voting replica in the slot. Returns 0, which is not a valid id, if the node does not vote there. */
 function voterOn({ replicas }: SlotAssignment, node: NodeId): ReplicaId {
   return replicas.find((one) => one.node === node && !one.isLearner)?.id ?? (0 as ReplicaId);
 }
