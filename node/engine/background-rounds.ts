@@ -1,9 +1,10 @@
 /**
- * The engine's maintenance. A round takes turns until no work is left, at the pace that the node's time account allows.
+ * The base of the engine's background workers. A worker does its work in small steps, each a call of `turn`.
+ * A round repeats these steps until no work is left, at the pace that the node's time account allows.
  * An idle worker polls for new work.
  * Invariants
- * - No slot has a second turn before all that have work had one.
- * - A slot whose work meets damage is passed over for a while, so that it does not hold up the others.
+ * - No slot gets a second step before every slot with work has had one.
+ * - A slot whose work hits damaged data is skipped for a while, so that it does not delay the other slots.
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
@@ -23,7 +24,7 @@ import {
   type StoreRange,
 } from "./store/store.ts";
 
-/** How long a slot is passed over after its work has met damage. An I/O error may have passed by then. */
+/** How long a slot is skipped after its work has hit damaged data. A transient I/O error may be over by then. */
 export const DAMAGE_PAUSE_MS = 60_000;
 
 export interface BackgroundDeps {
@@ -56,14 +57,14 @@ export abstract class BackgroundRounds<Deps extends BackgroundDeps> {
     });
   }
 
-  /** Ends after the turn under way. */
+  /** Stops the worker. Resolves when the current step has ended. */
   async stop(): Promise<void> {
     this.isStopped = true;
     this.#timer?.cancel();
     await this.#running;
   }
 
-  /** True when nothing is left that can be done now. False if it was stopped first, or has taken `maxTurns` turns. */
+  /** Runs steps until no work can be done now, and returns true. Returns false if `stop` or `maxTurns` ends the round first. */
   async runRound(maxTurns = Number.POSITIVE_INFINITY): Promise<boolean> {
     for (let count = 0; count < maxTurns && !this.isStopped; count++) {
       if (!(await this.turn())) return true;
@@ -72,18 +73,18 @@ export abstract class BackgroundRounds<Deps extends BackgroundDeps> {
     return false;
   }
 
-  /** Does a little; false where there was nothing to do. */
+  /** Does one small step of work. Returns false if there was nothing to do. */
   protected abstract turn(): Promise<boolean>;
 
-  /** A turn has failed, so the next one must search for its work again. */
+  /** Called after a step has failed. Drops the worker's position, so that the next step searches for its work again. */
   protected abstract forgetProgress(): void;
 
-  /** The first entries of a range. Resolves when there is time to work on them. */
+  /** Reads the first entries of a range. If the worker's time slice is used up, it waits for the next slice before it resolves. */
   protected read(range: StoreRange, limit: number, maxBytes?: number): Promise<readonly StoreEntry[]> {
     return this.readFrom(this.deps.store.iterate({ ...range, limit }), limit, maxBytes);
   }
 
-  /** As `read`, from an iterator that it closes. */
+  /** Like `read`, but reads from `iterator` and then closes it. */
   protected async readFrom(iterator: StoreIterator, limit: number, maxBytes?: number): Promise<readonly StoreEntry[]> {
     try {
       return await iterator.next(limit, maxBytes);
@@ -98,19 +99,20 @@ export abstract class BackgroundRounds<Deps extends BackgroundDeps> {
       await this.runRound();
     } catch (error) {
       this.forgetProgress();
-      // Other errors pass: after a full disk the database is not open until the flusher has opened it again.
+      // Only bugs and damage are fatal. Other errors are transient: after a full disk, the database is closed until the flusher
+      // reopens it.
       if (!(error instanceof OperatingError) || isStoreDamage(error)) this.deps.fatal(error);
     }
     if (!this.isStopped) this.start();
   }
 }
 
-/** The next possible key. */
+/** Returns the smallest key that is greater than `key`. */
 export function keyBehind(key: Buffer): Buffer {
   return Buffer.concat([key, Buffer.alloc(1)]);
 }
 
-/** Whose turn it is. */
+/** Picks the slots that have background work, in round-robin order. */
 export class SlotTurns {
   readonly #deps: BackgroundDeps;
   /** The slots that are passed over, and until when, in monotonic ms. */
@@ -123,7 +125,10 @@ export class SlotTurns {
     this.#hasWork = (space) => hasWork(space) && !this.#isPaused(space);
   }
 
-  /** Waits for one slot's work. If that fails with damage, the slot is passed over from now on. Rejects as the work does. */
+  /**
+   * Awaits one slot's work, and passes on its result or error. After an error that means damage, the slot is skipped for
+   * DAMAGE_PAUSE_MS.
+   */
   async blame<Result>(space: SlotSpace, work: Promise<Result>): Promise<Result> {
     try {
       return await work;
@@ -133,7 +138,10 @@ export class SlotTurns {
     }
   }
 
-  /** Reads the ranges of several slots together. If that fails with damage, it finds the slots to pass over, and rejects. */
+  /**
+   * Reads the ranges of several slots in one request. If the request hits damage, it reads each slot separately to find the slots
+   * to skip, and then rejects.
+   */
   async readTogether(
     parts: readonly { readonly space: SlotSpace; readonly reads: readonly RangeRead[] }[],
   ): Promise<readonly RangeSlice[]> {

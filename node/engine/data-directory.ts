@@ -1,5 +1,5 @@
 /**
- * A node's data directory: whose it is, and that one process at a time uses it.
+ * A node's data directory: its identity, and the lock that admits one process at a time.
  *
  *   identity.json   {"formatVersion": 1, "clusterId": 32 hex or null, "nodeId": 32 hex, "hasData": boolean}
  *                   with RocksDB: "formatVersion": 2, which 0.2.0 refuses, and "engine": "RocksDB"
@@ -12,17 +12,23 @@
  *   slot-peaks.json the largest size of each slot since its last compaction (storage/space/slot-peaks.ts)
  *   database.next/  the copy that a conversion makes; identity.json has "isSwitching": true while it replaces database/
  *   database/  binlog/  lost-writes/  topology.json  notifications.json
- *   retired-<node id>/   what a retired id left: the identity, all of the line above, and
- *     set-aside            the mark of it, for people and for who starts on it
+ *   retired-<node id>/   a retired node's quarantined data: its identity, the files of the line above, and
+ *     set-aside            a marker of the quarantine, for people and for a node that starts on this data
  *
- * Invariants: identity.json is there, durably, before anything else is; it changes with the engine, when the node joins its
- * cluster (the node id is made before the first manager is asked, so that a crash then leaves no second id) and when
- * database and log are there for the first time: from then on they must be. When a retired id returns the mark is made
- * first and the identity set aside last, so that a crash in between is found and finished by the next start, before
- * anything is read or made. Nothing of what was set aside is ever removed.
- * Refuses, with an OperatingError that says what to do: another cluster's directory, another node's, a newer format,
- * a damaged identity, data without an identity, an identity or a log whose database is gone, a directory that cannot be
- * written, one that is in use.
+ * Invariants
+ * - identity.json is durable before any data is written.
+ * - The node id is created before any manager is contacted, so a crash during registration leaves no second id.
+ * - identity.json changes with the engine, when the node joins its cluster, and when database and log first exist.
+ *   From then on, database and log must exist.
+ * - A quarantine writes its marker first, and moves the identity last. After a crash in between, the next start
+ *   finishes the quarantine before it reads or creates any data.
+ * - Quarantined data is never removed.
+ *
+ * These cases are refused with an OperatingError that names the remedy:
+ * - the directory belongs to another cluster or node, or has a newer format;
+ * - the identity is damaged, or there is data without an identity;
+ * - the identity or the log shows that a database existed, but it is gone;
+ * - the directory is not writable, or is in use.
  */
 
 import { randomBytes } from "node:crypto";
@@ -54,28 +60,34 @@ import { finishForcedClose } from "./rocksdb/forced-close.ts";
 import { storeError } from "./store/disk-store.ts";
 
 const FORMAT_VERSION = 3;
-/** That of the releases which know both engines, but no long records. */
+/** The format version of the releases that support both engines, but not long records. */
 const ENGINES_FORMAT_VERSION = 2;
-/** That of the releases which know only LevelDB. A directory keeps it for as long as they could open it. */
+/**
+ * The format version of the releases that support only LevelDB. A directory keeps this version as long as those releases could
+ * open it.
+ */
 const LEVELDB_FORMAT_VERSION = 1;
 const DATABASE = "database";
 const NEXT_DATABASE = "database.next";
 const IDENTITY = "identity.json";
 const LOCK = "lock";
 const MARK = "set-aside";
-/** While another process takes a dead one's lock over, which is a matter of microseconds. */
+/** How often locking is tried while another process is taking over a dead process's lock. Such a takeover lasts microseconds. */
 const LOCK_ATTEMPTS = 100;
-/** What belongs to a node id, and moves aside with it. */
+/** The files and directories that belong to a node id, and are quarantined with it. */
 const OWNED = [DATABASE, "binlog", "lost-writes", "topology.json", "notifications.json"];
 
 export interface DataIdentity {
-  /** Undefined until the node has joined one (`join`). */
+  /** Undefined until the node has joined a cluster (`join`). */
   readonly cluster: ClusterId | undefined;
   readonly node: NodeId;
-  /** Whether database and log have been there (`noteData`). */
+  /** Whether the database and the log have ever existed (`noteData`). */
   readonly hasData: boolean;
   readonly engine: StorageEngine;
-  /** The database of `engine` is complete, and may still lie beside the former one (`switchDatabase`). */
+  /**
+   * Set while a converted database replaces the old database (`switchDatabase`).
+   * The converted database is complete, but may still be in database.next/.
+   */
   readonly isSwitching?: true;
   /** The database may hold records in the forms of feature level 6 (`noteLongRecords`). */
   readonly hasLongRecords?: true;
@@ -83,9 +95,9 @@ export interface DataIdentity {
 
 export interface DataDirectoryOptions {
   readonly path: string;
-  /** The cluster that the node is to join; undefined: the one that the directory names, or one that is asked for later. */
+  /** The cluster that the node must join. If undefined, the directory keeps its stored cluster, or gets one later through `join`. */
   readonly cluster: ClusterId | undefined;
-  /** Where the node's id is known from elsewhere, it must be the directory's. */
+  /** The expected node id, if known. A directory with another id is refused. */
   readonly node?: NodeId;
 }
 
@@ -99,7 +111,7 @@ export class DataDirectory {
     this.#identity = identity;
   }
 
-  /** Takes the directory for this process; makes it and its identity where there is none. */
+  /** Locks the directory for this process. Creates the directory and its identity if they are missing. */
   static open(options: DataDirectoryOptions): DataDirectory {
     const { path } = options;
     makeWritable(path);
@@ -128,7 +140,7 @@ export class DataDirectory {
     return this.#identity;
   }
 
-  /** Binds the directory to a cluster, durably and for ever. Again with the same one: nothing happens. */
+  /** Binds the directory to a cluster, durably and permanently. Joining the same cluster again does nothing. */
   join(cluster: ClusterId): void {
     const known = this.#identity;
     checkIdentity(this.path, known, { path: this.path, cluster });
@@ -136,7 +148,7 @@ export class DataDirectory {
     this.#replaceIdentity({ ...known, cluster });
   }
 
-  /** Notes durably that database and log are there: without them the directory is refused from now on. */
+  /** Records durably that the database and the log exist. From now on, the directory is refused if they are missing. */
   noteData(): void {
     if (this.#identity.hasData) return;
     this.#replaceIdentity({ ...this.#identity, hasData: true });
@@ -159,7 +171,7 @@ export class DataDirectory {
     return existsSync(join(this.databasePath, "CURRENT"));
   }
 
-  /** Says durably which engine the database is about to be created with. */
+  /** Records durably which engine will create the database. */
   setEngine(engine: StorageEngine): void {
     assert(!this.hasDatabase, "an existing database changes its engine by a conversion");
     if (engine !== this.#identity.engine) this.#replaceIdentity({ ...this.#identity, engine });
@@ -174,7 +186,7 @@ export class DataDirectory {
     this.#finishSwitch();
   }
 
-  /** Removes what a conversion has left that did not finish. */
+  /** Removes the partial database of an unfinished conversion. */
   dropNextDatabase(): void {
     assert(!this.#identity.isSwitching, "the next database is not dropped once it counts");
     rmSync(this.nextDatabasePath, { recursive: true, force: true });
@@ -195,7 +207,7 @@ export class DataDirectory {
     this.#identity = identity;
   }
 
-  /** Whether these are data that a retired id left: no member of a cluster any more. */
+  /** Whether this directory holds the quarantined data of a retired node, which is no longer a member of a cluster. */
   get isSetAside(): boolean {
     return existsSync(join(this.path, MARK));
   }
@@ -216,7 +228,7 @@ export class DataDirectory {
     return join(this.path, "lost-writes");
   }
 
-  /** Gives the directory back. */
+  /** Releases the directory's lock. */
   release(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
@@ -225,8 +237,8 @@ export class DataDirectory {
 }
 
 /**
- * Whether the last process that used the directory ended without giving it back: killed, by the kernel too, or with its
- * machine. To be asked before the directory is opened.
+ * Whether the directory's last process died without releasing the lock, for example by a kill or a machine failure.
+ * Call it before opening the directory.
  */
 export function wasLeftByCrash(path: string): boolean {
   try {
@@ -236,7 +248,7 @@ export function wasLeftByCrash(path: string): boolean {
   }
 }
 
-/** Whose a directory is, without taking it; undefined where it cannot be determined. */
+/** Returns a directory's identity without taking its lock, or undefined if the identity cannot be read. */
 export function identityOf(path: string): DataIdentity | undefined {
   try {
     return readIdentity(path);
@@ -246,8 +258,9 @@ export function identityOf(path: string): DataIdentity | undefined {
 }
 
 /**
- * Moves what a retired node id left to `retired-<node id>/`, so that the node joins as a new one. The directory must
- * not be in use. Returns where it is now.
+ * Quarantines a retired node's data in `retired-<node id>/`, so that the node can join as a new node.
+ * The directory must not be in use.
+ * Returns the data's new path, or undefined if the directory has no identity.
  */
 export function setAsideRetired(path: string): string | undefined {
   lock(path);
@@ -266,7 +279,7 @@ export function setAsideRetired(path: string): string | undefined {
   }
 }
 
-/** Goes on where a process died that was setting data aside. */
+/** Finishes a quarantine that a crash has interrupted. */
 function finishSettingAside(path: string): void {
   const known = readIdentity(path);
   const target = known && retiredPath(path, known.node);
@@ -282,7 +295,7 @@ function moveOwned(path: string, target: string): void {
     syncDirectory(path);
   };
   for (const name of [...OWNED, NEXT_DATABASE, "data-check.json", "slot-peaks.json"]) move(name);
-  // The identity last, and only once all else is there for good.
+  // Move the identity last, after all other moves are durable.
   sync();
   move(IDENTITY);
   sync();
@@ -361,8 +374,9 @@ function checkIdentity(path: string, known: DataIdentity, options: DataDirectory
 }
 
 /**
- * The engine would make an empty database, or one of what little it can see without CURRENT, and the node would serve that.
- * The log is written only after the database is there.
+ * Throws if database/CURRENT is missing although the node has had data.
+ * A log proves that, because it is written only after the database exists.
+ * Without this check, the storage engine would create an empty or partial database, and the node would serve it.
  */
 function refuseLostDatabase(path: string, { hasData }: DataIdentity): void {
   if (existsSync(join(path, DATABASE, "CURRENT"))) return;
@@ -405,7 +419,7 @@ function writeIdentity(path: string, identity: DataIdentity): void {
   replaceFile(join(path, IDENTITY), `${JSON.stringify(fields, undefined, 2)}\n`);
 }
 
-/** Takes the lock file. One that a process left which runs no more is taken over. */
+/** Takes the lock file. The lock of a dead process is taken over. */
 function lock(path: string): void {
   let user = "a process that is taking it over";
   for (let attempt = 0; attempt < LOCK_ATTEMPTS; attempt++) {
@@ -425,8 +439,9 @@ function lock(path: string): void {
 }
 
 /**
- * Removes the lock of a dead process. Another one may be at it as well, and have put its own lock there meanwhile: so only
- * who holds the takeover lock on that dead process's lock looks again and removes it.
+ * Removes the lock of a dead process. A competing process may already have replaced that lock with its own.
+ * So this function first takes a second lock, named after the dead owner.
+ * It then removes the main lock only if its owner is unchanged.
  */
 function removeDeadLock(path: string, owner: string): void {
   const takeover = `${LOCK}.of-${owner.trim().replaceAll(/[^0-9]+/g, "-")}`;
@@ -441,7 +456,7 @@ function removeDeadLock(path: string, owner: string): void {
   }
 }
 
-/** Empty where there is none: then nobody holds it. */
+/** Returns the text of a lock file. A missing file gives "", which counts as not held. */
 function readLock(file: string): string {
   return readTextIfPresent(file) ?? "";
 }
@@ -452,7 +467,7 @@ function isHeld(lockText: string): boolean {
   return isRunning({ pid: Number(pid), startTime });
 }
 
-/** Makes a lock file, whole from its first moment; false where there is one. */
+/** Creates a lock file and its content atomically. Returns false if the file already exists. */
 function linkLock(path: string, name: string): boolean {
   const finished = join(path, `${LOCK}.${process.pid}`);
   rmSync(finished, { force: true });

@@ -21,7 +21,8 @@ const MAX_DIRTY_BYTES = 2048 * MIB;
 const MIN_CHUNKS = 256;
 
 /**
- * LevelDB's own memory, whatever the cache: two memtables of 16 MiB (larger ones mean fewer compactions), and 8 MiB of blocks, since hot records are in the record cache.
+ * LevelDB's own memory, which does not depend on the cache size. It has two memtables of 16 MiB, since large memtables mean fewer
+ * compactions. Its block cache has only 8 MiB, because hot records are in the record cache.
  */
 export const LEVEL_WRITE_BUFFER_BYTES = 16 * MIB;
 export const LEVEL_BLOCK_CACHE_BYTES = 8 * MIB;
@@ -31,7 +32,7 @@ export const LEVEL_BLOCK_CACHE_BYTES = 8 * MIB;
  * a compaction rewrites 12 to 25 files at once, and the watermark must leave that much room on the disk.
  */
 export const LEVEL_TABLE_BYTES = 8 * MIB;
-/** An open SST file keeps its index in memory. Measured, that is a 32nd of the file where Snappy leaves 41 % of the data. */
+/** The memory for the index of one open SST file. It was measured at 1/32 of the file, with data that Snappy compresses to 41 %. */
 const LEVEL_TABLE_INDEX_BYTES = LEVEL_TABLE_BYTES / 32;
 const LEAST_OPEN_TABLES = 100;
 
@@ -49,19 +50,20 @@ const READ_SHARE = 7 / 8;
 const DEFAULT_POOL_THREADS = 4;
 
 /**
- * The engine's options for a cache of `cacheBytes`. `poolThreads`: what UV_THREADPOOL_SIZE was when the process
- * started; on a disk that takes a millisecond for a read, each thread gives a thousand reads a second.
+ * Returns the engine's options for a cache of `cacheBytes`. `poolThreads` is the value of UV_THREADPOOL_SIZE at process start.
+ * If a disk read takes a millisecond, each thread provides a thousand reads a second.
  */
 export function engineOptions(cacheBytes: number, poolThreads = DEFAULT_POOL_THREADS): EngineOptions {
   return {
     cacheBytes,
     poolReads: Math.max(1, Math.floor(READ_SHARE * poolThreads)),
     tickMs: 250,
-    // Three seconds, and up to fifteen on a busy node. A recovery replays so much of the log.
+    // Data stays dirty for three seconds, or up to fifteen on a busy node. A recovery replays that much of the log.
     ageTicks: 12,
-    // An eighth of the cache: a batch, LevelDB's copy of it and the memtable stay small beside the cache, while the pages
-    // of a large collection that is written all over are not written back for each command. With 1,000,000 fields HSET
-    // takes 14.2 CPU seconds per million at 32 MiB and 6.1 at 128 MiB, where all its pages fit.
+    // An eighth of the cache is a compromise. It keeps a batch, LevelDB's copy of it and the memtable small relative to the
+    // cache.
+    // It also avoids writing back a large collection's pages for each command when the writes are scattered.
+    // With 1,000,000 fields, a million HSETs take 14.2 CPU seconds at 32 MiB. They take 6.1 at 128 MiB, where all pages fit.
     slotDirtyBytes: Math.min(128 * MIB, cacheBytes / 8),
     // Half of the cache: the rest serves reads while LevelDB is behind.
     dirtyLimitBytes: Math.max(SMALLEST_CHUNK_BYTES, Math.min(cacheBytes / 2, MAX_DIRTY_BYTES)),

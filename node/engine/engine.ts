@@ -1,14 +1,16 @@
 /**
- * The node's data: one database, one cache in front of it, the slots' states, and what runs behind them (flusher,
- * collectors, expirer, index builder and merger). Those who execute log entries use it like this:
+ * The engine holds the node's data: one database, one cache in front of it, and the state of each slot.
+ * It also runs the background workers: flusher, collectors, expirer, index builder and merger. A log entry is executed like this:
  *
  *   const space = engine.openSlot({ table, slot, hashKey }, replica)
  *   const tx = engine.begin(space, nowMs, seed)
  *   try { run the command on tx } catch MISS → tx.rollback(), await tx.loadMissed(), again
  *   if (tx.commit()) append the entry; space.setApplied(index, term, crc); space.advanceTime(nowMs)
  *
- * Invariants: one transaction a slot at a time, from `begin` to its end in one turn; a generation is never used twice.
- * Only a lasting transaction stays open for longer, and other transactions only read its slot meanwhile.
+ * Invariants
+ * - A slot has one transaction at a time, which ends in the turn in which it began.
+ * - The exception is a lasting transaction (`beginLasting`). While it is open, other transactions only read its slot.
+ * - A generation is never used twice.
  */
 
 import { assert } from "../base/assert.ts";
@@ -71,20 +73,20 @@ const OPEN_SLICE = 1024;
 export interface EngineDeps extends Partial<RecordWriterDeps> {
   readonly store: Store;
   readonly clock: Clock;
-  /** The node's. Absent: one of its own. */
+  /** The node's time account. If absent, the engine creates its own. */
   readonly account?: TimeAccount;
   readonly log: LogGate;
   readonly fatal: FlusherDeps["fatal"];
-  /** Damage does not end the node if this is given. It is notified when the database takes no more writes because of damage. */
+  /** Called when damage makes the database refuse all writes. If this callback is given, damage is not fatal to the node. */
   readonly onUnwritable?: FlusherDeps["onUnwritable"];
-  /** Is notified of a long record that has lost its body. The store reports all other damage itself. */
+  /** Called when a long record's body is missing. The store reports all other damage itself. */
   readonly onDamage?: ((error: unknown) => void) | undefined;
-  /** See FlusherDeps; no ceiling when absent. */
+  /** See FlusherDeps. If absent, a slot may be flushed up to any log index. */
   readonly ceilingOf?: FlusherDeps["ceilingOf"];
   readonly commitIndexOf?: FlusherDeps["commitIndexOf"];
-  /** See FlusherDeps; always when absent. */
+  /** See FlusherDeps. If absent, the disk is assumed to have room. */
   readonly hasRoom?: FlusherDeps["hasRoom"];
-  /** Whether the disk has so little room that no ordered index is built; never when absent. */
+  /** Whether the disk is too full to build an ordered index. If absent, the disk is assumed to have room. */
   readonly isDiskLow?: () => boolean;
 }
 
@@ -100,7 +102,7 @@ export interface EngineStats {
   readonly flushes: number;
   readonly flushedBytes: number;
   readonly isReadAsynchronous: boolean;
-  /** Pieces of ordered indexes that were read since the start, and the bytes of those that are kept. */
+  /** How many pieces of ordered indexes were read since the start. `indexPieceBytes` is the size of the pieces still in memory. */
   readonly indexReads: number;
   readonly indexPieceBytes: number;
 }
@@ -132,7 +134,7 @@ export class Engine {
   readonly #sides: SideTransactions;
   readonly #lastingDeps: TransactionDeps;
   readonly #snapshotDeps: ValueSnapshotDeps;
-  /** By the low 32 bits of the generation: what the cache knows entries by. */
+  /** The slots by the low 32 bits of their generation, which is all that a cache entry stores of it. */
   readonly #byGeneration = new Map<number, SlotSpace>();
   readonly #spaces = new Map<string, SlotSpace>();
   #stored = new Map<string, StoredSlot>();
@@ -219,7 +221,7 @@ export class Engine {
     };
   }
 
-  /** Opens the database and reads what slots it has. */
+  /** Opens the database and reads its slot records. */
   async open(): Promise<void> {
     await this.#store.open();
     const counters = this.#store.getSync(countersKey());
@@ -237,7 +239,7 @@ export class Engine {
     await this.incoming.recover();
   }
 
-  /** Starts what runs in the background. */
+  /** Starts the background workers. */
   start(): void {
     this.flusher.start();
     this.garbage.start();
@@ -258,7 +260,7 @@ export class Engine {
     }
   }
 
-  /** Ends the background work without a flush, as a crash would, but for the database, which stays open. */
+  /** Stops the background work without a flush, as a crash would. The database stays open. */
   async abandon(): Promise<void> {
     const parts = [this.indexBuilder, this.indexMerger, this.expirer, this.keyspaces, this.garbage, this.flusher];
     await Promise.all(parts.map((part) => part.stop()));
@@ -275,8 +277,8 @@ export class Engine {
   }
 
   /**
-   * Opens a slot: with the data of that replica where the database has it, else empty. Data of another replica of
-   * the slot is dropped. Nothing is written before the slot has data.
+   * Opens a slot with the stored data of `replica`, or empty if there is none.
+   * Stored data of another replica of the slot is dropped. Nothing is written until the slot has data.
    */
   openSlot(identity: SlotIdentity, replica: number): SlotSpace {
     const name = nameOf(identity.table, identity.slot);
@@ -300,7 +302,7 @@ export class Engine {
     return space;
   }
 
-  /** Forgets an open slot and what is dirty of it. */
+  /** Closes an open slot, and discards its unflushed changes. */
   closeSlot(table: number, slot: number): void {
     const name = nameOf(table, slot);
     const space = this.#spaces.get(name);
@@ -315,8 +317,9 @@ export class Engine {
   }
 
   /**
-   * Drops a slot's data, open or only stored; resolves when that is durable. The collector deletes it later. Rejects with
-   * StoreFull while the disk is full: to be called again, before the slot is opened again.
+   * Drops a slot's data, whether or not the slot is open. Resolves when the drop is durable.
+   * The collector deletes the data later.
+   * Rejects with StoreFull while the disk is full. The caller must then retry before it opens the slot again.
    */
   async dropSlot(table: number, slot: number): Promise<void> {
     this.closeSlot(table, slot);
@@ -334,9 +337,10 @@ export class Engine {
   }
 
   /**
-   * The slot goes on with an incoming generation, as `record` says, durably and in one step. Nothing is executed on
-   * the slot meanwhile; what it had is dropped. Rejects with StoreFull, before it calls `log`, while the disk is full.
-   * @param log puts the switch into the log, which knows of it first.
+   * Switches the slot to the incoming generation in `record`, atomically and durably, and drops its old data.
+   * No command may run on the slot meanwhile.
+   * The `log` callback writes the switch to the log, before the database changes.
+   * If the disk is full, this rejects with StoreFull before calling `log`.
    */
   async adopt(space: SlotSpace, record: SlotRecord, log: () => Promise<void>): Promise<void> {
     await this.flusher.runAlone(async () => {
@@ -349,22 +353,22 @@ export class Engine {
       await this.flusher.write(batch, { sync: true });
       this.garbage.noteObsolete(space, space.flushed);
       space.flushed = record;
-      // A leader can be dropped during its switch.
+      // A leader's replica may have been dropped while the switch was being written.
       if (!space.isDropped) this.#restore(space);
     });
     this.garbage.noteDropped();
   }
 
   /**
-   * Starts the transaction on a slot; see OverlayTransaction. `nowMs`: the entry's for a write, max(wall clock,
-   * the slot's) for a read.
+   * Starts a transaction on a slot (see OverlayTransaction). For a write, `nowMs` is the log entry's time.
+   * For a read, it is the later of the wall clock and the slot's time.
    */
   begin(space: SlotSpace, nowMs: number, seed: number): OverlayTransaction {
     this.#transaction.begin(space, nowMs, seed);
     return this.#transaction;
   }
 
-  /** Starts a further transaction, on another slot than those that are open. It must end before the first one. */
+  /** Starts an additional transaction, on a slot that has none open. It must end before the transaction from `begin` does. */
   beginBeside(space: SlotSpace, nowMs: number, seed: number): OverlayTransaction {
     assert(this.#transaction.isOpen, "a further transaction begins beside the first");
     const tx = this.#sides.take();
@@ -383,22 +387,28 @@ export class Engine {
     return tx;
   }
 
-  /** Begins to read a record into the cache on the thread pool. False if it is cached, absent for sure, or quick to read. */
+  /**
+   * Starts to load a record into the cache on the thread pool. Returns false instead if the record is cached, known to be absent,
+   * or quick to read.
+   */
   readAhead(space: SlotSpace, database: number, key: BufferRange): boolean {
     return this.#reads.readAhead(space, space.databases?.keyspaces[database] ?? database, key);
   }
 
-  /** Reads a range of a live generation with whole records, as it was at the snapshot. The iterator must be closed. */
+  /**
+   * Iterates over a range of a live generation at `snapshot`, and joins the heads and bodies of long records.
+   * The iterator must be closed.
+   */
   iterateWhole(range: StoreRange, snapshot: StoreSnapshot): StoreIterator {
     return new WholeIterator(this.#store, range, { snapshot, onDamage: this.#onDamage });
   }
 
-  /** Holds the value of a record that was read just now as it is. The snapshot must be closed. */
+  /** Opens a snapshot that preserves the current value of a record that was just read. The snapshot must be closed. */
   openSnapshot(space: SlotSpace, record: RecordCopy): ValueSnapshot {
     return new ValueSnapshot(space, record, this.#snapshotDeps);
   }
 
-  /** A place beside the slot in which a value is built over several turns. The draft must be closed. */
+  /** Opens a draft, in which a value is built outside the slot over several turns. The draft must be closed. */
   openDraft(origin: SlotSpace): ValueDraft {
     const space = new SlotSpace(origin, { ...this.#newRecord(origin.replica), nextTreeId: FIRST_DRAFT_TREE }, false);
     this.#byGeneration.set(space.generation | 0, space);
@@ -412,9 +422,9 @@ export class Engine {
   }
 
   /**
-   * Takes a slot back to what the database has of it: the log refused what was executed since. The caller keeps
-   * commands away from the slot until this resolves, and replays the log behind the applied index then.
-   * Nothing changes where the database has, or may have, entries behind `limit`.
+   * Rolls a slot back to its flushed state, after the log has refused entries that were already executed.
+   * The caller must block the slot's commands until this resolves, and then replay the log after the applied index.
+   * Does nothing if the database may contain entries after log index `limit`.
    */
   async revert(space: SlotSpace, limit = Number.POSITIVE_INFINITY): Promise<void> {
     const { generation } = space;
@@ -424,7 +434,10 @@ export class Engine {
     if (generation !== space.generation) this.garbage.noteDropped();
   }
 
-  /** Entries are cut from the slot's log: what was written ahead for them goes, unless the disk is too full for that. */
+  /**
+   * Deletes the pages that were written ahead of a flush, when their entries are truncated from the slot's log.
+   * Does nothing if the disk is full.
+   */
   async dropPagesAhead(space: SlotSpace): Promise<void> {
     const { flusher } = this;
     try {
@@ -434,7 +447,10 @@ export class Engine {
     }
   }
 
-  /** The slot's applied index has moved without a change of its data: it is flushed too, or the log would be kept for it. */
+  /**
+   * Queues a flush for a slot whose applied index has advanced without a change of data.
+   * Otherwise its log entries would have to be retained.
+   */
   noteApplied(space: SlotSpace): void {
     this.#cache.dirty.enqueue(space);
   }
@@ -446,12 +462,12 @@ export class Engine {
     return verifySize(space, { store: this.#store, pace, dirty: this.#cache.dirty, runAlone }, signal);
   }
 
-  /** What of the slot's log the database has durably: entries up to here are not needed for recovery. */
+  /** Returns the highest log index that is durable in the database. Recovery does not need the entries up to this index. */
   durableIndex(space: SlotSpace): number {
     return space.flushed.applied.index;
   }
 
-  /** Lowers the reads that are with the thread pool at once. Infinity restores the option. */
+  /** Limits the concurrent reads on the thread pool. Infinity restores the limit of the `poolReads` option. */
   limitReads(count: number): void {
     this.#reads.limit = count;
   }
@@ -478,7 +494,7 @@ export class Engine {
     };
   }
 
-  /** Marks what the database has of a slot as dropped: its record's generation, and those with pages written ahead. */
+  /** Marks a slot's stored generations as dropped: the generation in its slot record, and any with pages written ahead of a flush. */
   #markStored(batch: StoreBatch, table: number, slot: number): void {
     const stored = this.#store.getSync(slotKey(table, slot));
     if (stored !== undefined) batch.put(droppedGenerationKey(decodeSlotRecord(stored).generation), NOTHING);
@@ -489,7 +505,7 @@ export class Engine {
     }
   }
 
-  /** Makes the slot what `flushed` says, forgetting what is dirty (also what the expirer did just now). */
+  /** Resets the slot to `space.flushed`. All dirty changes are discarded, including the expirer's recent removals. */
   #restore(space: SlotSpace): void {
     const { dirty } = this.#cache;
     this.#cache.dropListed(dirty.abandon(space));

@@ -1,7 +1,9 @@
 /**
- * Generations that snapshots are written to. Each has a mark in the database until it is adopted or discarded.
- * A mark that names a slot makes the generation outlive its copy and the process, so that the slot's next copy can resume
- * in it. Nothing is assumed about what such a generation holds. Source: docs/formats/keys.md.
+ * Tracks the generations that incoming snapshots are written to. Each has a mark in the database until it is adopted or
+ * discarded.
+ * If the mark names a slot, the generation is kept after an interrupted transfer or a restart, so that the slot's next transfer
+ * can resume in it.
+ * Nothing is assumed about the content of a kept generation. Source: docs/formats/keys.md.
  */
 
 import {
@@ -26,23 +28,23 @@ interface Slot {
 export interface IncomingDeps {
   readonly store: Store;
   readonly write: Store["write"];
-  /** Takes the next generation, and puts the counter that says so into the batch. */
+  /** Allocates the next generation, and adds the updated generation counter to the batch. */
   readonly allot: (batch: StoreBatch) => Generation;
   readonly onDiscarded: () => void;
 }
 
 export class IncomingGenerations {
   readonly #deps: IncomingDeps;
-  /** The generations that no copy writes to now. */
+  /** The generations of interrupted snapshot transfers, by slot. */
   readonly #kept = new Map<string, Slot & { readonly generation: Generation }>();
-  /** The generations that a full disk kept from being given to the collector. */
+  /** The generations whose `discard` has failed on a full disk, and must be retried. */
   readonly #undiscarded = new Set<Generation>();
 
   constructor(deps: IncomingDeps) {
     this.#deps = deps;
   }
 
-  /** Keeps the newest of each slot, and discards all others. */
+  /** At startup, keeps each slot's newest incoming generation and discards the others. */
   async recover(): Promise<void> {
     const iterator = this.#deps.store.iterate(incomingGenerationRange());
     for (let marks = await iterator.next(READ_MARKS); marks.length > 0; marks = await iterator.next(READ_MARKS)) {
@@ -55,14 +57,15 @@ export class IncomingGenerations {
     await iterator.close();
   }
 
-  /** A new generation, whose keys are the caller's to write. Without `owner` the next start discards it. */
+  /** Creates a generation for the caller to fill. Without an `owner`, it is discarded at the next restart. */
   async create(owner: Slot | undefined): Promise<Generation> {
     const { store, allot, write } = this.#deps;
     for (const generation of this.#undiscarded) await this.discard(generation);
     const batch = store.newBatch();
     const generation = allot(batch);
     batch.put(incomingGenerationKey(generation), owner ? slotKey(owner.table, owner.slot) : NOTHING);
-    // A counter that a loss of power takes back while the generation's keys stay would give the number out again.
+    // Sync the counter. Otherwise a power cut could lose it and keep the generation's keys, and the number would be allocated
+    // again.
     await write(batch, { sync: true });
     return generation;
   }
@@ -82,7 +85,7 @@ export class IncomingGenerations {
     if (older !== undefined) await this.discard(older);
   }
 
-  /** The slot's kept generation, which is the caller's from now on. */
+  /** Removes and returns the generation that was kept for the slot. The caller owns it from now on. */
   take(owner: Slot): Generation | undefined {
     const generation = this.#kept.get(nameOf(owner))?.generation;
     this.#kept.delete(nameOf(owner));
@@ -94,7 +97,7 @@ export class IncomingGenerations {
     if (generation !== undefined) await this.discard(generation);
   }
 
-  /** Gives a generation to the collector; where that fails, before the next one is made. */
+  /** Marks a generation for the collector. If that fails, the next `create` retries it. */
   async discard(generation: Generation): Promise<void> {
     const { store, write, onDiscarded } = this.#deps;
     this.#undiscarded.add(generation);

@@ -1,12 +1,12 @@
 /**
- * The state of one slot's data on this node: generation, applied position, counts, and what of it is not yet in the
- * database. A plain object without timers; what only a busy slot needs is made when it is needed.
+ * The state of one slot's data on this node: its generation, applied position, counts and unflushed changes.
+ * It is a plain object without timers. Structures that only a busy slot needs are created on demand.
  *
  * Invariants
- * - `flushed` is exactly what the database's slot record says (or would say: a slot that was never flushed has none).
- * - A dirty entry is in `dirty` when its parity flag equals `parity`, else in `frozen.list`.
- * - `isComplete` means: every record and page of the generation is cached, so what is not cached does not exist.
- * - `isTracked` means: it was complete once, and every record that has left the cache since then is in the EvictedFilter.
+ * - `flushed` equals the slot record in the database. Before the first flush, it describes the empty slot.
+ * - A dirty entry is in `dirty` if its parity flag equals `parity`. Otherwise it is in `frozen.list`.
+ * - If `isComplete` is set, every record and page of the generation is cached. So a key that is not cached does not exist.
+ * - If `isTracked` is set, the slot was once complete, and every record that was evicted since is in the EvictedFilter.
  */
 
 import { assert } from "../base/assert.ts";
@@ -23,45 +23,45 @@ import type { FrozenIndex, SlotIndex } from "./ordered/slot-index.ts";
 import type { ExpiryGaps } from "./reads/expiry-gaps.ts";
 import type { TreeId } from "./transaction.ts";
 
-/** A slot's dirty set at one applied index, on its way to the database. */
+/** A slot's dirty state at one applied index, frozen for a flush. */
 export interface FrozenSet {
   readonly list: DirtyList;
   readonly hashKey: HashKey;
   readonly writer: RecordWriter;
-  /** What the slot record will say with it. */
+  /** The slot record that this flush will store. */
   record: SlotRecord;
   readonly droppedTrees: ReadonlySet<TreeId>;
   readonly droppedGenerations: readonly Generation[];
-  /** Entries of the expiry index that are of no more use. */
+  /** The obsolete entries of the expiry index, which this flush deletes. */
   readonly staleExpiryKeys: KeyPack;
   readonly index: FrozenIndex | undefined;
   /** See SlotSpace. */
   unseenPages: KeyPack;
   /** `dirtySinceMs` of the slot when it was frozen. */
   readonly dirtySinceMs: number;
-  /** The earliest expiry among what it writes. */
+  /** The earliest expiry among the records that this flush writes. */
   nextExpiryMs: number;
-  /** Entries that changed after the freeze, as they were at the freeze. */
+  /** Copies of the frozen content of entries that have changed since the freeze. */
   early: EarlyWrites;
   /** By position in `list`: 1 for the pages that were written ahead of the batch. */
   writtenAhead?: Uint8Array;
-  /** `held` waits for its turn, `encoding` is being put into a batch, `writing` is with the database. */
+  /** `held`: waiting to be flushed. `encoding`: being put into a batch. `writing`: the batch is complete and being written. */
   phase: "held" | "encoding" | "writing";
-  /** The slot's data was dropped or switched to another generation meanwhile: must not be written (or settled). */
+  /** Set if the slot's data was dropped or replaced after the freeze. The set must then be neither written nor marked clean. */
   isAbandoned: boolean;
 }
 
-/** Pages of a committed value that the cache does not know under the slot's generation yet (value-draft.ts). */
+/** The pages of a committed draft that have yet to be moved to the slot's generation in the cache (value-draft.ts). */
 export interface ArrivingPages {
   readonly trees: readonly TreeId[];
-  /** Makes them all dirty pages of the slot, now. */
+  /** Moves all remaining pages to the slot at once, as dirty pages. */
   finish(): void;
 }
 
 export interface SlotIdentity {
   readonly table: number;
   readonly slot: number;
-  /** Orders the slot's records; the table's. */
+  /** The table's hash key, which determines the order of the slot's records. */
   readonly hashKey: HashKey;
 }
 
@@ -75,16 +75,16 @@ export class SlotSpace {
   appliedTerm: number;
   appliedCrc: number;
   termEnds: SlotRecord["termEnds"];
-  /** Never goes back. Milliseconds since 1970. */
+  /** The slot's time, in milliseconds since 1970. It never goes back. */
   nowMs: number;
-  /** All records of the generation: those of every database, and those that wait for the collector. */
+  /** The number of records in the generation, across all databases. It includes abandoned records that are not collected yet. */
   keyCount: number;
-  /** The keys that have an expiry, over or not. */
+  /** The number of keys with an expiry, including expired keys that are not removed yet. */
   expiringCount: number;
   /** Undefined while the generation has used database 0 alone. */
   databases: DatabaseMap | undefined;
   nextTreeId: number;
-  /** Keys and values of records and pages, estimated. */
+  /** The estimated size of all records and pages, with their keys. */
   sizeBytes: number;
   /** See SlotRecord. */
   isSizeVerified: boolean;
@@ -98,53 +98,65 @@ export class SlotSpace {
   droppedTrees: TreeId[] = [];
   droppedGenerations: Generation[] = [];
   flushed: SlotRecord;
-  /** Whether it waits in the queue of slots that differ from the database, and since which tick. */
+  /** Whether the slot is in the flush queue, and since which tick of the flusher. */
   isQueued = false;
   queuedSinceTick = 0;
-  /** DirtyTracker.changedBytes at that time. */
+  /** The value of DirtyTracker.changedBytes when the slot was queued. */
   queuedAtBytes = 0;
   /** No change that waits in `dirty` is older than this. Wall clock, milliseconds since 1970. */
   dirtySinceMs = 0;
-  /** Grows whenever dirty entries became clean: what was read from the database before may be out of date. */
+  /** Increases whenever a flush makes dirty entries clean. A database read that began before an increase may be stale. */
   settleCount = 0;
-  /** The highest `settleCount` of generations before this one, which the slot may go back to. */
+  /** The highest `settleCount` of the slot's earlier generations. A revert to such a generation continues above this value. */
   #settledBefore = 0;
   /** The share of long records among the latest reads of records on the thread pool. */
   longReadShare = 0;
-  /** No freeze before this tick, so that a scan that read a piece can use it. */
+  /** Routine flushes of the slot wait until this tick, so that a range that a scan has read stays valid. */
   holdUntilTick = 0;
-  /** No expiry entry in the database is due before this: 0 where that is not known yet. Milliseconds since 1970. */
+  /** No entry of the stored expiry index is due before this time, in milliseconds since 1970. It is 0 while unknown. */
   nextExpiryMs = 0;
-  /** While the expirer searches the index, this holds the former `nextExpiryMs`, and that covers only newer entries. */
+  /**
+   * Holds the previous `nextExpiryMs` while the expirer searches the index.
+   * Meanwhile, `nextExpiryMs` covers only newly flushed entries.
+   */
   searchedExpiryMs = Number.POSITIVE_INFINITY;
   /** No dirty record expires before this. Milliseconds since 1970. */
   dirtyExpiryMs = Number.POSITIVE_INFINITY;
-  /** Entries of the expiry index to be deleted by the next flush, and where the expirer goes on behind them. */
+  /**
+   * The entries of the expiry index that the next flush deletes. `expiryCursor` is the key at which the expirer's next search
+   * starts.
+   */
   staleExpiryKeys = new KeyPack();
   expiryCursor: Buffer | undefined;
   /** Set once eviction has read the expiry index of this generation. */
   expiryGaps: ExpiryGaps | undefined;
-  /** Pages that were deleted without being read (LTRIM does): `sizeBytes` still has them, until the flush looks. */
+  /**
+   * The keys of pages that were deleted without being read, as by LTRIM.
+   * They count in `sizeBytes` until the next flush measures them.
+   */
   unseenPages = new KeyPack();
   /** Whether the database may have marks of dropped trees in the generation. */
   mayHaveDroppedTrees = false;
   isDropped = false;
   /** The part of `sizeBytes` that belongs to a value which is still arriving from another slot. Only a leader sets it. */
   stagedBytes = 0;
-  /** Lasting transactions that are open on it. No record is removed in the background meanwhile. */
+  /** The number of open lasting transactions on the slot. While there are any, background work removes no records. */
   lastingCount = 0;
-  /** Generations that were marked as incoming, because pages of them were written before a slot record named them. */
+  /**
+   * The generations that were marked as incoming, because their pages were written before any slot record named them
+   * (pages-ahead.ts).
+   */
   markedGenerations: ReadonlySet<Generation> | undefined;
-  /** In the space of a draft (value-draft.ts): the slot from which it reads the pages that it has not changed. */
+  /** Set if this SlotSpace belongs to a draft (value-draft.ts). The draft reads its unchanged pages from this slot. */
   origin: SlotSpace | undefined;
   arriving: ArrivingPages | undefined;
   /** The ordered index, also while it is built or removed. Set by ordered/index-switch.ts alone. */
   index: SlotIndex | undefined;
-  /** Undefined until the slot learns what its table wants. */
+  /** Whether the slot's table wants an ordered index. Undefined until the slot learns the table's setting. */
   isIndexWanted: boolean | undefined;
   /** A batch with index entries was refused since the last flush. They may appear when the database is opened again. */
   isIndexInDoubt = false;
-  /** A batch of the slot was refused since the database was opened, and may appear when it is opened again. */
+  /** Whether a batch of this slot has failed on a full disk. The batch may still appear when the database is reopened. */
   isInDoubt = false;
 
   constructor(identity: SlotIdentity, record: SlotRecord, isComplete: boolean) {
@@ -169,12 +181,12 @@ export class SlotSpace {
     this.flushed = record;
   }
 
-  /** Records of key spaces that no database has any more. */
+  /** The number of records in abandoned key spaces. */
   get abandonedCount(): number {
     return this.databases === undefined ? 0 : this.keyCount - this.databases.keptCount;
   }
 
-  /** What a quota counts: `sizeBytes` without the stage, and without what was deleted, as far as that is known. */
+  /** The size that counts against a quota: `sizeBytes` without `stagedBytes`, and without the estimated size of deleted data. */
   get usedBytes(): number {
     return Math.max(0, (this.deadBytes?.liveBytes(this) ?? this.sizeBytes) - this.stagedBytes);
   }
@@ -189,15 +201,12 @@ export class SlotSpace {
     return builtShare(this.index.buildFrom, this.flushed.databases);
   }
 
-  /** Bytes of entries that no freeze has taken yet. */
+  /** The bytes of the dirty entries that are not frozen. */
   get dirtyBytes(): number {
     return this.dirty?.sizeBytes ?? 0;
   }
 
-  /**
-   * The log's entry `index` and all before it are contained in the data as they are now. Called after the commit
-   * of the entry, in the same turn; `nowMs` is the entry's.
-   */
+  /** Records that the slot's data now includes all log entries up to `index`. Call it after the entry's commit, in the same turn. */
   setApplied(index: number, term: number, crc: number): void {
     assert(index > this.appliedIndex, "the applied index only grows");
     this.appliedIndex = index;
@@ -205,19 +214,22 @@ export class SlotSpace {
     this.appliedCrc = crc;
   }
 
-  /** Must be called before pages of a tree are looked for in the cache. */
+  /**
+   * If the tree's pages are still arriving from a draft, moves them all now.
+   * Call it before looking up the tree's pages in the cache.
+   */
   completeTree(tree: TreeId): void {
     if (this.arriving?.trees.includes(tree)) this.arriving.finish();
   }
 
-  /** The entry that is applied next is of a later term. */
+  /** Records the applied position as the end of its term. Call it before applying the first entry of a later term. */
   endTerm(): void {
     this.termEnds = [...(this.termEnds ?? []), { term: this.appliedTerm, index: this.appliedIndex }].slice(
       -MAX_TERM_ENDS,
     );
   }
 
-  /** The slot's time goes on to `nowMs`, never back. */
+  /** Advances the slot's time to `nowMs`. An earlier time is ignored. */
   advanceTime(nowMs: number): void {
     if (nowMs > this.nowMs) this.nowMs = nowMs;
   }
@@ -239,7 +251,7 @@ export class SlotSpace {
     };
   }
 
-  /** The slot has just been given a new generation. */
+  /** Resets the slot's state after it was given a new, empty generation. */
   startEmpty(): void {
     this.keyCount = 0;
     this.expiringCount = 0;
@@ -260,7 +272,7 @@ export class SlotSpace {
     this.mayHaveDroppedTrees = false;
   }
 
-  /** Goes back to what the slot record in the database says. The entries are the caller's concern. */
+  /** Resets the slot's state to the stored slot record. The caller must drop the dirty cache entries. */
   restoreFlushed(): void {
     const { flushed } = this;
     this.generation = flushed.generation;

@@ -1,15 +1,14 @@
 /**
- * What a command may touch: the records and pages of one slot, read through the cache and written to an
- * overlay that is committed as one or dropped without a trace. Commands and datatypes see only this port.
- * Implementations: OverlayTransaction (over the record cache) and the tests' MapTransaction; one contract suite.
+ * The interface through which commands and datatypes access the records and pages of one slot.
+ * Reads go through the cache. Writes go to an overlay, which is either committed atomically or discarded.
+ * OverlayTransaction implements it over the record cache. The tests' MapTransaction passes the same contract suite.
  *
  * Invariants
- * 1. Nothing outside the overlay changes before `commit`; `rollback` leaves no trace (tree ids excepted).
- * 2. A View that a read gave stays valid and unchanged until the transaction ends, or until this
- *    transaction writes the same record or page.
- * 3. What a command reads and writes depends on the slot's state, `nowMs` and `seed` alone.
- * 4. A read of what is not cached either reads synchronously or throws MISS; a command that lets MISS
- *    through is run again from the start, so it must have no effect outside the overlay and the reply.
+ * 1. Nothing outside the overlay changes before `commit`. `rollback` leaves no trace, except in tree ids.
+ * 2. A View from a read stays valid and unchanged until the transaction ends, or writes the same record or page.
+ * 3. A command's reads and writes depend only on the slot's state, `nowMs` and `seed`.
+ * 4. A read of uncached data either blocks or throws MISS. After a MISS, the command runs again from the start.
+ *    So a command must have no effects outside the overlay and its reply.
  */
 
 import type { HashKey } from "../base/bytes/hash.ts";
@@ -22,13 +21,16 @@ export class View {
   buf: Buffer = EMPTY;
   start = 0;
   end = 0;
-  /** For the next `readPage`, a hint: so many bytes before the page's end the reader will look first; 0: nothing known. */
+  /**
+   * A prefetch hint for the next `readPage`: the reader will first access the byte this far before the page's end.
+   * 0 means no hint.
+   */
   lookBeforeEnd = 0;
 }
 
 const EMPTY = Buffer.alloc(0);
 
-/** Thrown through a command when it needs what is not cached. It carries no stack and is never an error. */
+/** Thrown out of a command when it needs data that is not cached. It is a signal and not an error, so it carries no stack. */
 export const MISS: unique symbol = Symbol("miss");
 
 /** A tree's id: unique within a generation on this node, never reused; not the same on other replicas. */
@@ -36,7 +38,7 @@ export type TreeId = number;
 /** A page's number within its tree, from 1; 0 is no page. */
 export type PageNumber = number;
 
-/** What an edit of a page does to it: beside its header (HEADER_BYTES of page.ts), the bytes [from, to). */
+/** Declares which bytes an edit of a page may change: the range [from, to), and the page's header (HEADER_BYTES in page.ts). */
 export class PageChange {
   /** The least length that the page must have, in bytes. */
   capacity = 0;
@@ -44,35 +46,40 @@ export class PageChange {
   to: number = Number.MAX_SAFE_INTEGER;
 }
 
-/** What a command has done to a field of a hash. `expired`: it has removed or replaced one whose time was over. */
+/** What a command has done to a field of a hash. `expired` means that it removed or replaced an expired field. */
 export type FieldChange = "expired" | "set" | "scheduled" | "persisted" | "deleted";
 
 /**
- * Is given a key, which is valid during the call only. `endMs` is the time from which the key counts as absent, or 0 for never.
- * Returns whether it wants more. It may read the transaction, but not write to it or scan it.
+ * Receives a key, which is valid only during the call. `endMs` is the time from which the key counts as absent, or 0 for never.
+ * Returns true to continue the scan. The visitor may read from the transaction, but must not write or scan.
  */
 export type KeyVisitor = (key: View, type: RecordType, endMs: number) => boolean;
 
 export interface Transaction {
-  /** max(wall clock, the slot's nowMs) for reads; the entry's nowMs for writes. Milliseconds since 1970. */
+  /**
+   * The command's time, in milliseconds since 1970. A write has its log entry's time.
+   * A read has the later of the wall clock and the slot's time.
+   */
   readonly nowMs: number;
-  /** Seeded from the log entry. Drawing from it is allowed to commands with the flag `random` only. */
+  /** A generator that is seeded from the log entry. Only commands with the flag `random` may use it. */
   readonly random: Prng;
-  /** The table's hash key: order of hashed trees, SCAN cursors. */
+  /** The table's hash key. It determines the order within hashed trees, and the cursors of SCAN. */
   readonly hashKey: HashKey;
   /**
-   * The database that records are read, written, scanned and counted in: 0 to 15, or INTERNAL_DATABASE. It is 0 when the
-   * transaction begins, and whoever runs a command sets it first. Trees belong to the slot, so a value can change its database.
+   * The selected database for all access to records: 0 to 15, or INTERNAL_DATABASE.
+   * It starts at 0, and the caller sets it before each command.
+   * Trees belong to the slot and not to a database, so a value can move between databases.
    */
   database: number;
-  /** The number of its slot. Absent in a trial or a snapshot. */
+  /** The number of the transaction's slot. Absent in a trial transaction or a snapshot. */
   readonly slot?: number | undefined;
-  /** Nothing that it writes is committed, so a copy of a value may name the trees of the original. */
+  /** True if the transaction's writes are never committed. A copy of a value may then share the original's trees. */
   readonly mayShareTrees?: boolean;
 
   /**
-   * Finds the record of the user key `buf[start, end)`, whatever its expiry, and points `out` at its value
-   * (docs/formats/keys.md: header, then payload). False, with `out` untouched, where there is none.
+   * Finds the record of the user key `buf[start, end)`, even if it has expired, and points `out` at its header and payload
+   * (docs/formats/keys.md).
+   * If there is no such record, returns false and leaves `out` unchanged.
    */
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean;
   /**
@@ -95,24 +102,28 @@ export interface Transaction {
   /** Removes the record if there is one. Its trees must be discarded by the caller (`discardTree`). */
   deleteRecord(buf: Buffer, start: number, end: number): void;
 
-  /** A new tree's id. It depends on the slot's writes alone: a transaction that ends without any gives its ids back. */
+  /** Allocates a tree id. A transaction that commits no writes returns its ids, so the ids depend only on the slot's writes. */
   newTreeId(): TreeId;
   /** Points `out` at a page. The page must exist: a missing one is corruption (OperatingError StoreCorrupt). */
   readPage(tree: TreeId, page: PageNumber, out: View): void;
   /**
-   * After a read has thrown MISS: has another page, which the command will want as well, read together with what was
-   * missed. False where it is cached. An implementation without it reads one thing at a time.
+   * After a read has thrown MISS, adds a page that the command will also need to the pending load.
+   * Returns false if the page is already cached.
+   * Without this method, each miss is loaded separately.
    */
   missAlso?(tree: TreeId, page: PageNumber): boolean;
   /** Writes a whole page. `bytes` belongs to the transaction from then on: it may be handed out by readPage and must not be changed except through `editPage`. */
   writePage(tree: TreeId, page: PageNumber, bytes: Buffer): void;
-  /** As `writePage`, for bytes of the command's input, which must stay as they are until the end. `editPage` copies them first. */
+  /**
+   * Like `writePage`, but only borrows `bytes` from the command's input. They must not change until the transaction ends.
+   * `editPage` copies them before an edit.
+   */
   lendPage?(tree: TreeId, page: PageNumber, bytes: Buffer): void;
   /**
-   * A page for changing in place, `change.capacity` bytes long or as long as it was, whichever is more; what is added is
-   * zeros. Of the bytes that have a meaning to their reader only those that `change` names may be changed: a rollback
-   * brings back no others. The same bytes for each call within the transaction unless more room is asked for. The View is
-   * the transaction's and holds until the next call.
+   * Returns a page for editing in place. A page that is shorter than `change.capacity` is extended with zeros.
+   * Apart from unused bytes, the caller may change only the bytes that `change` declares, because a rollback restores no others.
+   * Repeated calls in one transaction return the same memory, unless the page has to grow.
+   * The returned View is valid until the next call.
    */
   editPage(tree: TreeId, page: PageNumber, change: PageChange): View;
   deletePage(tree: TreeId, page: PageNumber): void;
@@ -120,10 +131,11 @@ export interface Transaction {
   discardTree(tree: TreeId): void;
 
   /**
-   * Visits records of the database in the order of (hash, key), from hash `fromHash` on, the overlay included,
-   * until `visit` returns false. All records of one hash are visited before it may stop. Returns the hash
-   * to go on from, or -1 at the end. Of a value only the header and the first SCANNED_VALUE_BYTES are sure to be there.
-   * @param expectedCount about how many records `visit` will take. It only sizes the first read of the database.
+   * Visits the selected database's records in the order of (hash, key), starting at `fromHash` and including the overlay.
+   * After `visit` returns false, the scan still finishes the records with the same hash.
+   * Returns the hash to resume at, or -1 at the end.
+   * A visited value may be truncated, but has at least its header and its first SCANNED_VALUE_BYTES.
+   * `expectedCount` estimates how many records `visit` will take. It only sizes the first read from disk.
    */
   scanRecords(fromHash: number, visit: (key: View, value: View) => boolean, expectedCount?: number): number;
   /** Whether the slot's ordered index is complete. Replicas differ in this, so no write's effect may depend on it. */
@@ -134,19 +146,22 @@ export interface Transaction {
    * before the first key, to keep a call short. It throws MISS only before the first visit.
    */
   scanKeys(span: KeySpan, visit: KeyVisitor): KeySpan | undefined;
-  /** Records of the database, expired ones that are not collected yet included. */
+  /** Returns the number of records in the selected database, including expired records that are not removed yet. */
   recordCount(): number;
-  /** The keys that have an expiry. */
+  /** Returns the number of keys with an expiry in the selected database. */
   expiringCount(): number;
-  /** Empties the database. Like the next two, it takes the same time however many records there are. */
+  /** Empties the selected database. Like `flushAll` and `swapDatabases`, it takes constant time. */
   flushDatabase(): void;
   /** Empties all databases but the internal one. */
   flushAll(): void;
-  /** Gives each of two databases the records of the other. */
+  /** Swaps the contents of two databases. */
   swapDatabases(one: number, other: number): void;
 
-  /** From this time on the command would have another effect, because a field expires. For commands that run in steps. */
+  /**
+   * Reports that a field expires at `atMs`, so that the command would have a different effect from then on.
+   * Only commands that run in steps need this.
+   */
   noteDeadline?(atMs: number): void;
-  /** Notes a change to the key that was looked up last. For keyspace events. */
+  /** Records a change to a field of the last key that was looked up, for keyspace events. */
   noteFieldChange?(change: FieldChange): void;
 }

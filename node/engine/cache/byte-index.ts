@@ -1,10 +1,15 @@
 /**
- * Finds cache entries by generation, kind, hash and the key's bytes where they lie: no strings, no garbage.
- * Open addressing in typed arrays, in parts. A part holds at most 2^16 places and grows alone (extendible hashing: a
- * full part of the largest size is split by one more bit of the hash), so that no insert moves more than one part.
- * Invariants: an entry is in the part that the top bits of its mixed hash name; no gap lies between an entry's own
- * place and where it is (removal shifts back, there are no tombstones); at most 0.7 of a part's places are taken.
+ * The hash index of the cache. It finds an entry by generation, kind (record or page), hash and key.
+ * Keys are compared in place, so a lookup allocates nothing.
+ * The index uses open addressing in typed arrays. A bucket is called a place.
+ * The index consists of parts that grow separately, so no insert rehashes more than one part.
+ * A part has at most 2^16 places. A full part of that size is split by one more bit of the hash (extendible hashing).
  * A lookup pins the chunk of the entry that it finds (slab.ts).
+ *
+ * Invariants
+ * - The top bits of an entry's mixed hash (`mixEntryHash`) select its part.
+ * - No place between an entry's home place and its actual place is empty. A removal shifts entries back, and leaves no tombstone.
+ * - A part's load factor is at most 0.7.
  */
 
 import { readU32, readU48 } from "../../base/bytes/bytes.ts";
@@ -25,20 +30,23 @@ const FIRST_PLACES = 256;
 /** A rehash of this many places takes under a millisecond. */
 const MAX_PLACES = 1 << 16;
 const MAX_LOAD = 0.7;
-/** Where a page starts in its entry, and the steps of its length (page.ts): its item gives the length of most. */
+/**
+ * The offset of a page within its cache entry, and the step in which page lengths grow (page.ts).
+ * With both, the length of most pages follows from the size of their slab item.
+ */
 const PAGE_VALUE_OFFSET = ENTRY_HEADER_BYTES + PAGE_KEY_BYTES;
 const PAGE_STEP_BYTES = 512;
-/** Places of the pages' own table: at first, and at most (4 MiB; pages beyond that many share places). */
+/** The initial and the maximum number of buckets in the `#pages` table. The maximum takes 4 MiB. Beyond it, pages share buckets. */
 const FIRST_PAGE_PLACES = 256;
 const MAX_PAGE_PLACES = 1 << 20;
-/** The numbers of cached pages have gaps. */
+/** The `#pages` table has this many buckets for each cached page, because the numbers of cached pages have gaps. */
 const PLACES_PER_PAGE = 4;
-/** Three lines of memory. The processor fetches the rest of a longer value by itself. */
+/** How much of an entry a lookup prefetches: three CPU cache lines. The processor prefetches the rest of a longer value by itself. */
 const TOUCHED_BYTES = 160;
 const KEY_MASK = FLAG_PAGE | KEY_LENGTH_MASK;
 
 class Part {
-  /** Ref and mixed hash of each place in turn; ref 0 is an empty place. */
+  /** Two words for each bucket: the ref and the mixed hash. Ref 0 marks an empty bucket. */
   table: Int32Array;
   mask: number;
   count = 0;
@@ -63,7 +71,7 @@ class Part {
   }
 }
 
-/** What names an entry; `pageFlag` is FLAG_PAGE or 0. */
+/** The fields that identify a cache entry. `pageFlag` is FLAG_PAGE or 0. */
 interface LoadedKey {
   readonly generation: number;
   readonly pageFlag: number;
@@ -76,17 +84,18 @@ export class ByteIndex {
   /** Bytes of all tables. */
   sizeBytes = 4 * FIRST_PAGE_PLACES;
   readonly #slab: Slab;
-  /** By the top `#depth` bits of the mixed hash. */
+  /** The parts, indexed by the top `#depth` bits of the mixed hash. */
   #directory: Part[];
   #depth = 0;
   /**
-   * Refs of pages, each at a place that its tree and number name: pages of one tree lie side by side, where places by hash
-   * would each be in a line of memory of their own. What is there is 0 or an entry that is in the index, of whatever
-   * page: so whoever looks compares the key, and what leaves the index leaves this table.
+   * A shortcut table of page refs, indexed by tree and page number. The pages of one tree are adjacent here, whereas hashing
+   * would put each in its own CPU cache line.
+   * A bucket holds 0 or the ref of an entry that is in the index. So an entry that leaves the index must leave this table too.
+   * Pages can share a bucket, so a lookup must compare the key.
    */
   #pages = new Int32Array(FIRST_PAGE_PLACES);
   #pageCount = 0;
-  /** The key that is being looked up. */
+  /** The generation of the key that is being looked up. */
   #generation = 0;
   /** Nobody reads this. Storing into it keeps the compiler from removing a prefetching read. */
   touched = 0;
@@ -102,13 +111,13 @@ export class ByteIndex {
     return this.#findIn(mixEntryHash(hash, generation, 0), end - start, buf, start, end);
   }
 
-  /** The entry of the record or page that was read from the database, or 0. */
+  /** Returns the cache's entry for a record or page that was just read from the database, or 0 if it has none. */
   findLoaded({ generation, pageFlag, hash, key }: LoadedKey): Ref {
     this.#generation = generation | 0;
     return this.#findIn(mixEntryHash(hash, generation, pageFlag), pageFlag | key.length, key, 0, key.length);
   }
 
-  /** The entry of `#generation` with that mixed hash, word of flag and length, and key. */
+  /** Returns the entry of `#generation` with this mixed hash and key, or 0. `keyWord` combines the page flag and the key's length. */
   #findIn(mixed: number, keyWord: number, buf: Buffer, start: number, end: number): Ref {
     const part = this.#directory[(mixed >>> 1) >>> (31 - this.#depth)] as Part;
     const { table, mask } = part;
@@ -118,7 +127,7 @@ export class ByteIndex {
       if (table[2 * at + 1] !== mixed) continue;
       const chunk = this.#slab.chunkOf(ref);
       const word = this.#slab.wordOf(ref);
-      // The value is read next. Its lines of memory are asked for with the header's, so that the waits overlap.
+      // Prefetch the value, which is read next. Its CPU cache misses then overlap with the miss on the header.
       const last = word + (Math.min(chunk.itemBytes, TOUCHED_BYTES) >> 2) - 1;
       this.touched = ((chunk.words[last] as number) ^ (chunk.words[(word + last) >> 1] as number)) & 1;
       if (((chunk.words[word + WORD_FLAGS] as number) & KEY_MASK) !== keyWord) continue;
@@ -130,8 +139,9 @@ export class ByteIndex {
   }
 
   /**
-   * The same for a page, by its key. With `lookBeforeEnd` the line of memory so many bytes before the page's end is asked for with that
-   * of its header, whose length it would have to wait for: two waits at once.
+   * Returns the entry of a page, or 0.
+   * A nonzero `lookBeforeEnd` prefetches the memory that many bytes before the page's end.
+   * The end is estimated without reading the entry's header, so the two CPU cache misses overlap.
    */
   findPage(generation: number, key: PageKey, lookBeforeEnd: number): Ref {
     const { tree, page } = key;
@@ -144,7 +154,7 @@ export class ByteIndex {
         const length = chunk.itemBytes - ((chunk.itemBytes - PAGE_VALUE_OFFSET) % PAGE_STEP_BYTES);
         this.touched = chunk.buf[(word << 2) + Math.max(0, length - lookBeforeEnd)] as number;
       }
-      // Within one tree, no two pages have the same hash.
+      // Comparing the hash replaces comparing the page number: within one tree, no two pages have the same hash.
       if (
         chunk.words[word + WORD_HASH] === (key.hash | 0) &&
         chunk.words[word + WORD_GENERATION] === (generation | 0) &&
@@ -162,7 +172,7 @@ export class ByteIndex {
     return ref;
   }
 
-  /** Adds an entry whose header and key are in place. It must not be there yet. */
+  /** Adds an entry that is not in the index yet. Its header and key must already be written. */
   insert(ref: Ref): void {
     const mixed = this.#mixedOf(ref);
     let part = this.#partOf(mixed);
@@ -205,7 +215,7 @@ export class ByteIndex {
     table[2 * hole] = 0;
   }
 
-  /** The entry at `from` is now at `to`, with the same key; the header at `to` is in place. */
+  /** Records that an entry has moved from `from` to `to`, with the same key. The header at `to` must already be written. */
   replace(from: Ref, to: Ref): void {
     this.#setPage(to, to);
     const mixed = this.#mixedOf(to);
@@ -213,13 +223,16 @@ export class ByteIndex {
     part.table[2 * this.#placeOf(part, from, mixed)] = to;
   }
 
-  /** Where a page is remembered. Only the low 32 bits of `generation` and `tree` count. Every slot counts its trees from 1. */
+  /**
+   * Returns a page's bucket in `#pages`. The generation is mixed in because every slot numbers its trees from 1.
+   * Only the low 32 bits of `generation` and `tree` are used.
+   */
   #pagePlace(generation: number, tree: number, page: number): number {
     const first = Math.imul(tree + Math.imul(generation, 0x10001), 0x9e3779b1) >>> (Math.clz32(this.#pages.length) + 1);
     return (first + page) & (this.#pages.length - 1);
   }
 
-  /** Makes `by` what is remembered at the place of the entry at `ref`, if that is a page. Answers whether it is. */
+  /** If the entry at `ref` is a page, stores `by` in its bucket of `#pages` and returns true. Returns false for a record. */
   #setPage(ref: Ref, by: Ref): boolean {
     const { words, buf } = this.#slab.chunkOf(ref);
     const word = this.#slab.wordOf(ref);
@@ -230,7 +243,7 @@ export class ByteIndex {
     return true;
   }
 
-  /** A larger table, for as many pages as there are: it fills as they are looked for. */
+  /** Doubles `#pages` if it is too small for the cached pages. The new table starts empty, and lookups fill it. */
   #growPages(): void {
     const { length } = this.#pages;
     if (PLACES_PER_PAGE * this.#pageCount <= length || length === MAX_PAGE_PLACES) return;
@@ -293,7 +306,7 @@ export class ByteIndex {
     this.#put(high, mixed | bit);
   }
 
-  /** Enters `part` in the directory wherever the top bits of `mixed` that it stands for say so. */
+  /** Stores `part` at every directory position that shares its top `part.depth` bits with `mixed`. */
   #put(part: Part, mixed: number): void {
     const span = 1 << (this.#depth - part.depth);
     const first = Math.floor(((mixed >>> 1) >>> (31 - this.#depth)) / span) * span;

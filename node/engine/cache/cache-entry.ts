@@ -19,23 +19,26 @@ export const WORD_GENERATION = 3;
 export const WORD_DIRTY_POSITION = 4;
 export const ENTRY_HEADER_BYTES = 20;
 
-/** Read or written since the clock's hand last passed. */
+/** The entry was read or written since the hand of the CLOCK eviction last passed it. */
 export const FLAG_REFERENCED = 1 << 30;
-/** Not yet in the database as it is here. */
+/** The entry has changes that are not in the database yet. */
 export const FLAG_DIRTY = 1 << 29;
-/** Which of a slot's two dirty lists holds it: the slot's `parity` when it became dirty. */
+/** Says which of a slot's two dirty lists holds the entry. It is a copy of the slot's `parity` from when the entry became dirty. */
 export const FLAG_PARITY = 1 << 28;
-/** There is no such record: deleted, or looked for in vain. */
+/** The record does not exist: it was deleted, or a lookup in the database did not find it. */
 export const FLAG_ABSENT = 1 << 27;
 /** A page; otherwise a record. */
 export const FLAG_PAGE = 1 << 26;
-/** Read on the thread pool for a command that has yet to run. That first use earns it no second chance. */
+/**
+ * The entry was loaded on the thread pool for a command that has not run yet.
+ * That command's use does not protect it from eviction.
+ */
 export const FLAG_AWAITED = 1 << 25;
-/** A dirty record that has replaced a long one, whose body the database may have or get. */
+/** The dirty record has replaced a long record. The old record's body may be in the database, or in a flush in progress. */
 export const FLAG_WAS_LONG = 1 << 24;
-/** A long record with a map to its stored body behind its value (long-entries.ts). */
+/** The entry is a long record, and a BodyMap follows its value. The map refers to the stored body (long-entries.ts). */
 export const FLAG_MAPPED = 1 << 23;
-/** A dirty record that its latest encoding has given a new body. */
+/** The dirty record got a new body when it was last encoded for a flush. */
 export const FLAG_NEW_BODY = 1 << 22;
 export const KEY_LENGTH_MASK = 0xffff;
 
@@ -58,7 +61,10 @@ export function writePageKey(out: Buffer, tree: TreeId, page: PageNumber): void 
   out[9] = page;
 }
 
-/** A hash of a page's key, unsigned. Not seeded: no client chooses these numbers. For one tree it is a bijection. */
+/**
+ * Returns the unsigned hash of a page's key. It needs no seed, because no client chooses these numbers.
+ * The pages of one tree never collide.
+ */
 export function hashPage(tree: TreeId, page: PageNumber): number {
   let h = Math.imul(tree | 0, 0x9e3779b1) ^ Math.imul(Math.floor(tree / TWO_32), 0x85ebca6b) ^ page;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
@@ -66,18 +72,18 @@ export function hashPage(tree: TreeId, page: PageNumber): number {
   return (h ^ (h >>> 16)) >>> 0;
 }
 
-/** The hash that the index knows an entry by: of its own hash, its generation and its kind. Signed. */
+/** Returns the signed hash that the cache's index uses. It mixes the entry's own hash, its generation and its page flag. */
 export function mixEntryHash(hash: number, generation: number, pageFlag: number): number {
   return hash ^ Math.imul(generation | 0, 0x9e3779b1) ^ pageFlag;
 }
 
-/** The key of a page as the cache looks for it; one object for all lookups. */
+/** A page's key for lookups in the cache. One mutable object serves all lookups. */
 export class PageKey {
   tree: TreeId = 0;
   page: PageNumber = 0;
   readonly #bytes: Buffer = Buffer.alloc(PAGE_KEY_BYTES);
 
-  /** Made on demand, because most lookups compare the numbers. Valid until the next `set`. */
+  /** The encoded key, valid until the next `set`. It is encoded on demand, because most lookups only compare the numbers. */
   get bytes(): Buffer {
     writePageKey(this.#bytes, this.tree, this.page);
     return this.#bytes;

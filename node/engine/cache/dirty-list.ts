@@ -10,19 +10,22 @@ import type { Ref } from "./slab.ts";
 const FIRST_CAPACITY = 16;
 /** Sort keys of pages start here: behind all hashes of records. */
 export const PAGE_SORT_BASE = 2 ** 32;
-/** Sorted in one go, about a millisecond: the order only makes the database's work shorter. */
+/**
+ * How many entries are sorted at a time, which takes about a millisecond.
+ * A partial order is enough, because sorting only saves the database work.
+ */
 export const SORTED_TOGETHER = 16 * 1024;
 
 export class DirtyList {
   refs = new Int32Array(FIRST_CAPACITY);
-  /** What orders each entry by its database key, roughly; pages behind records. */
+  /** For each entry, a number that approximates the order of the database keys. Pages sort after records. */
   sortKeys = new Float64Array(FIRST_CAPACITY);
-  /** Positions in use, those taken out included. */
+  /** The number of positions in use, including the positions of removed entries. */
   count = 0;
-  /** Bytes of the entries in it, headers included. */
+  /** The bytes of the listed entries, including their headers. */
   sizeBytes = 0;
 
-  /** Adds an entry and answers its position. */
+  /** Adds an entry and returns its position. */
   add(ref: Ref, sortKey: number): number {
     if (this.count === this.refs.length) this.#grow();
     const position = this.count++;
@@ -31,9 +34,9 @@ export class DirtyList {
     return position;
   }
 
-  /** SORTED_TOGETHER positions from `from` on, or what there is, in the order of the entries' database keys. */
+  /** Returns up to SORTED_TOGETHER positions, starting at `from`, in the order of the entries' database keys. */
   order(from: number): Uint32Array {
-    // A sort key of 33 bits and a place in the piece fit a double.
+    // Pack each 33-bit sort key and its offset from `from` into one double, so that a numeric sort orders both.
     const joined = this.sortKeys
       .subarray(from, Math.min(this.count, from + SORTED_TOGETHER))
       .map((key, i) => key * SORTED_TOGETHER + i)
@@ -61,7 +64,7 @@ export class DirtyList {
   }
 }
 
-/** Keys one behind the other: there may be as many as dirty entries, each for seconds only. */
+/** A list of keys, packed into one buffer. There can be as many keys as dirty entries, and each lives only for seconds. */
 export class KeyPack {
   #bytes = Buffer.alloc(0);
   readonly #ends: number[] = [];
@@ -86,7 +89,7 @@ export class KeyPack {
     for (let i = 0; i < others.count; i++) this.add(others.at(i));
   }
 
-  /** Valid until the next `add`. */
+  /** Returns the key at `position`. The buffer is valid until the next `add`. */
   at(position: number): Buffer {
     return this.#bytes.subarray(this.#ends[position - 1] ?? 0, this.#ends[position]);
   }
@@ -94,7 +97,7 @@ export class KeyPack {
 
 /** Writes that are kept as copies until the batch that they belong to is made. */
 export class EarlyWrites {
-  /** Keys and values: memory that is taken beside the cache. */
+  /** The bytes of the copied keys and values. This memory is outside the cache. */
   sizeBytes = 0;
   readonly #operations: { readonly key: Buffer; readonly value: Buffer | undefined }[] = [];
 

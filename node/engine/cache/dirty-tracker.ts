@@ -1,8 +1,10 @@
 /**
- * Knows what in the cache is not yet in the database: of each slot a list of entries, of the node the sum and a queue
- * of slots. What the flusher froze and what has changed since are kept apart here.
+ * Tracks the cache entries that are not in the database yet. It keeps a list of dirty entries for each slot, their total size,
+ * and a queue of the slots to flush.
+ * Entries that the flusher has frozen are kept apart from entries that have changed since.
  *
- * Protocol of a change: `beforeChange(space, ref)`, change the entry (it may move), `afterChange(space, ref)`.
+ * To change an entry, call `beforeChange(space, ref)`, make the change, and call `afterChange(space, ref)`.
+ * The change may move the entry.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -28,15 +30,18 @@ const LONG_AGO_TICK = -1_000_000;
 export class DirtyTracker {
   /** Bytes of all changes since the start. An entry counts each time it changes. */
   changedBytes = 0;
-  /** Bytes of all dirty entries with their headers, frozen ones and copies of those included, and of unflushed index entries. */
+  /**
+   * The bytes of all dirty entries, with their headers. It includes frozen entries, copies of frozen entries, and unflushed index
+   * entries.
+   */
   sizeBytes = 0;
-  /** Counts the flusher's rounds: the age of what is dirty. */
+  /** Counts the flusher's rounds. The age of dirty data is measured in these ticks. */
   tick = 0;
-  /** When the last round began. Wall clock, milliseconds since 1970. */
+  /** When the flusher's last round began, in wall-clock milliseconds since 1970. */
   tickMs = 0;
   /** Slots that differ from the database, the longest waiting first. */
   queue: SlotSpace[] = [];
-  /** `onLimit` is called when a slot has more dirty bytes than the first, or the node than the second. */
+  /** `onLimit` is called when a slot's dirty bytes exceed `slotLimitBytes`, or the node's exceed `limitBytes`. */
   slotLimitBytes = Number.POSITIVE_INFINITY;
   limitBytes = Number.POSITIVE_INFINITY;
   onLimit: () => void = () => {};
@@ -68,7 +73,7 @@ export class DirtyTracker {
     words[at + WORD_FLAGS] = flags & ~FLAG_DIRTY;
   }
 
-  /** The entry at `ref` has changed, or is new. @param changedBytes given if only a part of it has changed. */
+  /** Marks the new or changed entry at `ref` as dirty. Pass `changedBytes` if only a part of it has changed. */
   afterChange(space: SlotSpace, ref: Ref, changedBytes?: number): void {
     const { words } = this.#slab.chunkOf(ref);
     const at = this.#slab.wordOf(ref);
@@ -92,14 +97,14 @@ export class DirtyTracker {
     if (list.sizeBytes > this.slotLimitBytes || this.sizeBytes > this.limitBytes) this.onLimit();
   }
 
-  /** A dirty entry was moved by the slab, its header with it. */
+  /** Updates the slot's dirty list after the slab has moved a dirty entry, with its header, to `to`. */
   moved(space: SlotSpace, to: Ref): void {
     const { words } = this.#slab.chunkOf(to);
     const at = this.#slab.wordOf(to);
     space.listOf(words[at + WORD_FLAGS] as number).refs[words[at + WORD_DIRTY_POSITION] as number] = to;
   }
 
-  /** The slot's record differs from the one in the database, even if no entry is dirty. */
+  /** Queues a slot for a flush. Its slot record may need one even if no entry is dirty. */
   enqueue(space: SlotSpace): void {
     if (space.isQueued || space.isDropped) return;
     space.isQueued = true;
@@ -109,18 +114,18 @@ export class DirtyTracker {
     this.queue.push(space);
   }
 
-  /** Has the slot flushed in the next round, as if it had waited long. */
+  /** Makes the flusher's next round flush the slot, by backdating the time at which it was queued. */
   hurry(space: SlotSpace): void {
     this.enqueue(space);
     space.queuedSinceTick = LONG_AGO_TICK;
   }
 
-  /** Dirty entries that are not frozen. It walks the queue. */
+  /** Counts the dirty entries that are not frozen. It walks the whole queue. */
   countQueuedEntries(): number {
     return this.queue.reduce((sum, { dirty }) => sum + (dirty?.count ?? 0), 0);
   }
 
-  /** Takes all that is dirty of a slot now, as of its applied index, for the flusher. */
+  /** Moves all of a slot's dirty state into a frozen set for the flusher. The set reflects the slot's current applied index. */
   freeze(space: SlotSpace, writer: RecordWriter): FrozenSet {
     assert(space.frozen === undefined, "a slot has at most one frozen set");
     space.arriving?.finish();
@@ -152,7 +157,7 @@ export class DirtyTracker {
     return frozen;
   }
 
-  /** Entry `position` of a frozen set is in the database now. Answers its ref, or 0 if it has changed since. */
+  /** Marks entry `position` of a frozen set as clean. Returns its ref, or 0 if the entry has changed since the freeze. */
   clean(frozen: FrozenSet, position: number): Ref {
     const ref = frozen.list.refs[position] as number;
     if (ref === 0) return 0;
@@ -167,14 +172,17 @@ export class DirtyTracker {
     return ref;
   }
 
-  /** A frozen set is no more: written, thawed or given up. Its copies go with it. */
+  /** Releases a frozen set and its copied writes, after the set was written, thawed or abandoned. */
   endFrozen(space: SlotSpace, frozen: FrozenSet): void {
     if (space.frozen === frozen) space.frozen = undefined;
     this.sizeBytes -= frozen.early.sizeBytes;
     frozen.early = new EarlyWrites();
   }
 
-  /** A frozen set could not be written: its entries are dirty again, but for those that have changed since. */
+  /**
+   * Undoes a freeze after the write has failed. The frozen entries return to the slot's dirty list, unless a later change has
+   * already put them there.
+   */
   thaw(space: SlotSpace, frozen: FrozenSet): void {
     for (let position = 0; position < frozen.list.count && !frozen.isAbandoned; position++) {
       const ref = this.clean(frozen, position);
@@ -195,8 +203,8 @@ export class DirtyTracker {
   }
 
   /**
-   * Forgets all that is dirty of a slot: its generation was dropped, or goes back to what was flushed. Answers the
-   * lists with the entries, which are not touched.
+   * Forgets a slot's dirty state, because its generation was dropped or is rolled back to the last flush.
+   * Returns the lists of the dirty entries. The entries themselves are not changed.
    */
   abandon(space: SlotSpace): readonly DirtyList[] {
     space.arriving?.finish();
@@ -215,7 +223,7 @@ export class DirtyTracker {
     return lists;
   }
 
-  /** Takes a slot out of the queue: it was dropped. */
+  /** Removes a dropped slot from the flush queue. */
   forget(space: SlotSpace): void {
     space.isQueued = false;
     this.queue = this.queue.filter((other) => other !== space);

@@ -16,9 +16,9 @@ export interface ElasticCacheDeps {
   readonly scaleDirtyLimit: (share: number) => void;
 }
 
-/** An item is up to an eighth larger than its entry. */
+/** A slab item is up to an eighth larger than the cache entry in it. */
 const ITEM_FACTOR = 1.125;
-/** With a lower dirty limit, every large value would delay the other writes. */
+/** The dirty limit never shrinks below this share of its usual size. Otherwise every large value would delay the other writes. */
 const LEAST_DIRTY_SHARE = 1 / 4;
 
 export class ElasticCache {
@@ -26,7 +26,7 @@ export class ElasticCache {
   readonly #floorBytes: number;
   readonly #deps: ElasticCacheDeps;
   #ceilingBytes: number;
-  /** What the rest of the node leaves. */
+  /** The memory that the rest of the node leaves for the cache. */
   #leftBytes = Number.POSITIVE_INFINITY;
 
   constructor(cacheBytes: number, deps: ElasticCacheDeps) {
@@ -40,31 +40,34 @@ export class ElasticCache {
     return this.#deps.cache.sizeBytes;
   }
 
-  /** What `shrinkTo` can free without a flush. */
+  /** The bytes that `shrinkTo` can free without a flush. */
   get evictableBytes(): number {
     return Math.max(0, this.sizeBytes - this.#leastBytes);
   }
 
-  /** What `shrinkTo` keeps even after a flush: the index and the floor, of which it may free one chunk. */
+  /** The bytes that `shrinkTo` cannot free even after a flush: the cache's index, plus its minimum size less one chunk. */
   get keptBytes(): number {
     const { sizeBytes, slab } = this.#deps.cache;
     return sizeBytes - Math.max(0, slab.usedBytes - this.#floorBytes + slab.chunkBytes);
   }
 
-  /** Sets the largest size. Below half of the usual size, that lowers the dirty limit too. The cache shrinks over the next rounds. */
+  /** Sets the cache's maximum size. A maximum below half of `cacheBytes` also lowers the dirty limit. The cache shrinks gradually. */
   setCeiling(sizeBytes: number): void {
     this.#ceilingBytes = sizeBytes;
     this.#setLimit();
   }
 
-  /** Lets the cache grow by `spareBytes`. If that is negative, it stops growing, and goes on with an unfinished `shrinkTo`. */
+  /** Lets the cache grow by `spareBytes`. A negative value stops its growth, and keeps the target of an unfinished `shrinkTo`. */
   allow(spareBytes: number): void {
     const { sizeBytes } = this;
     this.#leftBytes = spareBytes > 0 ? sizeBytes + spareBytes : Math.min(sizeBytes, this.#leftBytes);
     this.#setLimit();
   }
 
-  /** Evicts at once, as far as it can. The memory is free after a garbage collection. It may be called during a command. */
+  /**
+   * Shrinks the cache towards `sizeBytes` at once. The memory is free only after a garbage collection.
+   * Safe to call during a command.
+   */
   shrinkTo(sizeBytes: number): void {
     this.#leftBytes = sizeBytes;
     this.#setLimit();

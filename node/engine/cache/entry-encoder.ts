@@ -1,7 +1,7 @@
 /**
- * Turns a cache entry into the database writes that stand for it (docs/formats/keys.md).
- * A record with an expiry, its own or a field's, also gets its entry in the expiry index; that of an earlier expiry goes by the slot's
- * `staleExpiryKeys`.
+ * Turns a cache entry into database writes (docs/formats/keys.md).
+ * If a record or one of its fields has an expiry, the record also gets an entry in the expiry index.
+ * The index entry of a previous expiry is deleted separately, through the slot's `staleExpiryKeys`.
  */
 
 import { hash32 } from "../../base/bytes/hash.ts";
@@ -28,7 +28,7 @@ import type { Ref, Slab } from "./slab.ts";
 
 const NOTHING = Buffer.alloc(0);
 
-/** Adds what the entry at `ref` is to `out`, which copies it. */
+/** Adds the database writes for the entry at `ref` to `out`, which copies their bytes. */
 export function encodeEntry(
   slab: Slab,
   ref: Ref,
@@ -75,7 +75,8 @@ function keyOfRecord(
   saltedHash: number,
   key: { readonly buf: Buffer; readonly start: number; readonly end: number },
 ): Buffer {
-  // A slot without a map has dirty records in key space 0 alone, and is spared the hashing.
+  // A slot without a database map has dirty records only in key space 0.
+  // Its hashes are unsalted, so the key need not be hashed again.
   const hash = record.databases === undefined ? saltedHash : hash32(hashKey, key.buf, key.start, key.end);
   return recordKey({ generation: record.generation, keyspace: keyspaceOf(saltedHash, hash) }, hash, key);
 }

@@ -9,18 +9,21 @@ import type { Generation } from "../format/key-codec.ts";
 const MAX_BYTES = 256 * 1024 * 1024;
 
 export class EvictedFilter {
-  /** What it takes now. */
+  /** The memory that the filter takes now. */
   sizeBytes = 0;
   readonly #wordCount: number;
-  /** A record sets up to four bits of one word, so a lookup touches one cache line. Made by the first eviction. */
+  /**
+   * The filter's bits, allocated at the first eviction. A record sets up to four bits of one word, so a lookup touches one CPU
+   * cache line.
+   */
   #words: Int32Array | undefined;
 
-  /** It takes the largest power of two up to `limitBytes`. */
+  /** The filter's size is the largest power of two that fits in `limitBytes`. */
   constructor(limitBytes: number) {
     this.#wordCount = 2 ** Math.floor(Math.log2(Math.max(1, Math.min(MAX_BYTES, limitBytes) / 4)));
   }
 
-  /** @param hash as the cache knows it. */
+  /** Records an eviction. `hash` is the salted hash of the cache entry. */
   add(generation: Generation, hash: number): void {
     this.#words ??= new Int32Array(this.#wordCount);
     this.sizeBytes = 4 * this.#wordCount;
@@ -41,7 +44,7 @@ function mix(generation: Generation, hash: number): number {
   return hash ^ Math.imul(generation, 0x85ebca6b);
 }
 
-/** A shift takes the low five bits of its count. */
+/** Returns a word with up to four bits set. The shift counts need no mask, because `<<` uses only their low five bits. */
 function bitsOf(mixed: number): number {
   const spread = Math.imul(mixed ^ (mixed >>> 16), 0x9e3779b1);
   return (1 << (spread >>> 27)) | (1 << (spread >>> 22)) | (1 << (spread >>> 17)) | (1 << (spread >>> 12));

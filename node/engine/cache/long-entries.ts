@@ -26,14 +26,17 @@ import {
 import type { Ref, Slab } from "./slab.ts";
 
 export const LONG_FLAGS = FLAG_WAS_LONG | FLAG_MAPPED | FLAG_NEW_BODY;
-/** So many writes between two flushes share the cost of a new body, and later ones are spared the comparison. */
+/**
+ * After this many writes between two flushes, a record gets a new body.
+ * The writes share its cost, and later writes need not be compared with the old record.
+ */
 const MAX_EDITS = 8;
 
 const loaded = new BodyMap();
 const edit = new BodyMap();
 const composed = new BodyMap();
 
-/** The bytes that an item needs behind its value. */
+/** Returns the bytes to reserve for a BodyMap after an entry's value, or 0 if the entry cannot have a map. */
 export function mapRoomFor(valueBytes: number, pageFlag: number): number {
   return valueBytes >= LONG_RECORD_BYTES && pageFlag === 0 && valueBytes <= MAX_MAPPED_BYTES ? BODY_MAP_BYTES : 0;
 }
@@ -45,13 +48,13 @@ export function loadMap(slab: Slab, ref: Ref): BodyMap | undefined {
   return loaded;
 }
 
-/** The entry at `ref` was just read from the database, where it has this head. */
+/** Gives the entry at `ref`, which was just read from the database, the body map from its stored `head`. */
 export function noteRead(slab: Slab, ref: Ref, head: Buffer): void {
   if (decodeBodyMap(head, loaded)) saveMap(slab, ref, loaded);
 }
 
 /**
- * The map of the record that `entry` writes over a long one, or undefined if it needs a new body.
+ * Returns the body map for a write (`entry`) that replaces a long record, or undefined if the record needs a new body.
  * Call it while the old record is still in place. The map is valid until the next call.
  */
 export function mapWrite(slab: Slab, entry: OverlayEntry): BodyMap | undefined {
@@ -78,7 +81,7 @@ export function noteReplaced(slab: Slab, ref: Ref, map: BodyMap | undefined): vo
   if (map !== undefined) saveMap(slab, ref, map);
 }
 
-/** The database now holds the entry at `ref` as it is. */
+/** Updates the flags and the body map of the entry at `ref`, after a flush has stored its current content. */
 export function noteFlushed(slab: Slab, ref: Ref): void {
   const flags = flagsOf(slab, ref);
   const isMapped = loadMap(slab, ref) !== undefined;

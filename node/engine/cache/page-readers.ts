@@ -1,4 +1,4 @@
-/** Notifies those who read trees as of an earlier moment (value-snapshot.ts) before the cache loses a page's content. */
+/** Notifies the readers of value snapshots (value-snapshot.ts) before the cache loses a page's content. */
 
 import { readU32, readU48 } from "../../base/bytes/bytes.ts";
 import { type Generation, treeRange } from "../format/key-codec.ts";
@@ -43,7 +43,10 @@ export class PageReaders {
     for (const reader of this.#readers) if (isReading(reader, generation, tree)) reader.keepPage(tree, page);
   }
 
-  /** @param range of a dropped tree or generation. */
+  /**
+   * Notifies the readers whose trees lie in a key range that is about to be deleted.
+   * The range belongs to a dropped tree or generation.
+   */
   beforeCollect({ gte, lt }: StoreRange): void {
     for (const reader of this.#readers) {
       const firstKeys = reader.trees.map((tree) => treeRange(reader.generation, tree).gte);
@@ -67,7 +70,7 @@ export class PageReaders {
   }
 }
 
-/** The cache knows a generation by its low 32 bits. */
+/** Whether `reader` reads this tree. Only the generation's low 32 bits are compared, because the cache stores no more. */
 function isReading(reader: PageReader, generation: number, tree: TreeId): boolean {
   return (reader.generation | 0) === (generation | 0) && reader.trees.includes(tree);
 }

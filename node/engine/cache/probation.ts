@@ -10,15 +10,18 @@ import type { Ref } from "./slab.ts";
 
 /** The share of the cache that the records in the queue may take. */
 const QUEUE_SHARE = 1 / 10;
-/** Bytes of the cache for each place in the queue, and for each remembered hash. Together they take at most 1 % of the cache. */
+/**
+ * The queue has one position per BYTES_PER_PLACE of cache, and one hash is remembered per BYTES_PER_HASH.
+ * The two tables take at most 1 % of the cache.
+ */
 const BYTES_PER_PLACE = 2048;
 const BYTES_PER_HASH = 512;
 const MIN_PLACES = 32;
-/** A place has three words: the ref, the mixed hash, and the size of the item. */
+/** Each queue position has three words: the ref, the mixed hash, and the size of the slab item. */
 const WORDS = 3;
 
 export class Probation {
-  /** Memory of its tables. */
+  /** The memory of the queue and of the table of fingerprints. */
   readonly sizeBytes: number;
   readonly #places: Int32Array;
   readonly #capacity: number;
@@ -35,12 +38,12 @@ export class Probation {
     this.sizeBytes = this.#places.byteLength + this.#rejected.byteLength;
   }
 
-  /** Whether the oldest record should leave. Half of the places stay free for the reads of one command. */
+  /** Whether the oldest record should leave the queue. Half of the queue is kept free for the reads of one command. */
   isOver(limitBytes: number): boolean {
     return this.#queuedBytes > QUEUE_SHARE * limitBytes || 2 * this.#count > this.#capacity;
   }
 
-  /** Queues a record that was read just now. Without a free place, the record is admitted. */
+  /** Queues a record that was just read. The record stays cached without probation if the queue is full or its hash is remembered. */
   add(ref: Ref, mixed: number, itemBytes: number): void {
     if (this.#count === this.#capacity || this.#rejected[this.#placeOf(mixed)] === fingerprintOf(mixed)) return;
     const at = WORDS * ((this.#first + this.#count++) % this.#capacity);
@@ -71,7 +74,7 @@ export class Probation {
   }
 }
 
-/** Never 0, which marks an empty place. */
+/** Returns a 16-bit fingerprint. It is never 0, which marks an empty bucket. */
 function fingerprintOf(mixed: number): number {
   return mixed >>> 16 || 1;
 }

@@ -1,14 +1,15 @@
 /**
- * The cache of records and pages: entries as bytes in a slab under an index by bytes; also of what is known not to
- * exist. Writes change entries here and mark them dirty; the flusher brings them to the database.
+ * The cache of records and pages. Entries are stored as bytes in a slab, and found through a ByteIndex.
+ * An entry can also say that a key does not exist.
+ * Writes change entries here and mark them dirty. The flusher then writes them to the database.
  *
  * Invariants
- * - Bytes of chunks and index stay within `cacheBytes` but for what is dirty and a few chunks of slack; `trim`, called
- *   between commands only, evicts clean entries and gives chunks back. Records that were read once go first (probation.ts),
- *   and other entries get a second chance.
- * - `shrink` may be called during a command. It neither evicts nor moves the entries of chunks that the command has looked into.
- * - A dirty entry is never evicted. An entry whose generation no slot has is garbage, dirty or not.
- * - Nothing cached refers to memory of others: keys and values are copied in.
+ * - Chunks and index stay within `cacheBytes`, except for dirty entries and a few chunks of slack.
+ * - `trim` evicts clean entries and releases chunks. It is called only between commands.
+ * - Records that were read only once are evicted first (probation.ts). Other entries get a second chance (CLOCK).
+ * - `shrink` may be called during a command. It neither evicts nor moves entries in the chunks that the command has accessed.
+ * - A dirty entry of a live slot is never evicted. An entry whose generation belongs to no slot is garbage, even if it is dirty.
+ * - Keys and values are copied in, so the cache never refers to a caller's memory.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -46,19 +47,25 @@ import { PageReaders } from "./page-readers.ts";
 import { Probation } from "./probation.ts";
 import { ALLOCATED, type Ref, type Slab } from "./slab.ts";
 
-/** Below this a loop copies faster than a call (measured: a call costs about 35 ns). */
+/** Up to this length, a loop copies faster than `Buffer.copy`, whose call was measured at about 35 ns. */
 const LOOP_COPY_BYTES = 40;
-/** A tombstone moves to a smaller item if it leaves more than this behind. */
+/** A deleted entry's tombstone moves to a smaller slab item if its item has more than this many bytes after the header. */
 const LARGE_TOMBSTONE_BYTES = 256;
-/** Replaying an edit of a page or of a long collection takes about as long as replaying a SET of this size. */
+/**
+ * The bytes that an edit of a page or a long collection adds to `changedBytes`.
+ * Replaying the edit takes about as long as a SET of this size.
+ */
 const EDIT_BYTES = 256;
-/** Items that one `trim` looks at, so that it takes at most some 100 µs; what is left over is done by the next ones. */
+/** How many items one `trim` examines, which limits it to a few hundred µs. Later calls do the remaining work. */
 const TRIM_STEPS = 4096;
-/** After the rest of one round of the clock's hand and two whole ones, all that can be evicted has been. */
+/** The most rounds of the CLOCK hand in one trim. The rest of the current round and two full rounds evict every evictable entry. */
 const TRIM_ROUNDS = 3;
-/** Chunks of room that are kept free once the cache is full, so that an insert finds an item of its class. */
+/** A full cache keeps this many chunks' worth of space free, so that an insert finds a free item of its size class. */
 const RESERVE_CHUNKS = 4;
-/** With the default cache, the filter spares 97 % of the lookups of new keys after 6 million evictions, and half after 30 million. */
+/**
+ * The share of the cache for the EvictedFilter. At the default cache size, the filter avoids 97 % of the database lookups for new
+ * keys after 6 million evictions, and half after 30 million.
+ */
 const FILTER_SHARE = 1 / 32;
 const USE_FLAGS = FLAG_REFERENCED | FLAG_AWAITED;
 
@@ -82,14 +89,17 @@ export class RecordCache {
   readonly #spaces: ReadonlyMap<number, SlotSpace>;
   readonly #reserveBytes: number;
   readonly #evicted: EvictedFilter;
-  /** Made by the first read into a full cache. */
+  /** Created when a record is first read into a full cache. */
   #probation: Probation | undefined;
   readonly #cacheBytes: number;
   readonly #moved: (from: Ref, to: Ref) => void;
   #handChunk = 1;
   #handItem = 0;
   #roundCount = 0;
-  /** Items that a commit of several entries replaced: freed at its end, since Views may still lie in them. */
+  /**
+   * The slab items that a commit of several entries has replaced. They are freed when the commit ends, because Views may still
+   * point into them.
+   */
   readonly #retired: Ref[] = [];
 
   constructor(
@@ -118,7 +128,7 @@ export class RecordCache {
     return !space.isComplete && (!space.isTracked || this.#evicted.mayHave(space.generation, hash));
   }
 
-  /** Points `out` at the value of the entry at `ref`; false, with `out` untouched, if it says that there is none. */
+  /** Points `out` at the value of the entry at `ref`. If the entry is marked absent, returns false and leaves `out` unchanged. */
   view(ref: Ref, out: View): boolean {
     const chunk = this.slab.chunkOf(ref);
     const { words } = chunk;
@@ -159,7 +169,10 @@ export class RecordCache {
     return ((words[at + WORD_FLAGS] as number) & KEY_LENGTH_MASK) + (words[at + WORD_LENGTH] as number);
   }
 
-  /** Gives `entry` what the cache knows of it at `ref`, which may be 0. Returns the flags. */
+  /**
+   * Records the cached state at `ref` as the previous state of `entry`. `ref` is 0 if nothing is cached.
+   * Returns the cache entry's flags.
+   */
   describe(ref: Ref, entry: OverlayEntry): number {
     const flags = ref === 0 ? FLAG_ABSENT : this.flagsOf(ref);
     const existed = (flags & FLAG_ABSENT) === 0;
@@ -176,8 +189,9 @@ export class RecordCache {
   }
 
   /**
-   * Makes the entry's value what `entry` says and marks it dirty. `isAlone`: no other entry of the same commit may
-   * have its value in this entry's memory, so that it can be overwritten in place.
+   * Writes the value of `entry` into the cache and marks it dirty.
+   * Pass `isAlone` only if no other entry of the commit can refer to the old value's memory.
+   * The old value may then be overwritten in place.
    */
   write(space: SlotSpace, entry: OverlayEntry, isAlone: boolean): void {
     if (!wasLong(entry)) {
@@ -187,7 +201,8 @@ export class RecordCache {
     const map = mapWrite(this.slab, entry);
     const ref = this.#writeItem(space, entry, isAlone);
     noteReplaced(this.slab, ref, map);
-    // A replay reads a collection once, and then repeats each edit from a short command.
+    // Count a further edit of a dirty collection as a small change. A log replay reads the collection only once, and then repeats
+    // each edit from a short command.
     const isEdit = (this.flagsOf(ref) & FLAG_DIRTY) !== 0 && !storesBytes(entry.type);
     this.dirty.afterChange(
       space,
@@ -221,7 +236,7 @@ export class RecordCache {
     return moved;
   }
 
-  /** The entry's page was edited in place: it has the length and content that `entry` says, and is dirty. */
+  /** Completes an in-place edit of a cached page: stores the new length from `entry`, and marks the page dirty. */
   edited(space: SlotSpace, entry: OverlayEntry): void {
     assert(entry.pageFlag !== 0, "a record is not edited in place, because its map needs the old bytes");
     const { words } = this.slab.chunkOf(entry.ref);
@@ -229,7 +244,7 @@ export class RecordCache {
     this.dirty.afterChange(space, entry.ref, EDIT_BYTES);
   }
 
-  /** Makes the entry one that says "there is none", dirty until the database knows. */
+  /** Replaces the cached entry with a tombstone, which stays dirty until the deletion is flushed. */
   remove(space: SlotSpace, entry: OverlayEntry, isAlone: boolean): void {
     const { ref } = entry;
     if (ref === 0) {
@@ -256,7 +271,7 @@ export class RecordCache {
     this.dirty.afterChange(space, ref);
   }
 
-  /** Makes the page at `ref`, which is in no dirty list, the slot's page of that key, without copying its bytes. */
+  /** Moves the cached page at `ref` to the slot `space` under `key`, without copying its bytes. The page must be in no dirty list. */
   movePage(ref: Ref, space: SlotSpace, key: PageKey): void {
     const { buf, words } = this.slab.chunkOf(ref);
     const at = this.slab.wordOf(ref);
@@ -278,14 +293,14 @@ export class RecordCache {
     this.dirty.afterChange(space, ref);
   }
 
-  /** Frees what the commit of several entries replaced. */
+  /** Frees the slab items that a commit of several entries has replaced. */
   endCommit(): void {
     if (this.#retired.length === 0) return;
     for (const ref of this.#retired) this.slab.free(ref);
     this.#retired.length = 0;
   }
 
-  /** Takes in what a transaction read from the database. It gets no second chance until it is read again. */
+  /** Caches an entry that a transaction read from the database. Eviction gives the entry no second chance until it is read again. */
   insertLoaded(space: SlotSpace, entry: OverlayEntry): void {
     const made = this.#make(space.generation, entry, entry.bodyEnd - entry.bodyStart);
     if (entry.existed) this.#copyValue(made, entry);
@@ -296,7 +311,7 @@ export class RecordCache {
     if (entry.pageFlag === 0) this.#startProbation(made, mixEntryHash(entry.hash, space.generation, 0));
   }
 
-  /** Takes in what was read for a command that is about to use it, unless the cache has an entry by now. */
+  /** Caches a record or page that was loaded for a waiting command. Does nothing if the key has been cached meanwhile. */
   insertRead(loaded: LoadedEntry): void {
     const { generation, pageFlag, hash, key, value } = loaded;
     if (this.index.findLoaded(loaded) !== 0) return;
@@ -317,7 +332,7 @@ export class RecordCache {
     if (pageFlag === 0) this.#startProbation(made, mixEntryHash(hash, generation, 0));
   }
 
-  /** While the cache has room, it keeps all that is read. */
+  /** Puts a newly read record on probation (probation.ts), unless the cache still has room for every record. */
   #startProbation(ref: Ref, mixed: number): void {
     if (this.sizeBytes + 2 * this.#reserveBytes < this.limitBytes) return;
     this.#probation ??= new Probation(this.#cacheBytes);
@@ -333,7 +348,7 @@ export class RecordCache {
     }
   }
 
-  /** Entry `position` of a frozen set is in the database now: it is clean, and freed if it need not be kept. */
+  /** Marks entry `position` of a frozen set as clean after its flush. Frees the entry if it is no longer needed. */
   settle(space: SlotSpace, frozen: FrozenSet, position: number): void {
     const ref = frozen.list.refs[position] as number;
     if (ref === 0) return;
@@ -364,7 +379,7 @@ export class RecordCache {
     return this.slab.chunkOf(page).buf.readUIntBE((this.slab.wordOf(page) << 2) + ENTRY_HEADER_BYTES, 6);
   }
 
-  /** Frees the entries of abandoned lists: they must not come back if the slot goes back to their generation. */
+  /** Frees the entries of abandoned dirty lists. Otherwise they would reappear if the slot returned to their generation. */
   dropListed(lists: readonly DirtyList[]): void {
     for (const { refs, count } of lists) {
       for (const ref of refs.subarray(0, count)) {
@@ -382,8 +397,8 @@ export class RecordCache {
   }
 
   /**
-   * Brings the cache back within its limit. Only between commands: Views into it end here.
-   * Where too much is dirty it stays above until the flusher has worked.
+   * Brings the cache back within its limit. Call it only between commands, because it invalidates all Views into the cache.
+   * If too many entries are dirty, the cache stays above its limit until they are flushed.
    */
   trim(): void {
     const { slab } = this;
@@ -416,7 +431,7 @@ export class RecordCache {
     }
   }
 
-  /** Frees garbage of dropped generations among the next `count` items; true when the end of memory was reached. */
+  /** Frees the entries of dropped generations among the next `count` items. Returns true when `hand` has passed the last chunk. */
   sweep(hand: { chunk: number; item: number }, count: number): boolean {
     const { chunks } = this.slab;
     for (let steps = 0; steps < count; steps++) {
@@ -452,7 +467,10 @@ export class RecordCache {
     this.#evict(chunk.refOf(this.#handItem++));
   }
 
-  /** Returns false for an item that is free or dirty, or that loses its second chance instead. */
+  /**
+   * Tries to evict an entry, and returns whether it did. Free items and dirty entries are skipped.
+   * A recently used entry only loses its FLAG_REFERENCED.
+   */
   #evict(ref: Ref): boolean {
     const chunk = this.slab.chunkOf(ref);
     const at = this.slab.wordOf(ref);
@@ -485,7 +503,10 @@ export class RecordCache {
     if (space !== undefined) this.dirty.moved(space, to);
   }
 
-  /** A new item with header and key; dirty state and position are taken over from the entry's item, if it has one. */
+  /**
+   * Allocates a slab item and writes its header and key. If `entry` already has an item, the new item inherits its dirty state
+   * and its position in the dirty list.
+   */
   #make(generation: Generation, entry: OverlayEntry, valueBytes: number): Ref {
     const { keyBuf, keyStart, keyEnd, ref: previous } = entry;
     const keyBytes = keyEnd - keyStart;
@@ -526,7 +547,10 @@ export class RecordCache {
     words[at + WORD_LENGTH] = 0;
   }
 
-  /** Copies the value in; the body first, since it may lie in this very item, one header further. */
+  /**
+   * Copies the value of `entry` into the item at `ref`. The body is copied first, because it may lie in this same item, where the
+   * new header could overwrite it.
+   */
   #copyValue(ref: Ref, entry: OverlayEntry): void {
     const { buf, words } = this.slab.chunkOf(ref);
     const at = this.slab.wordOf(ref);
@@ -547,7 +571,10 @@ function itemBytes(keyBytes: number, valueBytes: number, pageFlag: number): numb
   return ENTRY_HEADER_BYTES + keyBytes + valueBytes + mapRoomFor(valueBytes, pageFlag);
 }
 
-/** Whether the entry replaces a record that may have a body. `oldBytes` includes the key, which costs a needless deletion at worst. */
+/**
+ * Whether the entry replaces a record that may have a stored body. `oldBytes` includes the key, so a false positive is possible.
+ * It only costs a needless deletion.
+ */
 function wasLong(entry: OverlayEntry): boolean {
   return entry.oldBytes >= LONG_RECORD_BYTES && entry.pageFlag === 0;
 }

@@ -1,30 +1,34 @@
 /**
- * Memory for cache entries outside the JavaScript heap: chunks of bytes, cut into items of one size class each.
- * A ref is a whole number below 2^31, 0 for none: chunk number and offset in units of 16 bytes.
+ * A slab allocator for cache entries, outside the JavaScript heap. Each chunk of memory is divided into items of one size class.
+ * A ref identifies an item by its chunk number and its offset in units of 16 bytes.
+ * It is an integer below 2^31, and 0 means none.
  *
  * Invariants
- * - The first 32-bit word of an item belongs to the slab's owner but for its sign bit: set while the item is
- *   allocated, clear while it is free (it then holds the next free item of the chunk).
- * - `usedBytes` counts whole chunks. A chunk belongs to one size class until it is given back; `compact` empties the
- *   least filled chunk of the class with the most free room, so that memory moves between classes.
- * - Items above an eighth of a chunk have a chunk of their own, as long as they need.
+ * - The sign bit of an item's first 32-bit word is set while the item is allocated. The other bits then belong to the caller.
+ * - In a free item, the first word links to the chunk's next free item.
+ * - `usedBytes` counts whole chunks. A chunk belongs to one size class until it is released.
+ * - `compact` empties the least filled chunk of the class with the most free room, so that memory can move between classes.
+ * - An item larger than an eighth of a chunk gets a dedicated chunk of its own size.
  * - `compact` leaves a pinned chunk alone. All pins end together, at `unpinAll`.
  */
 
 import { assert } from "../../base/assert.ts";
 
-/** A place in a slab; 0 is none. Changes when the item is moved by `compact`. */
+/** The address of an item in the slab, or 0 for none. It changes when `compact` moves the item. */
 export type Ref = number;
 
 const UNIT_BYTES = 16;
 const UNIT_BITS = 14;
 const UNIT_MASK = (1 << UNIT_BITS) - 1;
-/** A chunk's offsets are units of 14 bits. */
+/** The largest chunk that a ref can address: its offset has 14 bits, and counts units of 16 bytes. */
 const MAX_CHUNK_BYTES = UNIT_BYTES << UNIT_BITS;
 const MAX_CHUNKS = 1 << (31 - UNIT_BITS);
-/** From so many on few numbers are left: enough for what some large commands add before enough was freed. */
+/**
+ * From this many chunks on, chunk numbers count as scarce. The remaining numbers suffice for a few large commands, until eviction
+ * has freed more.
+ */
 const MANY_CHUNKS = (MAX_CHUNKS / 4) * 3;
-/** Sizes up to this are classes in steps of 16 bytes; above, eight classes for each doubling (at most 1/8 is lost). */
+/** Up to this size, the size classes are 16 bytes apart. Above it, each doubling has eight classes, so at most 1/8 is wasted. */
 const FINE_BYTES = 256;
 const FINE_CLASSES = FINE_BYTES / UNIT_BYTES;
 const STEPS_PER_DOUBLING = 8;
@@ -34,7 +38,7 @@ const NO_ITEM = 0x7fffffff;
 export const ALLOCATED = 0x80000000 | 0;
 /** Empty chunks that are kept for the next class that needs one, not counted as used. */
 const MAX_SPARE_CHUNKS = 4;
-/** Keeps the mark a small integer for V8. */
+/** Keeps `pinMark` within V8's small integers. */
 const PIN_MASK = 0x3fffffff;
 
 class SlabChunk {
@@ -44,13 +48,13 @@ class SlabChunk {
   readonly itemBytes: number;
   readonly itemCount: number;
   readonly sizeClass: number;
-  /** Items that were ever handed out: those behind are untouched. */
+  /** How many of the chunk's items have ever been allocated. The later items are uninitialized. */
   startedCount = 0;
   liveCount = 0;
   freeHead = NO_ITEM;
-  /** Whether it is in its class's list of chunks with room. */
+  /** Whether the chunk is in the `withRoom` list of its size class. */
   isListed = false;
-  /** It is pinned while this is the slab's `pinMark`. */
+  /** The chunk is pinned while this value equals the slab's `pinMark`. */
   pinMark = -1;
 
   constructor(id: number, memory: Buffer, shape: { readonly itemBytes: number; readonly sizeClass: number }) {
@@ -72,7 +76,7 @@ class SizeClass {
   readonly itemBytes: number;
   chunkCount = 0;
   liveCount = 0;
-  /** Chunks with room; the last one is taken from. */
+  /** The chunks that have free items. Allocation uses the last chunk. */
   readonly withRoom: SlabChunk[] = [];
 
   constructor(itemBytes: number) {
@@ -82,11 +86,11 @@ class SizeClass {
 
 export class Slab {
   readonly chunkBytes: number;
-  /** By chunk number; 0 is never used. */
+  /** The chunks, indexed by chunk number. Number 0 is never used. */
   readonly chunks: (SlabChunk | undefined)[] = [undefined];
   /** Bytes of all chunks in use, free items included. */
   usedBytes = 0;
-  /** Bytes of the allocated items, each as long as its class. */
+  /** The bytes of the allocated items, each rounded up to its size class. */
   liveBytes = 0;
   /** Marks the chunks in which the running command may hold refs or Views. */
   pinMark = 0;
@@ -130,7 +134,10 @@ export class Slab {
     return chunk.pinMark === this.pinMark;
   }
 
-  /** When the mark wraps around, a few chunks count as pinned for one command, which does no harm. */
+  /**
+   * Unpins all chunks by advancing `pinMark`. When the mark wraps around, a few chunks look pinned for one command, which is
+   * harmless.
+   */
   unpinAll(): void {
     this.pinMark = (this.pinMark + 1) & PIN_MASK;
   }
@@ -141,7 +148,7 @@ export class Slab {
     return chunk.sizeClass !== OWN_CHUNK && this.#classOf(sizeBytes) === chunk.sizeClass;
   }
 
-  /** A new item of at least `sizeBytes`, its bytes undefined but for the sign bit of the first word. */
+  /** Allocates an item of at least `sizeBytes`. Only the sign bit of its first word is defined. */
   allocate(sizeBytes: number): Ref {
     const sizeClass = this.#classOf(sizeBytes);
     if (sizeClass === OWN_CHUNK) return this.#allocateOwn(sizeBytes);
@@ -185,9 +192,9 @@ export class Slab {
   }
 
   /**
-   * Gives one chunk back: moves the items of the least filled chunk of the class with the most free room.
-   * `moved` is called for each after its bytes were copied. False where no class has a whole chunk of room
-   * and a chunk that may be emptied.
+   * Releases one chunk by moving its items elsewhere. It picks the least filled chunk of the size class with the most free room.
+   * Calls `moved` for each item after copying it. Returns false if no class has both a chunk's worth of free room and an unpinned
+   * chunk to empty.
    */
   compact(moved: (from: Ref, to: Ref) => void): boolean {
     const owner = this.#roomiestClass();
@@ -270,7 +277,7 @@ export class Slab {
     this.usedBytes -= chunk.buf.length;
   }
 
-  /** Whether chunk numbers run short: items have to be freed as if memory did. */
+  /** Whether chunk numbers are running out. The cache must then evict as if it were short of memory. */
   get isCrowded(): boolean {
     return this.chunks.length - this.#vacantIds.length >= MANY_CHUNKS;
   }

@@ -1,7 +1,8 @@
 /**
- * Estimates what a slot's `sizeBytes` still counts of deleted data. Trees, trimmed pages and flushed databases leave that
- * figure only when the background work reaches them, and a quota must not wait for that. Only slots of a table with
- * `quota.maxBytes` and standbys keep this estimate. It is not stored: after a restart the collectors go on at once.
+ * Estimates how much of a slot's `sizeBytes` is deleted data. Dropped trees, trimmed pages and databases emptied by FLUSHDB count
+ * in `sizeBytes` until background work removes them. A quota must not wait for that.
+ * Only standbys and tables with `quota.maxBytes` keep this estimate.
+ * It is not stored, because the collectors resume at once after a restart.
  */
 
 import { type BufferRange, readU48 } from "../../base/bytes/bytes.ts";
@@ -12,16 +13,16 @@ import { BYTES, KEYED, LEAF_MAX_BYTES } from "../trees/page.ts";
 import { DESCRIPTOR_BYTES, storedBytesOfByteTree, treeLastPage, treeSizeBytes } from "../trees/tree-pages.ts";
 
 const FULL_PAGE_BYTES = PAGE_KEY_BYTES + LEAF_MAX_BYTES;
-/** What a page of a keyed tree takes beside its content, on average. Such a page is at least half full. */
+/** The average bytes that a page of a keyed tree takes in addition to its content. Such a page is at least half full. */
 const PAGE_SLACK_BYTES = 256;
-/** Trees beyond these count as live until they are collected. */
+/** The most dropped trees that are tracked. Further dropped trees count as live until they are collected. */
 const MAX_TREES = 65_536;
 /**
- * A flush discounts at most this share of a slot whose other databases have keys. The estimate goes by the number of keys,
- * so flushing many small ones again and again would otherwise hide large values of any size.
+ * The largest share of a slot that counts as deleted after FLUSHDB, if its other databases have keys. The estimate is based on
+ * key counts. Without this cap, repeated FLUSHDBs of many small keys could hide large values of any size.
  */
 const MAX_FLUSHED_SHARE = 7 / 8;
-/** In a tree's descriptor. */
+/** The offset of the tree's kind within its descriptor. */
 const KIND_OFFSET = 7;
 
 /** What the estimate needs of a SlotSpace. */
@@ -33,7 +34,7 @@ interface Counts {
   readonly frozen: { readonly unseenPages: { readonly count: number }; readonly isAbandoned: boolean } | undefined;
 }
 
-/** Visits the trees of a record, each with about the bytes that its pages take. */
+/** Calls `visit` for each tree of a record, with the approximate size of the tree's pages. */
 export function visitTrees({ buf, start, end }: BufferRange, visit: (tree: TreeId, sizeBytes: number) => void): void {
   if (!isRecordTree(buf, start)) return;
   const first = recordPayloadStart(buf, start) + descriptorsOffset(recordType(buf, start));
@@ -45,13 +46,13 @@ export function visitTrees({ buf, start, end }: BufferRange, visit: (tree: TreeI
 }
 
 export class DeadBytes {
-  /** What is left of each dropped tree. */
+  /** The bytes of each dropped tree that are not collected yet. */
   readonly #trees = new Map<TreeId, number>();
   #treeBytes = 0;
-  /** The mean size of a record when a database was last flushed. */
+  /** The mean size of a record at the last FLUSHDB. */
   #abandonedMeanBytes: number | undefined;
 
-  /** The slot's size without what was deleted. */
+  /** Returns the slot's estimated size without deleted data. */
   liveBytes(slot: Counts): number {
     const { abandonedCount, keyCount } = slot;
     if (keyCount <= abandonedCount) return 0;
@@ -59,7 +60,7 @@ export class DeadBytes {
     return Math.max(0, Math.round(this.#recordBytes(slot) - abandonedCount * (this.#abandonedMeanBytes ?? 0)));
   }
 
-  /** A database has got a new key space. */
+  /** Updates the estimate after FLUSHDB has given a database a new key space. */
   noteFlushed(slot: Counts): void {
     const { abandonedCount, keyCount } = slot;
     const mayHideKeys = abandonedCount < keyCount;
@@ -73,7 +74,7 @@ export class DeadBytes {
     this.#treeBytes += sizeBytes;
   }
 
-  /** Pages of a dropped tree have left the slot's size. Infinity: all of them have. */
+  /** Records that `sizeBytes` of a dropped tree no longer count in the slot's size. Infinity means the whole tree. */
   noteCollected(tree: TreeId, sizeBytes: number): void {
     const leftBytes = this.#trees.get(tree);
     if (leftBytes === undefined) return;

@@ -1,6 +1,6 @@
 /**
- * Finds what has expired among the records of a slot that the database does not have yet: the expiry index there does
- * not know of them. Walks the dirty entries, which a flush keeps to a few MiB a slot.
+ * Finds the expired records among a slot's dirty entries. The expiry index in the database does not cover these records yet.
+ * The search walks all of the slot's dirty entries, which flushes limit to a few MiB.
  */
 
 import {
@@ -20,17 +20,17 @@ import type { SlotSpace } from "../slot-space.ts";
 export interface DueDirty {
   /** Keys of the expiry index that the due records have, or would have. */
   readonly keys: readonly Buffer[];
-  /** The earliest expiry among the others; 0 where more than `limit` are due. */
+  /** The earliest expiry among the records that are not due. It is 0 if more than `limit` records are due. */
   readonly nextMs: number;
 }
 
 export interface DueQuery {
   readonly limit: number;
-  /** Whether a hash is due with its first field, and not only with its last. */
+  /** If true, a hash is due when its first field expires. If false, it is due only when the whole hash expires. */
   readonly hasFields: boolean;
 }
 
-/** At most `limit` of the slot's dirty records that are due at or before its own time. */
+/** Returns up to `limit` of the slot's dirty records that are due by the slot's `nowMs`. */
 export function findDueDirty(slab: Slab, space: SlotSpace, query: DueQuery): DueDirty {
   const keys: Buffer[] = [];
   let nextMs = Number.POSITIVE_INFINITY;

@@ -1,14 +1,18 @@
 /**
- * Active expiry: removes records whose time is over, a few at a time: those that the database's expiry index names,
- * and those that are too young to be in the database.
+ * Active expiry: removes expired records, a few at a time. It finds them in the database's expiry index, and among the dirty
+ * records.
  * Invariants
- * - Nothing visible changes: a record is removed only when its own expiry is at or before the slot's nowMs, which
- *   every later entry and read of the slot has passed. So the removal is local and never logged, and replicas agree.
- * - The index may be stale; the record decides. An entry of no more use is deleted by the flush that also has the
- *   removal of its record, so that a crash leaves no expired record without an entry.
- * - A hash that outlives some of its fields is left to `fields`, and keeps its entry until they are gone. Where they cannot
- *   be removed now, as on a follower, the slot is searched again after a pause. So a new leader finds what the old one left.
- * - A slot whose keys expire all the time is searched about once in `POLL_MS`, and not for each key. A backlog is removed without a pause.
+ * - A record is removed only if its expiry is at or before the slot's `nowMs`.
+ *   Every later log entry and read already treats it as expired.
+ *   So the removal is invisible. It is local and never logged, and replicas still agree.
+ * - An index entry may be stale, so the record's own expiry decides.
+ * - An obsolete index entry is deleted by the same flush as its record.
+ *   So a crash leaves no expired record without an index entry.
+ * - If only some fields of a hash have expired, the `fields` handler removes them. The hash keeps its index entry until then.
+ * - If fields cannot be removed now, as on a follower, the slot is searched again after a pause.
+ *   So a new leader finds the remaining fields.
+ * - A slot whose keys expire continually is searched about once per `POLL_MS`, not once per key.
+ *   A backlog is removed without a pause.
  */
 
 import { copyUnpooled } from "../../base/bytes/bytes.ts";
@@ -33,31 +37,37 @@ import type { OverlayTransaction } from "../transactions/overlay-transaction.ts"
 import { findDueDirty } from "./dirty-expiry.ts";
 
 const POLL_MS = 100;
-/** The most slots in one turn. Their indexes are read together. */
+/** The most slots that one `turn` handles. Their expiry indexes are read in one request. */
 const TURN_SLOTS = 16;
-/** The most entries of a slot's expiry index in one turn, and as many records that the database does not have. */
+/** The most entries of a slot's expiry index that one `turn` handles. The same limit applies to its dirty records. */
 const TURN_ENTRIES = 512;
 const TURN_BYTES = 128 * 1024;
-/** A search reads somewhat more entries than were due in the slot's last search. The others would be read again and again. */
+/**
+ * A search reads as many index entries as were due in the slot's last search, plus this margin.
+ * Larger reads would fetch the entries that are not due again and again.
+ */
 const SPARE_ENTRIES = { share: 0.5, least: 16 };
-/** Records visited together: those that are not cached are read at once. */
+/** How many records are visited as a group. The group's uncached records are loaded concurrently. */
 const GROUP_ENTRIES = 32;
 /** The pause before a slot is searched again for fields that could not be removed. */
 const RETRY_MS = 500;
-/** Fields that one hash may lose before the next one has its turn. */
+/** The most fields that are removed from one hash before the expirer moves on to the next hash. */
 const TURN_FIELDS = 2048;
 
-/** What happens to hashes whose fields expire. No transaction is open during a call. */
+/** The handler for hashes with expired fields. Its methods are called while no transaction is open. */
 export interface ExpiredFields {
-  /** Removes some expired fields by a logged write. Resolves to their number, or to undefined where it may not write now. */
+  /** Removes some expired fields by a logged write. Resolves to their number, or to undefined if this replica may not write now. */
   removeSome(space: SlotSpace, key: DatabaseKey): Promise<number | undefined>;
-  /** The record of a hash was removed because its last field had expired, on followers too. */
+  /** Called after a hash was removed because its last field had expired. It is called on followers too. */
   noteEmptied(space: SlotSpace, key: DatabaseKey): void;
-  /** The fields of the record value at `buf[start]`, expired or not. */
+  /** Returns the number of fields in the record at `buf[start]`, including expired fields. */
   countStored(buf: Buffer, start: number): number;
 }
 
-/** What a due index entry has led to. `fields`: the hash lives on, and has expired fields. `missed`: the record must be read first. */
+/**
+ * The result of visiting a due index entry. `fields` means that the hash still exists but has expired fields.
+ * `missed` means that the record must be loaded first.
+ */
 type Finding = "stale" | "expired" | "emptied" | "fields" | "missed";
 
 /** A slot as it was when a search for its due records began. */
@@ -65,13 +75,13 @@ interface Search {
   readonly space: SlotSpace;
   readonly generation: number;
   readonly nowMs: number;
-  /** The read of the index, or none in a search of the dirty records. */
+  /** The read of the expiry index. Empty for a search of the dirty records. */
   readonly reads: readonly RangeRead[];
 }
 
 /** The work that remains after a group of index entries has been visited. */
 interface Remainder {
-  /** The entries whose records are being read, and those reads. */
+  /** The index entries whose records were not cached. `loads` has the reads of those records. */
   readonly missed: Buffer[];
   readonly loads: Promise<void>[];
   /** The hashes that have expired fields. */
@@ -85,12 +95,15 @@ export interface ExpirerDeps extends BackgroundDeps {
 export class Expirer extends BackgroundRounds<ExpirerDeps> {
   /** Records removed since the start. */
   expiredCount = 0;
-  /** Fields of hashes removed since the start. A follower counts only those that went with their hash. */
+  /** Hash fields removed since the start. A follower counts only the fields that were removed together with their whole hash. */
   expiredFieldCount = 0;
   fields: ExpiredFields | undefined;
-  /** DEBUG SET-ACTIVE-EXPIRE. */
+  /** Set by DEBUG SET-ACTIVE-EXPIRE. */
   isEnabled = true;
-  /** Each is notified of a key of a client's database after its record was removed, on followers too. No transaction is open then. */
+  /**
+   * Called after an expired key was removed from a database that clients can see.
+   * They run on followers too, while no transaction is open.
+   */
   readonly listeners: ((space: SlotSpace, database: number, key: Buffer) => void)[] = [];
   readonly #turns: SlotTurns;
   readonly #value = new View();
@@ -98,12 +111,15 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   readonly #postponed = new Map<SlotSpace, number>();
   /** Slots whose cursor has passed a record that could not be read, and when to search them again. */
   readonly #damaged = new Map<SlotSpace, number>();
-  /** The slots that have had a turn lately, with their time then. Records that have become due since then wait for the next poll. */
+  /**
+   * The recently searched slots, each with its `nowMs` at the search.
+   * Records that have become due since then wait for the next poll.
+   */
   readonly #searchedUpToMs = new Map<SlotSpace, number>();
-  /** When that map was last emptied, in monotonic ms. */
+  /** When `#searchedUpToMs` was last cleared, in monotonic ms. */
   #polledAtMs = 0;
   readonly #readLimits = new WeakMap<SlotSpace, number>();
-  /** Whether the commit of the last removal deletes the index entry that led to it. */
+  /** Whether committing the last removal also deletes the index entry through which the record was found. */
   #isEntryDropped = false;
 
   constructor(deps: ExpirerDeps) {
@@ -131,7 +147,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   #takeDueSlots(): SlotSpace[] {
     const searched = this.#searchedUpToMs;
     const nowMs = this.deps.clock.monotonicMs();
-    // One slot's backlog can keep a round going for many polls.
+    // Clear the map every POLL_MS even within a round, because one slot's backlog can make a round last for many polls.
     if (searched.size === 0 || nowMs >= this.#polledAtMs + POLL_MS) {
       searched.clear();
       this.#polledAtMs = nowMs;
@@ -147,7 +163,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     return spaces;
   }
 
-  /** Throws any error other than damage again. */
+  /** After damage, schedules another search of the slot. Rethrows any other error. */
   #noteDamage(space: SlotSpace, error: unknown): void {
     ignoreDamage(error);
     if (!this.#damaged.has(space)) this.#damaged.set(space, this.deps.clock.monotonicMs() + DAMAGE_PAUSE_MS);
@@ -156,7 +172,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   #resume(waiting: Map<SlotSpace, number>): void {
     const nowMs = this.deps.clock.monotonicMs();
     for (const [space, retryMs] of waiting) {
-      // A search that is under way ends first, or it might never get past the same hashes.
+      // Let a search in progress finish first. If it kept restarting, it might never get past the same hashes.
       const isSearching = space.nextExpiryMs <= (this.#searchedUpToMs.get(space) ?? space.nowMs);
       if (!space.isDropped && (nowMs < retryMs || isSearching)) continue;
       waiting.delete(space);
@@ -164,7 +180,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     }
   }
 
-  /** Removes some records that are not in the database yet. */
+  /** Removes some of the slot's expired dirty records. */
   async #expireDirty(space: SlotSpace): Promise<void> {
     this.pace.chargeTo(space.table);
     if (this.pace.isOver()) await this.pace.nextSlice();
@@ -201,7 +217,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     this.#readLimits.set(space, Math.min(TURN_ENTRIES, due.length + spareCount));
     if (!(await this.#visitAll(search, due))) return;
     const last = due.at(-1);
-    // The flusher may have written an entry that lies before the last one, and have taken the cursor back for it.
+    // Do not advance the cursor if the flusher has meanwhile written an index entry before `last`, and rewound the cursor for it.
     if (last !== undefined && space.nextExpiryMs > expiryKeyTime(last)) {
       space.expiryCursor = copyUnpooled(keyBehind(last));
     }
@@ -209,7 +225,10 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     if (next !== undefined) space.nextExpiryMs = Math.min(space.nextExpiryMs, expiryKeyTime(next));
   }
 
-  /** Visits the records of due index entries. False where the slot has moved on meanwhile. */
+  /**
+   * Visits the records of due index entries. Returns false if the search was interrupted, for example by a change of the slot's
+   * generation.
+   */
   async #visitAll(search: Search, keys: readonly Buffer[]): Promise<boolean> {
     const { space, generation } = search;
     for (let at = 0; at < keys.length; at += GROUP_ENTRIES) {
@@ -229,11 +248,15 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
       }
       for (const hash of hashes) await this.#removeFields(space, hash).catch((error) => this.#noteDamage(space, error));
     }
-    // A cursor into the old generation would lead the next search through other slots' keys.
+    // After a change of generation, the caller must not save its cursor.
+    // The next search would run from there through other slots' keys.
     return space.generation === generation;
   }
 
-  /** A hash with more expired fields than a turn takes is dirty then, and is found again among the dirty records. */
+  /**
+   * Removes about TURN_FIELDS expired fields of a hash at most. That makes the hash dirty, so the search of the dirty records
+   * finds any remaining fields.
+   */
   async #removeFields(space: SlotSpace, key: DatabaseKey): Promise<void> {
     for (let total = 0; total < TURN_FIELDS && !this.isStopped; ) {
       if (this.pace.isOver()) await this.pace.nextSlice();
@@ -256,7 +279,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     } catch (thrown) {
       if (thrown !== MISS) {
         tx.rollback();
-        // A damaged record keeps its index entry, and the search goes on behind it.
+        // A damaged record keeps its index entry, and the search continues after it.
         this.#noteDamage(space, thrown);
         return;
       }

@@ -1,9 +1,11 @@
 /**
- * Deletes in the background what was dropped at once: generations (FLUSHDB, dropped replicas) and trees, in the
- * database; and entries of dropped generations in the cache.
- * Invariants: what is to be deleted is marked in the database by the batch that dropped it, and the mark is deleted
- * last, so that the work goes on after a crash. Nothing here is read again. Generations and trees do not wait for each
- * other.
+ * Deletes dropped generations and trees from the database in the background.
+ * FLUSHDB and dropping a replica both drop a generation.
+ * It also frees the cache entries of dropped generations.
+ * Invariants
+ * - The batch that drops a generation or tree writes a mark for it. The mark is deleted last, so the work resumes after a crash.
+ * - Dropped data is never read again.
+ * - The deletions of generations and of trees do not wait for each other.
  */
 
 import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
@@ -25,20 +27,23 @@ import { isStoreDamage, type StoreBatch, type StoreEntry, type StoreRange } from
 const POLL_MS = 500;
 /** Keys deleted at a time, marks included. */
 const TURN_KEYS = 1024;
-/** And their values at most, but for the last: one element of a collection may have any size. */
+/**
+ * A deletion step ends once the values read reach this size. The last value may exceed it, because a collection's element can
+ * have any size.
+ */
 const TURN_BYTES = 1024 * 1024;
 /**
- * Nothing is written to a dropped generation's range again, so the engine would keep its files for good. It is compacted in steps of
- * this size, each of which holds up other compactions for about a second.
+ * A dropped generation's key range is compacted in steps of this size. Each step delays other compactions for about a second.
+ * Without this, the storage engine would keep the range's files forever, because the range is never written again.
  */
 export const COMPACT_STEP_BYTES = 128 * 1024 * 1024;
-/** Less than this shares its tables with other data, and is not worth rewriting them. */
+/** A smaller deleted range is not compacted. It shares its SST files with other data, so rewriting them is not worthwhile. */
 export const COMPACT_FROM_BYTES = 8 * 1024 * 1024;
-/** Cache items looked at in a row. */
+/** How many cache items one step of a sweep examines. */
 const SWEEP_ITEMS = 2048;
 
 export interface GarbageDeps extends BackgroundDeps {
-  /** See Flusher. */
+  /** Runs `work` while no flush is running (`Flusher.runAlone`). */
   readonly runAlone: (work: () => Promise<void>) => Promise<void>;
 }
 
@@ -47,15 +52,21 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   deletedCount = 0;
   readonly #turns: SlotTurns;
   #mayHaveGenerations = true;
-  /** Marks of generations that were read and are still to be worked off. */
+  /** The marks of dropped generations that have been read and still await deletion. */
   #generations: readonly Buffer[] = [];
-  /** Where a range goes on that is deleted in part, by its mark: the engine would walk over all that was deleted before. */
+  /**
+   * For each partly deleted range, by its mark: the key at which deletion resumes.
+   * Without it, the storage engine would scan all earlier tombstones.
+   */
   readonly #reached = new Map<string, Buffer>();
-  /** The marks of ranges that are damaged. They stay until the next start, and the others are worked off. */
+  /** The marks of damaged ranges. These ranges are skipped until the node restarts. */
   readonly #damaged = new Set<string>();
-  /** What was deleted of a generation since it was last compacted. */
+  /** The part of a generation that has been deleted but not compacted yet. */
   #uncompacted: { readonly generation: Generation; readonly gte: Buffer; sizeBytes: number } | undefined;
-  /** Generations that a copy has replaced or abandoned. They are deleted first, because their slot's next copy waits for that. */
+  /**
+   * Generations that a snapshot transfer has replaced or abandoned. They are deleted first, because the slot's next transfer
+   * waits for their deletion.
+   */
   readonly #obsolete = new Map<Generation, SlotSpace>();
   #hasNewObsolete = false;
   #sweepHand: { chunk: number; item: number } | undefined;
@@ -65,23 +76,29 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     this.#turns = new SlotTurns(deps, (space) => space.mayHaveDroppedTrees);
   }
 
-  /** A slot was opened with data of an earlier run. */
+  /** Called when a slot is opened with stored data, which may include dropped trees. */
   noteStored(space: SlotSpace): void {
     space.mayHaveDroppedTrees = true;
   }
 
-  /** The database may have marks of generations that were not seen yet. */
+  /** Makes the collector search the database for new marks of dropped generations. */
   noteMarked(): void {
     this.#mayHaveGenerations = true;
   }
 
-  /** A generation was dropped: the cache has entries of it, and the database a mark now or after the slot's flush. */
+  /**
+   * Called when a generation was dropped. Starts a sweep of its cache entries, and a search for its mark.
+   * The mark may reach the database only with the slot's next flush.
+   */
   noteDropped(): void {
     this.noteMarked();
     this.#sweepHand = { chunk: 1, item: 0 };
   }
 
-  /** A copy has made a generation of the slot obsolete, and the database has its mark. A small one is not worth waiting for. */
+  /**
+   * Prioritizes the deletion of a generation that a snapshot transfer has made obsolete. Its mark must be in the database.
+   * A small generation is ignored, because it is not worth waiting for.
+   */
   noteObsolete(space: SlotSpace, { generation, sizeBytes }: Pick<SlotRecord, "generation" | "sizeBytes">): void {
     if (sizeBytes < COMPACT_FROM_BYTES) return;
     this.#obsolete.set(generation, space);
@@ -100,7 +117,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     const space = this.#turns.next();
     if (space !== undefined) await this.#turns.blame(space, this.#deleteTrees(space));
     const hadWork = hadGenerations || space !== undefined;
-    // What is left then is of slots that were dropped themselves meanwhile.
+    // With no work left, any remaining positions belong to slots that have been dropped.
     if (!hadWork) this.#reached.clear();
     return hadWork;
   }
@@ -117,7 +134,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   async #deleteGenerations(): Promise<boolean> {
     if (this.#hasNewObsolete || (this.#generations.length === 0 && this.#mayHaveGenerations)) await this.#readMarks();
     if (this.#generations.length === 0) {
-      // A damaged generation is never deleted, and must not block its slot.
+      // Forget the remaining obsolete generations. A damaged generation is never deleted, and must not block its slot.
       if (!this.#hasNewObsolete) this.#obsolete.clear();
       return false;
     }
@@ -146,7 +163,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     const found = await this.read(droppedTreeRange(generation, TURN_KEYS), TURN_KEYS, TURN_BYTES);
     const marks = this.#intact(found.map(({ key }) => key));
     if (marks.length === 0) return;
-    // Alone: the slot record says the size, too, and no flush may write another one meanwhile.
+    // The batch updates the size in the slot record, so no flush may write that record meanwhile.
     await this.deps.runAlone(async () => {
       let size: SizeChange | undefined;
       const { doneCount, entries } = await this.#deleteMarked(
@@ -171,8 +188,9 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   }
 
   /**
-   * Deletes up to TURN_KEYS keys in one batch: what the marks stand for, one after another, and the marks of what is gone
-   * by that. Answers how many marks those are. `complete` adds to the batch, which has the other entries.
+   * Deletes up to TURN_KEYS keys in one batch. It works through the ranges of `marks` in order, and also deletes the mark of each
+   * finished range.
+   * `complete` can add to the batch before it is written. Returns the number of finished marks, and the deleted entries.
    */
   async #deleteMarked(
     marks: readonly Buffer[],
@@ -205,8 +223,8 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     for (const { key } of entries) batch.delete(key);
     for (const mark of done) batch.delete(mark);
     complete(batch, entries);
-    // What takes several batches: after a loss of power the last one may be there, and an earlier one not. Its keys would stay
-    // for good without the mark.
+    // Sync if a range takes several batches. Otherwise a power cut could keep the last batch, which deletes the mark, and lose an
+    // earlier batch. That batch's keys would then stay forever.
     const isPart = begun !== undefined || done.some((mark) => this.#reached.has(nameOf(mark)));
     await store.write(batch, { sync: isPart });
     this.deletedCount += entries.length;
@@ -234,12 +252,15 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   }
 }
 
-/** What a slot's size loses with deleted pages: in the database by the same batch, so that a crash cannot part them. */
+/**
+ * Subtracts deleted pages from a slot's size. The new size is stored in the same batch as the deletions, so a crash keeps both or
+ * neither.
+ */
 class SizeChange {
   readonly #space: SlotSpace;
   readonly #generation: number;
   readonly #sizeBytes: number;
-  /** Undefined where the database has the slot in another generation by now. */
+  /** The slot record with the reduced size. Undefined if the slot was dropped, or is stored with another generation by now. */
   readonly #flushed: SlotRecord | undefined;
 
   constructor(space: SlotSpace, generation: number, deleted: readonly StoreEntry[]) {
@@ -256,7 +277,10 @@ class SizeChange {
     if (this.#flushed !== undefined) batch.put(slotKey(table, slot), encodeSlotRecord(this.#flushed));
   }
 
-  /** The batch is written. Where the slot was emptied meanwhile, its size is another one. */
+  /**
+   * Updates the sizes in memory after the batch is written. If the slot was emptied meanwhile, its new generation's size stays
+   * unchanged.
+   */
   apply(): void {
     const space = this.#space;
     const { frozen } = space;

@@ -1,11 +1,13 @@
 /**
- * Removes the records of abandoned key spaces in the background: what FLUSHDB has left beside other databases.
+ * Removes the records of abandoned key spaces in the background. FLUSHDB abandons a key space if the slot also holds other
+ * databases.
  *
  * Invariants
- * 1. Records are deleted by transactions that are not logged, as the expirer's are. So their trees, expiry entries and counts
- *    go with them in one flush, and a crash or a revert leaves a state from which the work goes on.
- * 2. Only the slot's present map says what is abandoned. It is asked in the transaction that deletes.
- * 3. A pass sees what the database has. What was dirty then is found by the next one, which waits for a flush.
+ * 1. Records are deleted by unlogged transactions, as in the expirer.
+ *    So one flush covers a record, its trees, its expiry entry and the counts.
+ *    The work can therefore resume after a crash or a revert.
+ * 2. Only the slot's current database map decides which key spaces are abandoned. The deleting transaction checks the map.
+ * 3. A pass sees only flushed records. Dirty records are found by the next pass, which waits for a flush.
  */
 
 import type { Keyspace } from "../../meta/tables/databases.ts";
@@ -28,7 +30,7 @@ import type { OverlayTransaction } from "../transactions/overlay-transaction.ts"
 import { COMPACT_FROM_BYTES, COMPACT_STEP_BYTES } from "./garbage.ts";
 
 const POLL_MS = 500;
-/** Records read in one turn, and their values at most. */
+/** The most records, and the most bytes of values, that one `turn` reads. */
 const TURN_RECORDS = 1024;
 const TURN_BYTES = 1024 * 1024;
 /** Records deleted by one transaction. */
@@ -36,22 +38,22 @@ const GROUP_RECORDS = 32;
 
 export interface KeyspaceCollectorDeps extends BackgroundDeps {
   readonly begin: (space: SlotSpace, nowMs: number, seed: number) => OverlayTransaction;
-  /** Whether so much is dirty that writes wait. */
+  /** Whether writes are being delayed because there is too much dirty data. */
   readonly isBehind: () => boolean;
 }
 
-/** One walk over the abandoned key spaces of a slot, a run of them at a time. */
+/** One walk over the abandoned key spaces of a slot. It handles one run of consecutive key spaces at a time. */
 interface Pass {
   readonly generation: Generation;
-  /** The slot's `settleCount` when it began. */
+  /** The slot's `settleCount` when the pass began. */
   readonly settleCount: number;
-  /** Where the next run is looked for. */
+  /** The key space at which the search for the next abandoned key spaces starts. */
   nextKeyspace: Keyspace;
-  /** What is left of the present run. */
+  /** The remaining key range of the abandoned key spaces that are being deleted. */
   run: StoreRange | undefined;
-  /** What was deleted of the run since it was last compacted. */
+  /** The part of `run` that has been deleted but not compacted yet. */
   uncompacted: { readonly gte: Buffer; sizeBytes: number } | undefined;
-  /** What is to be compacted once the database has its deletions, which is at this `settleCount` at the latest. */
+  /** A range to compact once its deletions are flushed. They are flushed by the time the slot reaches this `settleCount`. */
   compaction: { readonly range: StoreRange; readonly settleCount: number } | undefined;
 }
 
@@ -112,7 +114,8 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
 
   /** Deletes the next records of a run. */
   async #workOff(space: SlotSpace, pass: Pass, run: StoreRange): Promise<void> {
-    // Reading the bodies here keeps the transactions below from waiting for the disk. A lone one is being flushed.
+    // Read the bodies of long records now, so that the transactions below do not wait for the disk.
+    // A body without a head is ignored, because its record is being flushed.
     const records = new WholeIterator(this.deps.store, run, { onLoneBody: () => {} });
     const entries = await this.readFrom(records, TURN_RECORDS, TURN_BYTES);
     for (let at = 0; at < entries.length; at += GROUP_RECORDS) {
@@ -127,7 +130,7 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
     if (pass.run !== undefined && sizeBytes < COMPACT_STEP_BYTES) return;
     pass.uncompacted = undefined;
     if (sizeBytes < COMPACT_FROM_BYTES) return;
-    // A flush that is under way lacks the last deletions. The one behind it has them.
+    // Wait for two flushes, because a flush that is already running lacks the last deletions.
     pass.compaction = { range: { gte, lt: pass.run?.gte ?? run.lt }, settleCount: space.settleCount + 2 };
   }
 
@@ -172,7 +175,10 @@ function isOver({ run, nextKeyspace }: Pass): boolean {
   return run === undefined && nextKeyspace >= KEYSPACES;
 }
 
-/** Finds the next key spaces in a row that no database has. Key space 0 lies apart from the others, so it is a run of its own. */
+/**
+ * Sets `pass.run` to the next consecutive key spaces that no database uses.
+ * Key space 0 is stored apart from the others, so it forms a run by itself.
+ */
 function beginRun(pass: Pass, map: DatabaseMap): void {
   let first = pass.nextKeyspace;
   while (map.databaseOf(first) !== NO_DATABASE) first++;

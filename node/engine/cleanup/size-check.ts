@@ -1,8 +1,10 @@
 /**
- * Corrects a slot's `sizeBytes` by counting what the database has of it. Release 0.1.0 never subtracted trimmed pages, and
- * 0.2.0 missed some dropped trees at a stop. A quota needs the true figure, so each of its replicas is counted once.
+ * Corrects a slot's `sizeBytes` by counting the slot's data in the database.
+ * Release 0.1.0 never subtracted trimmed pages, and 0.2.0 missed some dropped trees at a stop.
+ * A quota needs the true size, so each replica of a table with a quota is counted once.
  *
- * Invariant: the count is of the moment of one stored slot record. Its difference from that record holds for all later states.
+ * Invariant: the count uses a database snapshot that matches one stored slot record.
+ * The error in that record's size is the same in all later states.
  */
 
 import type { Pace } from "../../base/time/pace.ts";
@@ -21,7 +23,7 @@ export interface SizeCheckDeps {
   readonly store: Store;
   readonly pace: Pace;
   readonly dirty: DirtyTracker;
-  /** See Flusher. */
+  /** Runs `work` while no flush is running (`Flusher.runAlone`). */
   readonly runAlone: (work: () => Promise<void>) => Promise<void>;
 }
 
@@ -30,14 +32,18 @@ interface Part {
   readonly sizeOf: (entry: StoreEntry) => number;
 }
 
-/** A generation that the database does not have yet was made by this process, so its size needs no count. */
+/**
+ * Marks the size as verified if the slot's generation has not been flushed yet.
+ * This process created such a generation, so its size is correct.
+ */
 export function verifyNewSize(space: SlotSpace): void {
   space.isSizeVerified ||= space.flushed.applied.index === 0 || space.flushed.generation !== space.generation;
 }
 
 /**
- * Sets `isSizeVerified`, unless the slot has moved on meanwhile.
- * Rejects as the store does, and with the signal's reason.
+ * Counts the slot's stored data, corrects `sizeBytes` and sets `isSizeVerified`.
+ * Changes nothing if the slot is dropped or changes its generation meanwhile.
+ * Rejects with the store's errors, or with the signal's reason.
  */
 export async function verifySize(space: SlotSpace, deps: SizeCheckDeps, signal: AbortSignal): Promise<void> {
   const parts: Part[] = [];
@@ -67,7 +73,7 @@ async function openParts({ generation, nextTreeId }: SlotRecord, store: Store, p
       key.length - recordKeyOffset(key) + wholeRecordBytes(value, 0, value.length);
     parts.push({ iterator: store.iterate(keyspacesRange(generation, 0, 1), snapshot), sizeOf });
     parts.push({ iterator: store.iterate(keyspacesRange(generation, 1, KEYSPACES), snapshot), sizeOf });
-    // Later trees were written ahead of a flush that has not ended.
+    // Skip the trees from `nextTreeId` on. Their pages were written ahead of a flush that has not finished.
     const pages = { gte: treeRange(generation, 1).gte, lt: treeRange(generation, nextTreeId).gte };
     if (nextTreeId > 1)
       parts.push({ iterator: store.iterate(pages, snapshot), sizeOf: ({ value }) => PAGE_KEY_BYTES + value.length });

@@ -1,9 +1,11 @@
 /**
- * Makes one batch of the frozen sets of some slots: entries by key, what changed since as it was, the ordered index, markers of dropped
- * trees and generations, the slot record, and the node's counters.
- * Invariant: a batch holds a slot's frozen set whole or not at all, but for pages that went ahead of it.
- * Where a slot's data is dropped while it is being
- * encoded, the batch is thrown away and made again without that slot.
+ * Builds one database batch from the frozen sets of several slots. The batch holds:
+ * - the frozen entries in key order, and the saved copies of entries that have changed since the freeze;
+ * - the changes of the ordered index, and the marks of dropped trees and generations;
+ * - the slot records, and the node's counters.
+ *
+ * Invariant: a batch holds all of a slot's frozen set or none of it, except for pages that were written ahead (pages-ahead.ts).
+ * If a slot's data is dropped during encoding, the batch is discarded and rebuilt without that slot.
  */
 
 import type { Pace } from "../../base/time/pace.ts";
@@ -24,7 +26,7 @@ import type { FrozenSet, SlotSpace } from "../slot-space.ts";
 import type { Store, StoreBatch } from "../store/store.ts";
 
 const NOTHING = Buffer.alloc(0);
-/** Read for one flush of a slot: a quarter of a second on a disk that takes a millisecond. */
+/** The most pages that `measureUnseen` reads per flush of a slot. At a millisecond per read, they take a quarter of a second. */
 const MEASURED_PAGES = 256;
 
 export interface FlushPart {
@@ -40,7 +42,10 @@ export interface FlushJobDeps {
   readonly counters: () => Buffer;
 }
 
-/** The batch, and the parts that it holds: those not abandoned meanwhile, now in the phase `writing`. */
+/**
+ * Returns the batch and the parts that it holds, which are now in the phase `writing`.
+ * Parts that were abandoned meanwhile are left out.
+ */
 export async function assembleBatch(
   job: readonly FlushPart[],
   deps: FlushJobDeps,
@@ -63,13 +68,14 @@ export async function assembleBatch(
   }
 }
 
-/** Answers the bytes of the pages that it has left out because their trees were dropped. */
+/** Adds a slot's frozen entries to the batch. Returns the bytes of the pages that were left out because their trees were dropped. */
 async function encodeEntries({ space, frozen }: FlushPart, batch: StoreBatch, deps: FlushJobDeps): Promise<number> {
   const { slab } = deps.cache;
   const { list } = frozen;
   const target = { frozen, out: batch };
   const erase = (key: Buffer) => batch.delete(key);
-  // Not left to the collector: it takes what it finds of a tree from the slot's size, which the cache does for these.
+  // Delete the dirty pages of dropped trees here. The cache subtracts them from the slot's size, and the collector would subtract
+  // them again if it found them.
   let erasedBytes = 0;
   const erasePage = (key: Buffer, value: Buffer) => {
     erasedBytes += PAGE_KEY_BYTES + value.length;
@@ -80,7 +86,8 @@ async function encodeEntries({ space, frozen }: FlushPart, batch: StoreBatch, de
   frozen.phase = "encoding";
   pace.chargeTo(space.table);
   if (pace.isOver()) await pace.nextSlice();
-  // Before the puts: a record may have an earlier expiry again.
+  // Delete the stale expiry entries before the puts. A record may have returned to a previous expiry, and then needs that entry
+  // again.
   for (let step = 0; step < frozen.staleExpiryKeys.count; step++) {
     if (frozen.isAbandoned) return 0;
     batch.delete(frozen.staleExpiryKeys.at(step));
@@ -99,7 +106,10 @@ async function encodeEntries({ space, frozen }: FlushPart, batch: StoreBatch, de
   return erasedBytes;
 }
 
-/** Takes pages that were deleted unread from the slot's size, as the database still has them; of many by a sample. */
+/**
+ * Subtracts from the slot's size the pages that were deleted without being read.
+ * Their sizes are read from the database, which still has them. If there are many, a sample is used.
+ */
 export async function measureUnseen({ space, frozen }: FlushPart, store: Store): Promise<void> {
   const { unseenPages } = frozen;
   const { count } = unseenPages;
@@ -119,7 +129,8 @@ export async function measureUnseen({ space, frozen }: FlushPart, store: Store):
 }
 
 function finishPart({ space, frozen }: FlushPart, batch: StoreBatch, erasedBytes: number): void {
-  // The slot itself loses these bytes when the flush settles. A crash or a snapshot sees only this record.
+  // Subtract the erased pages in the slot record now, because a recovery or a snapshot sees only this record.
+  // The size in memory follows when the flush settles.
   if (erasedBytes > 0)
     frozen.record = { ...frozen.record, sizeBytes: Math.max(0, frozen.record.sizeBytes - erasedBytes) };
   const { generation } = frozen.record;

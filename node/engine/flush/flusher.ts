@@ -1,19 +1,21 @@
 /**
- * Writes back: brings the dirty records of slots to the database, each slot's together with its slot record in one
- * atomic batch. The loop is never stalled: a dirty set is frozen, encoded in slices between turns,
- * written by the storage engine's thread, and marked clean in slices. New pages of a large set go ahead of it (pages-ahead.ts).
+ * Writes the dirty records of slots to the database. A slot's records and its slot record go into one atomic batch.
+ * A flush never stalls the event loop. The dirty set is frozen, encoded in time slices, written on the storage engine's thread,
+ * and marked clean in time slices.
+ * The new pages of a large set are written before its batch (pages-ahead.ts).
  *
  * Invariants
- * - A batch is written only after the log durably has all that was executed before the freeze (`LogGate`).
- * - Every batch is written with `sync`. LevelDB 1.20 closes a full log file without syncing it, so a later synced
- *   batch would not cover it: after a power loss a slot's older batch could be missing behind a newer one
- *   (docs/decisions/0010-every-flush-is-synced.md). So what is flushed is durable.
- * - One job at a time. A slot is in at most one.
- * - A full disk loses nothing: what could not be written is dirty again, and the database is reopened once there is
- *   room. Any other failure of the database ends in `fatal`.
- * - A batch that was refused so may be in the database nevertheless, from its next opening on: LevelDB does not know
- *   whether its log has it. `flushed` is read again then. A replay that had begun would find some of what it is to execute
- *   executed: so the database is not closed while a slot is behind such a batch, and none goes back while it is closed.
+ * - A batch is written only after everything that was executed before the freeze is durable in the log (`LogGate`).
+ * - Every batch is written with `sync`, so flushed data is durable (docs/decisions/0010-every-flush-is-synced.md).
+ *   Syncing only a later batch would not suffice, because LevelDB 1.20 closes a full log file without syncing it.
+ *   A power cut could then lose a slot's older batch and keep a newer one.
+ * - Only one flush job runs at a time. A slot is in at most one job.
+ * - A full disk loses nothing. The unwritten entries become dirty again, and the database is reopened once there is room.
+ *   Damage is reported to `onUnwritable`, and any other failure of the database to `fatal`.
+ * - A batch that failed on a full disk is in doubt: LevelDB's own log may have it, so it may appear after the reopening.
+ *   Each affected slot's `flushed` record is therefore read again after the reopening.
+ * - A batch in doubt must not appear during a replay, which would apply some entries twice.
+ *   So the database is not closed while a slot's applied index is below such a batch, and no slot is reverted while it is closed.
  */
 
 import { type Clock, delay, every, nextTurn, type Timer } from "../../base/clock.ts";
@@ -33,17 +35,17 @@ import { assembleBatch, type FlushPart } from "./flush-job.ts";
 import { isLargePart, writePagesAhead } from "./pages-ahead.ts";
 import { SaveTime } from "./save-time.ts";
 
-/** The log, as the flusher needs it: the database never knows what the log does not. */
+/** The flusher's interface to the log. It keeps the database from getting ahead of the log. */
 export interface LogGate {
   /**
-   * Resolves once all that was executed before the call is appended and durable, and with it what `spaces` had
-   * applied. Rejects with the OperatingError `LogRefused` where an append failed, now or since they were frozen: the
-   * flush is put off; any other error ends the node.
+   * Resolves once everything that was executed before the call is durable in the log, including the applied entries of `spaces`.
+   * Rejects with the OperatingError `LogRefused` if an append has failed since those slots were frozen.
+   * The flush is then postponed. Any other error is fatal to the node.
    */
   syncExecuted(spaces: readonly AppliedSpace[]): Promise<void>;
 }
 
-/** A slot, and the index of the last entry that what is to be written of it has. */
+/** A slot, and the index of the last log entry that its flush includes. */
 export interface AppliedSpace {
   readonly table: number;
   readonly slot: number;
@@ -51,9 +53,12 @@ export interface AppliedSpace {
 }
 
 export interface FlusherOptions {
-  /** Rounds of looking at what is due. */
+  /** The interval at which the flusher checks which slots are due. */
   readonly tickMs: number;
-  /** Rounds after which a slot is flushed: some seconds, since rewriting hot records costs more than all else. */
+  /**
+   * The ticks after which a dirty slot is flushed. They add up to a few seconds, because rewriting hot records is the largest
+   * cost.
+   */
   readonly ageTicks: number;
   /** A slot is flushed when it has more dirty bytes than this, so that no batch is much larger. */
   readonly slotDirtyBytes: number;
@@ -71,25 +76,34 @@ export interface FlusherDeps {
   readonly log: LogGate;
   /** Encodes the node's counters; part of every batch. */
   readonly counters: () => Buffer;
-  /** The highest applied index that may be flushed now; replication holds a slot back with it. */
+  /** Returns the highest applied index that may be flushed now. Replication uses it to delay a slot's flush. */
   readonly ceilingOf: (space: SlotSpace) => number;
-  /** A ceiling that nothing lifts: the database holds only committed entries of a consistent table. */
+  /**
+   * Returns the slot's commit index. No flush exceeds it, even under memory pressure: the database holds only committed entries
+   * of a consistent table.
+   */
   readonly commitIndexOf?: ((space: SlotSpace) => number) | undefined;
-  /** Asked after StoreFull, before the database is opened again: whether the disk has room, which this may make. */
+  /** Returns whether the disk has room, and may free space first. Called after StoreFull, before the database is reopened. */
   readonly hasRoom: () => boolean;
-  /** The database has marks of dropped generations that the collector may not have seen. */
+  /** Called when a flush has stored marks of dropped generations, so that the collector searches for them. */
   readonly onDroppedMarked: () => void;
-  /** A batch with the slot's ordered index was refused, and may be in the database nevertheless. */
+  /** Called when a batch with the slot's ordered index has failed, but may still have reached the database. */
   readonly onIndexRefused: (space: SlotSpace) => void;
-  /** The database is damaged and takes no writes any more. What is dirty stays in the cache, and in the log. */
+  /** Called when damage makes the database refuse all writes. The dirty data stays in the cache and in the log. */
   readonly onUnwritable: (error: unknown) => void;
-  /** The database failed: ends the node. */
+  /** Stops the node after a failure of the database. */
   readonly fatal: (error: unknown) => void;
 }
 
-/** Several slots share a batch up to a 32nd of the dirty limit, within these bounds: a node with many busy slots has few syncs. */
+/**
+ * The bounds for the size of a batch that several slots share, which is otherwise 1/32 of the dirty limit.
+ * Sharing saves syncs on a node with many busy slots.
+ */
 const JOB_BYTES = { least: 1024 * 1024, most: 4 * 1024 * 1024 };
-/** Share of the dirty limit above which ages and ceilings no longer hold a flush back. */
+/**
+ * Shares of the dirty limit. Above PRESSURE, slots are flushed regardless of their age.
+ * Above CEILING_PRESSURE, `ceilingOf` is ignored too.
+ */
 const PRESSURE = 0.5;
 const CEILING_PRESSURE = 0.75;
 /**
@@ -98,19 +112,22 @@ const CEILING_PRESSURE = 0.75;
  */
 const BUSY = { fromDirtyBytes: 2 * 1024 * 1024, ageFactor: 5, maxChangedBytes: 128 * 1024 * 1024 };
 /**
- * The dirty limit also counts entries, because a recovery reads the old record of each, however small it is.
- * It allows one entry for so many of its bytes. Small caches reach the limit in bytes first.
+ * The number of dirty entries is limited too, because a recovery reads the old record of each entry, however small.
+ * The limit is one entry per `bytesPerEntry` of the dirty limit. Small caches reach the byte limit first.
  */
 const ENTRY_LIMIT = { bytesPerEntry: 512, least: 256 * 1024 };
 /** The longest delay of a write, when the dirty limit is reached. */
 const MAX_WRITE_DELAY_MS = 50;
-/** So many batches a replay waits for between two slices at most. */
+/** The most batches that a replay waits for between two of its time slices. */
 const RELIEF_BATCHES = 4;
-/** The database's own batch, and its memtable. */
+/** How many copies of a batch the storage engine holds: one in its own write batch, and one in its memtable. */
 const BATCH_COPIES = 2;
-/** Between two attempts to open the database after StoreFull. */
+/** The ticks between two attempts to reopen the database after StoreFull. */
 const REOPEN_TICKS = 8;
-/** How long a flush that was asked for waits for a commit. A leader without a majority steps down sooner. */
+/**
+ * How long an explicit flush waits for its entries to be committed, and how often it polls.
+ * A leader without a majority steps down within this limit.
+ */
 const COMMIT_WAIT = { limitMs: 5000, lookMs: 2 };
 
 export class Flusher {
@@ -118,7 +135,7 @@ export class Flusher {
   flushedBytes = 0;
   /** Whether the disk was full at the last attempt: writes are refused meanwhile. */
   isFull = false;
-  /** Up to when the database has everything. */
+  /** Tracks the time up to which all writes are in the database. */
   readonly saveTime: SaveTime;
   readonly #options: FlusherOptions;
   readonly #deps: FlusherDeps;
@@ -132,15 +149,15 @@ export class Flusher {
   #isStopped = false;
   #isScheduled = false;
   readonly #jobs = new SerialQueue();
-  /** The callers that wait for the work under way to end. */
+  /** How many callers of `#exclusively` are waiting for the current work to end. */
   #waitingCount = 0;
-  /** The last job, ended or not. */
+  /** The promise of the latest flush job, which may still be running. */
   #flushing: Promise<unknown> = Promise.resolve();
   #held: SlotSpace[] = [];
-  /** The job under way. */
+  /** The parts of the flush job in progress. */
   #writing: readonly FlushPart[] = [];
   #reopenAtTick = 0;
-  /** Slots whose batch was refused for want of room since the database was opened, with the index that it had. */
+  /** The slots whose batch has failed on a full disk since the database was opened, each with that batch's applied index. */
   readonly #doubtful = new Map<SlotSpace, number>();
   #isFailed = false;
 
@@ -170,20 +187,23 @@ export class Flusher {
     dirty.tick++;
     this.#entryCount = dirty.countQueuedEntries();
     dirty.tickMs = this.#deps.clock.wallMs();
-    // While a batch is in doubt its slots go back and forth: nothing is known of them.
+    // Do not advance the save time while a failed batch may or may not be stored. The state of its slots is unknown until then.
     if (this.isFull || this.#doubtful.size > 0) return;
     const frozen = [...this.#held.map((space) => space.frozen), ...this.#writing.map((part) => part.frozen)];
     this.saveTime.look(dirty.tickMs, { count: this.flushCount, dirty, frozen });
   }
 
-  /** Ends after the job under way; what is dirty stays so. */
+  /** Stops after the current job. Dirty data is not flushed. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
     await this.#jobs.settled();
   }
 
-  /** Runs `work` while no job is under way and the database is open: after a full disk it may not be for a while. */
+  /**
+   * Runs `work` once no flush job is running and the database is open.
+   * After a full disk, the database can stay closed for a while.
+   */
   async runOnceOpen(work: () => void): Promise<void> {
     const { reads } = this.#deps;
     for (let isDone = false; !isDone; ) {
@@ -197,8 +217,8 @@ export class Flusher {
   }
 
   /**
-   * Runs `work`, which writes to the database, while no job is under way; what it awaits holds up the jobs behind it.
-   * Rejects with StoreFull, without a wait, while the database takes nothing.
+   * Runs `work`, which writes to the database, while no flush job is running. Later jobs wait until `work` has finished.
+   * If the disk is full, it rejects with StoreFull instead of waiting for room.
    */
   async runAlone(work: () => Promise<void>): Promise<void> {
     await this.#exclusively(async () => {
@@ -207,7 +227,10 @@ export class Flusher {
     });
   }
 
-  /** Writes what is no slot's dirty set. After StoreFull the database is opened again, as after a flush. */
+  /**
+   * Writes a batch that is not part of a flush. If that fails with StoreFull, the database is reopened later, as after a failed
+   * flush.
+   */
   async write(batch: StoreBatch, options: WriteOptions): Promise<void> {
     try {
       this.#deps.writer.beforeWrite();
@@ -218,7 +241,7 @@ export class Flusher {
     }
   }
 
-  /** Closes and opens the database between two jobs, so that it takes new options. Its iterators and pins end. */
+  /** Reopens the database between two flush jobs, so that new options take effect. This ends its iterators and pins. */
   async reopenStore(): Promise<void> {
     await this.#exclusively(async () => {
       if (this.isFull || this.#isFailed || this.#isStopped) return;
@@ -226,7 +249,7 @@ export class Flusher {
     }).catch((error: unknown) => this.fail(error));
   }
 
-  /** Sets the dirty limit to a share of the option, while the cache has given way. */
+  /** Sets the dirty limit to a share of `dirtyLimitBytes`. The share is below 1 while the cache is shrunk. */
   scaleDirtyLimit(share: number): void {
     const { dirty } = this.#deps.cache;
     this.#dirtyLimitBytes = share * this.#options.dirtyLimitBytes;
@@ -242,10 +265,12 @@ export class Flusher {
   }
 
   /**
-   * What a replay waits for before it goes on, since the log is read faster than the database writes: nothing up to half
-   * of the dirty limit, above it the batch under way, at the limit some more. Not for ever, while clients keep too much
-   * dirty: a follower that fell behind would keep the log, and a new leader its clients. Where no batch can be written (a
-   * full disk, a ceiling) none waits: it may be a replay that the flusher waits for.
+   * Returns a promise that throttles a log replay, which can read faster than the database writes.
+   * Returns undefined up to half of the dirty limit.
+   * Above half, the promise waits for the current batch. At the limit, it waits for up to RELIEF_BATCHES batches.
+   * The wait is bounded, because clients may keep the node at its limit.
+   * A stalled follower would prevent log removal, and a new leader would keep clients waiting.
+   * There is no wait if a full disk or a ceiling blocks all batches, because the flusher may itself be waiting for the replay.
    */
   relief(): Promise<void> | undefined {
     return this.writeDelayMs() === 0 ? undefined : this.#awaitBatches();
@@ -259,24 +284,27 @@ export class Flusher {
   /** Flushes every slot as it is now. Rejects with StoreFull where the disk is full. */
   async flushAll(): Promise<void> {
     const nowMs = this.#deps.clock.wallMs();
-    // Also those of the job under way: it may be refused.
+    // Include the slots of the running job, because its batch may fail.
     const writing = this.#writing.map(({ space }) => space);
     await this.#flushAllOf([...this.#held, ...writing, ...this.#deps.cache.dirty.queue]);
     this.saveTime.note(nowMs);
   }
 
-  /** Ends the node. What the cache has may be half of a change: nothing more is taken from it. */
+  /** Stops the node. Nothing more is flushed, because the cache may hold a half-applied change. */
   fail(error: unknown): void {
     this.#isFailed = true;
     this.#deps.fatal(error);
   }
 
-  /** The highest applied index that the database has of a slot, or may have from its next opening on. */
+  /**
+   * Returns the slot's highest applied index that may be in the database.
+   * This includes a failed batch that may appear after a reopening.
+   */
   storedIndex(space: SlotSpace): number {
     return Math.max(space.flushed.applied.index, this.#doubtful.get(space) ?? 0);
   }
 
-  /** What is dirty, as a share of the limit. */
+  /** Returns the dirty bytes or the dirty entries as a share of their limit, whichever is higher. */
   #load(): number {
     const { sizeBytes } = this.#deps.cache.dirty;
     return Math.max(sizeBytes / this.#dirtyLimitBytes, this.#entryCount / this.#entryLimit);
@@ -284,7 +312,7 @@ export class Flusher {
 
   async #awaitBatches(): Promise<void> {
     for (let count = 0; count < RELIEF_BATCHES; count++) {
-      // A flush that is due has begun by then.
+      // Wait one turn, so that a flush that is due has started.
       await nextTurn();
       await this.#flushing;
       if (this.#load() < 1 || !(this.#isScheduled || this.#isRunning)) return;
@@ -294,11 +322,15 @@ export class Flusher {
   async #flushAllOf(spaces: readonly SlotSpace[]): Promise<void> {
     const held: SlotSpace[] = [];
     await this.#flushCommitted([...new Set(spaces)], held);
-    // What changed in them after they were frozen. What is frozen by now has all that was dirty at the call.
+    // Slots that were already frozen need a second flush, for their changes since that freeze.
+    // Any newer frozen set covers everything that was dirty at the call.
     await this.#flushCommitted(held, []);
   }
 
-  /** As `flushEach`, again and again for what is not committed. At a stop that stays in the log. */
+  /**
+   * Repeats `#flushEach` until the slots' entries are committed and flushed.
+   * If the flusher stops, uncommitted entries remain only in the log.
+   */
   async #flushCommitted(spaces: readonly SlotSpace[], held: SlotSpace[]): Promise<void> {
     let left = await this.#flushEach(spaces, held);
     for (let ms = 0; left.length > 0 && !this.#isStopped; ms += COMMIT_WAIT.lookMs) {
@@ -313,7 +345,10 @@ export class Flusher {
     }
   }
 
-  /** Flushes what is frozen of each slot, else all that is dirty of it; adds to `held` those that were frozen. Gives what is not committed. */
+  /**
+   * Flushes each slot's existing frozen set, or its dirty state if it has no such set.
+   * Adds the slots that were already frozen to `held`. Returns the parts that were skipped as uncommitted.
+   */
   async #flushEach(spaces: readonly SlotSpace[], held: SlotSpace[]): Promise<readonly FlushPart[]> {
     const uncommitted: FlushPart[] = [];
     const { dirty } = this.#deps.cache;
@@ -348,7 +383,7 @@ export class Flusher {
     return frozen.record.applied.index <= (this.#deps.commitIndexOf?.(space) ?? Number.POSITIVE_INFINITY);
   }
 
-  /** Freezes a slot, or takes what is frozen already and held. Undefined where it has nothing to flush. */
+  /** Returns the slot's existing frozen set, or freezes the slot. Returns undefined if the slot has nothing to flush. */
   #take(space: SlotSpace): FrozenSet | undefined {
     if (space.isDropped) return undefined;
     if (space.frozen !== undefined) {
@@ -384,7 +419,7 @@ export class Flusher {
       while (!this.isFull && !this.#isStopped && !this.#isFailed) {
         const job = this.#nextJob();
         if (job.length === 0 || !(await this.#flushJob(job))) return;
-        // Under load there is always a next job: others would never have their turn.
+        // Yield to waiting callers. Under load there is always another job, so they would otherwise starve.
         if (this.#waitingCount > 0) break;
       }
       isCutShort = !this.isFull;
@@ -396,7 +431,7 @@ export class Flusher {
       });
   }
 
-  /** Freezes what is due and gathers up to `#jobBytes` of it. */
+  /** Freezes the slots that are due, and returns a job of up to about `#jobBytes`. */
   #nextJob(): readonly FlushPart[] {
     const { dirty } = this.#deps.cache;
     const job: FlushPart[] = [];
@@ -426,7 +461,7 @@ export class Flusher {
   }
 
   #isDue(space: SlotSpace): boolean {
-    // A freeze would take all arriving pages in one turn.
+    // A slot with arriving pages is not due, because a freeze would move all of those pages in one turn.
     if (space.frozen !== undefined || space.arriving !== undefined) return false;
     const { dirty } = this.#deps.cache;
     if (space.dirtyBytes > this.#options.slotDirtyBytes) return true;
@@ -444,7 +479,10 @@ export class Flusher {
     return this.#load() > CEILING_PRESSURE;
   }
 
-  /** False where it was refused: what is undone then waits behind this round, so that none may follow in it. */
+  /**
+   * Writes one job. Returns false if it was refused. The round must then end, because the rollback of the refused writes is
+   * queued behind it.
+   */
   #flushJob(job: readonly FlushPart[]): Promise<boolean> {
     const flushing = this.#writeJob(job);
     this.#flushing = flushing.catch(() => false);
@@ -484,12 +522,15 @@ export class Flusher {
     return true;
   }
 
-  /** The memory budget has room for the usual batches. One large command can make a larger one, which the database copies on its own threads. */
+  /**
+   * Frees memory for an oversized batch, which the database copies on its own threads.
+   * The memory budget covers only normal batches, and one large command can exceed them.
+   */
   #makeRoomFor({ sizeBytes }: StoreBatch): void {
     if (sizeBytes > this.#options.slotDirtyBytes + 2 * this.#jobBytes) makeRoom(BATCH_COPIES * sizeBytes);
   }
 
-  /** The database has a slot's frozen set: what has not changed since is clean. */
+  /** Updates a slot after its frozen set was written. The entries that have not changed since the freeze become clean. */
   async #settle({ space, frozen }: FlushPart): Promise<void> {
     const { cache, pace, onDroppedMarked } = this.#deps;
     space.flushed = frozen.record;
@@ -530,7 +571,10 @@ export class Flusher {
     this.#reopenAtTick = this.#deps.cache.dirty.tick + 1;
   }
 
-  /** Closes and opens the database, which refuses all writes after a full disk until then. */
+  /**
+   * Tries to reopen the database, and returns whether it succeeded. After a full disk, the database refuses all writes until it
+   * is reopened.
+   */
   async #reopen(): Promise<boolean> {
     const { hasRoom, cache } = this.#deps;
     if (!hasRoom() || this.#isReplaying()) return false;
@@ -538,7 +582,7 @@ export class Flusher {
     return await this.#closeAndOpen();
   }
 
-  /** False if the disk is too full for that. Reads then stay paused. */
+  /** Returns false if the disk is too full to reopen the database. Reads then stay paused. */
   async #closeAndOpen(): Promise<boolean> {
     const { store, reads } = this.#deps;
     reads.pause();
@@ -555,7 +599,7 @@ export class Flusher {
     return true;
   }
 
-  /** Whether a slot went back to what was flushed, and has not executed yet what a batch may hold. */
+  /** Whether a slot was reverted to its flushed state, and has not yet replayed all entries of its failed batch. */
   #isReplaying(): boolean {
     return [...this.#doubtful].some(([space, index]) => !space.isDropped && space.appliedIndex < index);
   }
@@ -567,7 +611,8 @@ export class Flusher {
       if (value === undefined) continue;
       space.flushed = decodeSlotRecord(value);
       space.settleCount++;
-      // It comes from a FLUSHDB that was executed again, with another generation.
+      // The stored generation can be obsolete: replaying a FLUSHDB gives the slot another generation than its first execution
+      // did.
       const { generation } = space.flushed;
       if (generation !== space.generation && !space.droppedGenerations.includes(generation)) {
         space.droppedGenerations.push(generation);

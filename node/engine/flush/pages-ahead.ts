@@ -1,12 +1,13 @@
 /**
- * Writes the new pages of a large frozen set in small batches ahead of the set's own. LevelDB grows a batch by copying it on
- * this thread and then holds it several times, so a value of 100 MB must not be one batch.
+ * Writes the new pages of a large frozen set in small batches, ahead of the set's final batch.
+ * A value of 100 MB must not be one batch, because LevelDB grows a batch by copying it on this thread, and then holds several
+ * copies.
  *
  * Invariants
- * 1. Only pages that nothing in the database refers to go ahead, so the slot's stored state changes with the last batch alone.
- * 2. The log durably has the entries that made them. After a crash the replay makes the same pages again; where
- *    the entries are cut from the log instead, `dropPagesAhead` deletes the new trees.
- * 3. A generation that no slot record names yet is marked as incoming until the last batch, so that a start drops it.
+ * 1. Only pages that no stored data refers to are written ahead. So only the final batch changes the slot's stored state.
+ * 2. The log entries that created the pages are durable. After a crash, the replay creates the same pages again.
+ *    If those entries are truncated from the log instead, `dropPagesAhead` deletes the new trees.
+ * 3. A generation that no slot record names yet is marked as incoming until the final batch, so that a restart drops it.
  */
 
 import { readU48 } from "../../base/bytes/bytes.ts";
@@ -20,22 +21,28 @@ import { type TreeId, View } from "../transaction.ts";
 import { type FlushJobDeps, type FlushPart, measureUnseen } from "./flush-job.ts";
 
 const NOTHING = Buffer.alloc(0);
-/** A batch ends when it has this much. With the last group it stays below 4 MiB, which LevelDB copies in a millisecond or two. */
+/**
+ * A batch is closed at this size. Its last group of entries still leaves it below 4 MiB, which LevelDB copies in a millisecond or
+ * two.
+ */
 const BATCH_BYTES = 3 * 1024 * 1024;
 /** Entries of the dirty list that are looked at together. */
 const GROUP_ENTRIES = 128;
 const DELETED_PAGES_A_BATCH = 512;
 const LAST_TREE = 2 ** 48 - 1;
 
-/** Whether the part is larger than a batch, and not by its records alone. */
+/** Whether a part exceeds BATCH_BYTES and has enough pages to write them ahead. */
 export function isLargePart({ frozen }: FlushPart): boolean {
   return frozen.list.sizeBytes > BATCH_BYTES && frozen.list.hasMorePagesThan(GROUP_ENTRIES);
 }
 
-/** Notes the pages that it wrote in `frozen.writtenAhead` and answers their bytes. Rejects as the store does. */
+/**
+ * Writes the part's new pages, and marks them in `frozen.writtenAhead`. Returns the bytes written.
+ * Rejects with the store's errors.
+ */
 export async function writePagesAhead({ space, frozen }: FlushPart, deps: FlushJobDeps): Promise<number> {
   const { store, cache, pace } = deps;
-  // A deleted page may have been written again. It must not be measured in its new form.
+  // Measure the deleted pages first. A deleted page may have been recreated, and writing it ahead would hide its old size.
   await measureUnseen({ space, frozen }, store);
   const { list, record } = frozen;
   const [value] = await store.getMany([slotKey(space.table, space.slot)]);
@@ -60,7 +67,7 @@ export async function writePagesAhead({ space, frozen }: FlushPart, deps: FlushJ
   let writing = Promise.resolve();
   while (from < list.count && !frozen.isAbandoned) {
     const batch = store.newBatch();
-    // A batch is filled while the one before is written. Both end before a failure ends the job.
+    // Fill this batch while the previous batch is being written. Wait for both before throwing an error of either.
     const ends = await Promise.allSettled([writing, fillBatch(batch)]);
     const failure = ends.find((end) => end.status === "rejected");
     if (failure !== undefined) {
@@ -80,7 +87,7 @@ export async function writePagesAhead({ space, frozen }: FlushPart, deps: FlushJ
   return sizeBytes;
 }
 
-/** Deletes the pages of trees that the slot's stored record does not know. No flush may be under way. */
+/** Deletes the pages of trees that are newer than the stored slot record. No flush may be running. */
 export async function dropPagesAhead(
   space: SlotSpace,
   store: Store,
@@ -129,7 +136,7 @@ async function findNewPages(
       keys.push(Buffer.from(rawPageKey(frozen.record.generation, key)));
     }
   }
-  // New pages come in runs. Where the last of a group is stored, the others are not worth a read each.
+  // New pages are usually consecutive. If the group's last page is already stored, skip the lookups for the other pages.
   if (keys.length === 0 || (await store.getMany(keys.slice(-1)))[0] !== undefined) return found;
   const values = await store.getMany(keys);
   return [...found, ...unsure.filter((_, i) => values[i] === undefined)];

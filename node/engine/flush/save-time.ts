@@ -1,7 +1,7 @@
 /**
- * Up to when the database has everything, for LASTSAVE and those who back up the database's files.
- * Invariant: `lastMs` never goes back, and all that was executed before it is durable in the database; but for its first
- * value, which is the time of the start, as in Redis.
+ * Tracks the time up to which all writes are in the database, for LASTSAVE and for backups of the database's files.
+ * Invariant: `lastMs` never decreases, and everything executed before it is durable in the database.
+ * The exception is its initial value, which is the start time, as in Redis.
  */
 
 import type { DirtyTracker } from "../cache/dirty-tracker.ts";
@@ -16,14 +16,15 @@ export class SaveTime {
     this.lastMs = startMs;
   }
 
-  /** All that was executed before `wallMs` is in the database. */
+  /** Records that everything executed before `wallMs` is in the database. */
   note(wallMs: number): void {
     this.lastMs = Math.max(this.lastMs, wallMs);
   }
 
   /**
-   * Looks, once a round, what the flushes since the last look have reached: the oldest change that still waits for the
-   * database, or now. Without a flush nothing moves: an idle node reports its last one.
+   * Advances `lastMs` to the time of the oldest unflushed change, or to `nowMs` if there is none.
+   * The flusher calls it once per round.
+   * It does nothing unless there was a flush since the last call, so an idle node reports the time of its last flush.
    */
   look(
     nowMs: number,

@@ -1,15 +1,16 @@
 /**
- * Which key space each database of a slot has, and how many records. A slot has no map while it has used database 0 alone.
+ * Maps each numbered database of a slot to its key space and its record counts. A slot that has used only database 0 has no map.
  *
  * Invariants
- * 1. No two databases have the same key space. A key space that no database has is abandoned: its records wait for the collector.
- * 2. The key spaces follow from the slot's log alone, never from counts, which the expirer changes at its own pace. A replay
- *    must store each record where the first run did, since a batch of that run may have reached the database.
+ * 1. No two databases share a key space. A key space without a database is abandoned, and the collector will remove its records.
+ * 2. The choice of key spaces depends only on the slot's log. It never depends on counts, which the expirer changes at its own
+ *    pace.
+ *    A replay must store each record where the first execution did, because a batch of that execution may have been stored.
  */
 
 import { DATABASE_COUNT, INTERNAL_DATABASE, type Keyspace, type SlotDatabases } from "../../meta/tables/databases.ts";
 
-/** In place of the database of an abandoned key space. */
+/** The database number that `databaseOf` returns for an abandoned key space. */
 export const NO_DATABASE = -1;
 
 const ALL = Array.from({ length: INTERNAL_DATABASE + 1 }, (_, database) => database);
@@ -28,7 +29,7 @@ export class DatabaseMap {
     this.#nextKeyspace = nextKeyspace;
   }
 
-  /** The first map of a slot that has these records: each database has the key space of its own number. */
+  /** Creates a slot's initial map, in which database n has key space n. The given counts go to database 0. */
   static first({ keyCount, expiringCount }: { keyCount: number; expiringCount: number }): DatabaseMap {
     const states = ALL.map((keyspace) =>
       keyspace === 0 ? { keyspace, keyCount, expiringCount } : { keyspace, keyCount: 0, expiringCount: 0 },
@@ -58,7 +59,10 @@ export class DatabaseMap {
     this.expiringCounts[database] = (this.expiringCounts[database] as number) + expiringDelta;
   }
 
-  /** Gives the database an empty key space. Numbers come round after 2^32 flushes, long after the collector has emptied them. */
+  /**
+   * Gives the database a new, empty key space. Key space numbers wrap around after 2^32 calls, long after the collector has
+   * emptied the old ones.
+   */
   flush(database: number): void {
     let keyspace = this.#nextKeyspace;
     while (this.databaseOf(keyspace) !== NO_DATABASE) keyspace = (keyspace + 1) >>> 0;

@@ -12,16 +12,16 @@ import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { StoreRange } from "../store/store.ts";
 import type { PageNumber, TreeId } from "../transaction.ts";
 
-/** A generation: the local key prefix of one life of a replica's data; from 1, never reused on this node. */
+/** The local key prefix of one lifetime of a replica's data. Generations start at 1, and a node never reuses one. */
 export type Generation = number;
 
-/** The kind byte within the generations of slots. */
+/** The values of a key's kind byte in a slot's generation. */
 const KIND_BODY = 0x00;
 const KIND_RECORD = 0x01;
 export const KIND_PAGE = 0x02;
 const KIND_EXPIRY = 0x03;
 export const KIND_DROPPED_TREE = 0x04;
-/** A record of another key space than 0. */
+/** A record in any key space other than 0. */
 const KIND_KEYSPACE_RECORD = 0x05;
 const KIND_INDEX_BLOCK = 0x06;
 const KIND_INDEX_STATE = 0x07;
@@ -67,7 +67,7 @@ const MIN_DATA_KEY_BYTES: readonly (number | undefined)[] = Object.assign([], {
   [KIND_KEYSPACE_RECORD]: 1 + 8,
 });
 
-/** Whether a snapshot's key with this first byte and length can belong to a slot's data. The ordered index does not. */
+/** Whether a snapshot's key with this kind byte and length is valid slot data. Keys of the ordered index do not count as data. */
 export function isDataKey(kind: number, sizeBytes: number): boolean {
   return sizeBytes >= (MIN_DATA_KEY_BYTES[kind] ?? Number.POSITIVE_INFINITY);
 }
@@ -76,7 +76,7 @@ export function generationOf(key: Buffer): Generation {
   return readU64(key, 0);
 }
 
-/** The record that holds the node's counters. */
+/** Returns the key under which the node's counters are stored. */
 export function countersKey(): Buffer {
   return newKey(0, NODE_COUNTERS, 0);
 }
@@ -99,7 +99,7 @@ export function slotKeyRange(): StoreRange {
   return kindRange(0, NODE_SLOT);
 }
 
-/** Marks a generation whose keys the collector is to delete. */
+/** Returns the key that marks a generation for deletion by the collector. */
 export function droppedGenerationKey(generation: Generation): Buffer {
   const key = newKey(0, NODE_DROPPED_GENERATION, 8);
   writeU64(key, PREFIX_BYTES, generation);
@@ -114,24 +114,27 @@ export function droppedGenerationRange(): StoreRange {
   return kindRange(0, NODE_DROPPED_GENERATION);
 }
 
-/** Marks a generation that a snapshot is being written to. */
+/** Returns the key that marks a generation as receiving a snapshot. */
 export function incomingGenerationKey(generation: Generation): Buffer {
   const key = newKey(0, NODE_INCOMING_GENERATION, 8);
   writeU64(key, PREFIX_BYTES, generation);
   return key;
 }
 
-/** All such marks; `parseDroppedGenerationKey` reads them too. */
+/** Returns the range of all marks of incoming generations. `parseDroppedGenerationKey` can parse these keys too. */
 export function incomingGenerationRange(): StoreRange {
   return kindRange(0, NODE_INCOMING_GENERATION);
 }
 
-/** Says that the database has its first marked batch. It comes first among the marks. */
+/**
+ * Returns the key whose presence shows that the first marked batch is stored (storage/batch-marks.ts).
+ * It sorts before all batch marks.
+ */
 export function batchOriginKey(): Buffer {
   return newKey(0, NODE_BATCH_MARK, 0);
 }
 
-/** The mark of a synced batch. Keys are used again, which bounds the number of their tombstones. */
+/** Returns the key of a synced batch's mark. The keys repeat after 2^16 batches, which bounds the number of their tombstones. */
 export function batchMarkKey(number: number): Buffer {
   const key = newKey(0, NODE_BATCH_MARK, 2);
   key.writeUInt16BE(number % 2 ** 16, PREFIX_BYTES);
@@ -148,7 +151,7 @@ export interface RecordPlace {
   readonly keyspace: Keyspace;
 }
 
-/** A key that begins as those of the place's records do, with room behind that. */
+/** Allocates a record key with the prefix for this generation and key space, followed by `restBytes` for the caller to fill. */
 function newRecordKey({ generation, keyspace }: RecordPlace, restBytes: number): Buffer {
   if (keyspace === 0) return newKey(generation, KIND_RECORD, restBytes);
   const key = newKey(generation, KIND_KEYSPACE_RECORD, 4 + restBytes);
@@ -156,7 +159,7 @@ function newRecordKey({ generation, keyspace }: RecordPlace, restBytes: number):
   return key;
 }
 
-/** The key of the record of user key `buf[start, end)` with that hash, which is not salted. */
+/** Returns the database key of a user key's record. `hash` is the unsalted hash of the user key. */
 export function recordKey(place: RecordPlace, hash: number, userKey: BufferRange): Buffer {
   const key = newRecordKey(place, 4 + userKey.end - userKey.start);
   const offset = recordKeyOffset(key);
@@ -171,7 +174,7 @@ export function isRecordKey(key: Buffer, start = 0): boolean {
   return kind === KIND_RECORD || kind === KIND_KEYSPACE_RECORD;
 }
 
-/** The key of a long record's body, from the record's key. Bodies have the order of their records. */
+/** Returns the key of a long record's body, given the record's key. Bodies sort in the same order as their records. */
 export function bodyKey(key: Buffer): Buffer {
   const body = Buffer.allocUnsafe(key.length + 1);
   body.set(key, 1);
@@ -180,13 +183,16 @@ export function bodyKey(key: Buffer): Buffer {
   return body;
 }
 
-/** The bodies of the records in a range, which must end within its generation or at the start of the next. */
+/**
+ * Returns the key range of the bodies that belong to a range of records.
+ * The given range must not extend past the start of the next generation.
+ */
 export function bodyRange({ gte, lt }: StoreRange): StoreRange {
   const generation = generationOf(gte);
   return { gte: bodyKey(gte), lt: generationOf(lt) === generation ? bodyKey(lt) : kindRange(generation, KIND_BODY).lt };
 }
 
-/** A range of one generation without its bodies, which sort first. */
+/** Returns a range within one generation without the bodies of long records, which sort first in it. */
 export function withoutBodies({ gte, lt }: StoreRange): StoreRange {
   return { gte: gte[GENERATION_BYTES] === KIND_BODY ? kindRange(generationOf(gte), KIND_BODY).lt : gte, lt };
 }
@@ -213,7 +219,10 @@ export function recordRange(place: RecordPlace, fromHash: number, limit?: number
   return limit === undefined ? range : { ...range, limit };
 }
 
-/** All records of the key spaces from `first` up to `end`, without that. Key space 0 must be alone, as pages lie behind it. */
+/**
+ * Returns the range of all records in the key spaces `[first, end)`.
+ * Key space 0 must be requested alone, because pages sort between it and the others.
+ */
 export function keyspacesRange(generation: Generation, first: Keyspace, end: Keyspace): StoreRange {
   assert(first > 0 || end === 1, "key space 0 is a range of its own");
   if (first === 0) return kindRange(generation, KIND_RECORD);
@@ -229,7 +238,7 @@ export function pageKey(generation: Generation, tree: TreeId, page: PageNumber):
   return key;
 }
 
-/** The key of a page from tree id and page number as they lie in `buf[start, start + 10)`. */
+/** Returns a page's database key, given its encoded tree id and page number in `buf[start, start + 10)`. */
 export function rawPageKey(
   generation: Generation,
   numbers: { readonly buf: Buffer; readonly start: number; readonly end: number },
@@ -249,7 +258,10 @@ export function treeRange(generation: Generation, tree: TreeId, limit?: number):
   return limit === undefined ? { gte, lt } : { gte, lt, limit };
 }
 
-/** The expiry entry of a record: visited by the expirer from `expireAtMs` on. Its hash is salted (keyspace-salt.ts). */
+/**
+ * Returns a record's key in the expiry index. The expirer visits it from `expireAtMs` on.
+ * `hash` is the salted hash (keyspace-salt.ts).
+ */
 export function expiryKey(
   generation: Generation,
   due: { readonly expireAtMs: number; readonly hash: number },
@@ -272,20 +284,20 @@ export function expiryKeyHash(key: Buffer): number {
   return readU32(key, PREFIX_BYTES + 8);
 }
 
-/** The expiry entries of a generation, the earliest first, from `gte` on where it is given. */
+/** Returns the range of a generation's expiry entries, which sort by time. It starts at `gte`, if given. */
 export function expiryRange(generation: Generation, limit: number, gte?: Buffer): StoreRange {
   const range = kindRange(generation, KIND_EXPIRY);
   return { gte: gte ?? range.gte, lt: range.lt, limit };
 }
 
-/** Marks a tree whose pages the collector is to delete. */
+/** Returns the key that marks a tree's pages for deletion by the collector. */
 export function droppedTreeKey(generation: Generation, tree: TreeId): Buffer {
   const key = newKey(generation, KIND_DROPPED_TREE, TREE_BYTES);
   writeTreeId(key, tree);
   return key;
 }
 
-/** It also reads the tree from the key of a page. */
+/** Returns the tree id in the mark of a dropped tree. It works on the key of a page too. */
 export function parseDroppedTreeKey(key: Buffer): TreeId {
   return key.readUInt16BE(PREFIX_BYTES) * TWO_32 + readU32(key, PREFIX_BYTES + 2);
 }
@@ -315,16 +327,16 @@ export function indexBlockKey({ generation, run }: RunPlace, { buf, start, end }
   return key;
 }
 
-/** The blocks of a run that end with the index key `from` or after it. */
+/** Returns the range of a run's blocks whose last index key is at least `from`. */
 export function indexRunRange({ generation, run }: RunPlace, from: Buffer = Buffer.alloc(0)): StoreRange {
   const gte = indexBlockKey({ generation, run }, { buf: from, start: 0, end: from.length });
   return { gte, lt: indexBlockKey({ generation, run: run + 1 }, { buf: from, start: 0, end: 0 }) };
 }
 
-/** The index keys of a key space whose user keys lie from `gte` up to `lt`, or to the end. */
+/** Returns the range of index keys for the user keys `[gte, lt)` in a key space. An undefined `lt` means no upper bound. */
 export function indexBounds(keyspace: Keyspace, gte: Buffer, lt: Buffer | undefined): StoreRange {
   const bound = (buf: Buffer) => {
-    // A bound that is longer than every key compares with them as its beginning does.
+    // Truncate an overlong bound to one byte more than the longest key. It still compares the same with every key.
     const end = Math.min(buf.length, MAX_USER_KEY_BYTES + 1);
     const out = Buffer.allocUnsafe(INDEX_KEY_OFFSET + end);
     copyRange(buf, 0, end, out, writeU32(out, 0, keyspace));

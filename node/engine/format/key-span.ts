@@ -6,7 +6,7 @@ export interface KeySpan {
   /** The lowest key above the span. Undefined for no upper bound. */
   readonly lt: Buffer | undefined;
   readonly isReverse: boolean;
-  /** About how many keys the caller will visit. It sizes the read from the database, and limits nothing. */
+  /** About how many keys the caller will visit. It is only a hint for the size of the database read. */
   readonly expectedCount: number;
 }
 

@@ -17,7 +17,7 @@ export const RECORD_HASH = 3;
 export const RECORD_SET = 4;
 export const RECORD_ZSET = 5;
 export const RECORD_STREAM = 6;
-/** From feature level 4 on. Both store bytes as a string does. */
+/** JSON and Bloom records need feature level 4. Both are stored as bytes, like a string. */
 export const RECORD_JSON = 7;
 export const RECORD_BLOOM = 8;
 
@@ -42,18 +42,18 @@ export function storesBytes(type: number): type is BytesType {
 const TYPE_MASK = 0x0f;
 const HAS_EXPIRY = 0x10;
 const TREE_FORM = 0x20;
-/** Set for a hash, from feature level 3 on. */
+/** The header flag of a hash with field expiries. It needs feature level 3. */
 export const HAS_FIELD_EXPIRIES = 0x40;
 
 const EXPIRY_BYTES = 8;
-/** A field's expiry, wherever it is stored. */
+/** The size of a hash field's expiry time, in every format that stores one. */
 export const FIELD_EXPIRY_BYTES = 6;
 
 export function recordType(buf: Uint8Array, start: number): RecordType {
   return ((buf[start] as number) & TYPE_MASK) as RecordType;
 }
 
-/** Type and form: all of the first byte that does not depend on the key's own expiry. */
+/** Returns the record's first byte, which gives its type and form, without the flag for the key's own expiry. */
 export function recordKind(buf: Uint8Array, start: number): number {
   return (buf[start] as number) & ~HAS_EXPIRY;
 }
@@ -76,7 +76,7 @@ export function hasFieldExpiries(buf: Uint8Array, start: number): boolean {
   return ((buf[start] as number) & HAS_FIELD_EXPIRIES) !== 0;
 }
 
-/** Whether the header is more than its first byte. Most records have no expiry at all, and pay only this test. */
+/** Whether the key or any of its fields has an expiry. Most records have none, and need only this one test. */
 export function hasAnyExpiry(buf: Uint8Array, start: number): boolean {
   return ((buf[start] as number) & (HAS_EXPIRY | HAS_FIELD_EXPIRIES)) !== 0;
 }
@@ -91,13 +91,16 @@ export function lastFieldExpiryMs(buf: Uint8Array, start: number): number {
   return hasFieldExpiries(buf, start) ? readU48(buf, fieldExpiriesStart(buf, start) + FIELD_EXPIRY_BYTES) : 0;
 }
 
-/** From when the record counts as absent, because the key or its last field has expired. 0 for never. */
+/** Returns the time from which the record counts as absent, because the key or its last field has expired. 0 means never. */
 export function recordEndMs(buf: Uint8Array, start: number): number {
   const expireAtMs = recordExpireAtMs(buf, start);
   return hasFieldExpiries(buf, start) ? earlierExpiry(expireAtMs, lastFieldExpiryMs(buf, start)) : expireAtMs;
 }
 
-/** From when there is something to remove: the key or its first field. The time of its entry in the expiry index, or 0. */
+/**
+ * Returns the earliest expiry of the key or any of its fields, or 0 if there is none.
+ * The record's entry in the expiry index has this time.
+ */
 export function recordDueMs(buf: Uint8Array, start: number): number {
   if (!hasAnyExpiry(buf, start)) return 0;
   const expireAtMs = recordExpireAtMs(buf, start);
@@ -115,7 +118,7 @@ export function isRecordExpired(buf: Uint8Array, start: number, nowMs: number): 
   return endMs !== 0 && endMs <= nowMs;
 }
 
-/** Whether the record ends with its last field, before the key's own expiry. */
+/** Whether all fields of a hash expire before the key itself does. */
 export function endsWithLastField(buf: Uint8Array, start: number): boolean {
   return recordEndMs(buf, start) !== recordExpireAtMs(buf, start);
 }
@@ -130,7 +133,7 @@ export function recordPayloadStart(buf: Uint8Array, start: number): number {
   return hasFieldExpiries(buf, start) ? at + 2 * FIELD_EXPIRY_BYTES : at;
 }
 
-/** At every feature level, a collection's payload of this size is inline, with any number of elements. */
+/** A collection's payload up to this size is stored inline at every feature level, regardless of its number of elements. */
 export const SHORT_INLINE_BYTES = 2048;
 
 /** Whether the record `buf[start, end)` is an inline collection that needs feature level 6. */
@@ -141,7 +144,10 @@ export function isLongCollection(buf: Buffer, start: number, end: number): boole
 export const SCANNED_VALUE_BYTES = 9;
 export const MAX_HEADER_BYTES = 1 + EXPIRY_BYTES + 2 * FIELD_EXPIRY_BYTES;
 
-/** How many bytes of a record a scan can rely on: its header, and SCANNED_VALUE_BYTES at least. A head stores as many. */
+/**
+ * Returns how many leading bytes of a record a scan may read: the whole header, and at least SCANNED_VALUE_BYTES.
+ * A long record's head stores these bytes.
+ */
 export function scannedBytes(buf: Uint8Array, start: number): number {
   return Math.max(SCANNED_VALUE_BYTES, recordPayloadStart(buf, start) - start);
 }
@@ -175,19 +181,19 @@ export function writeRecordHeader(out: Buffer, at: number, header: RecordHeader)
   return end + 2 * FIELD_EXPIRY_BYTES;
 }
 
-/** A tree descriptor's bytes, of which the tree's id is the first six. */
+/** The size of a tree descriptor. Its first six bytes are the tree's id. */
 const TREE_DESCRIPTOR_BYTES = 32;
 const TREE_ID_BYTES = 6;
 
-/** What a stream's payload has before its descriptors. */
+/** The size of the header that precedes the tree descriptors in a stream's payload. */
 export const STREAM_HEADER_BYTES = 64;
 
-/** Where the descriptors begin in the payload of a tree form. They reach to its end. */
+/** Returns the offset of the tree descriptors in the payload of a record in tree form. They fill the rest of the payload. */
 export function descriptorsOffset(type: number): number {
   return type === RECORD_STREAM ? STREAM_HEADER_BYTES : 0;
 }
 
-/** The trees of the record value `buf[start, end)`: none in the inline form, two at most. */
+/** Returns the ids of the trees of the record `buf[start, end)`. A record has at most two trees, and an inline record has none. */
 export function recordTreeIds(buf: Buffer, start: number, end: number): number[] {
   const ids: number[] = [];
   if (!isRecordTree(buf, start)) return ids;

@@ -23,20 +23,20 @@ const DATABASE_BYTES = 20;
 const DATABASES_BYTES = 4 + (INTERNAL_DATABASE + 1) * DATABASE_BYTES;
 const TERM_END_BYTES = 16;
 const SIZE_VERIFIED = 1;
-/** So many of a slot's last terms are remembered. */
+/** How many of its latest terms a slot remembers the last entry of. */
 export const MAX_TERM_ENDS = 16;
 
-/** The last entry that a slot's history has of a term. */
+/** The position of a term's last entry in a slot's history. */
 export interface TermEnd {
   readonly term: number;
   readonly index: number;
 }
 
-/** The last log entry that a state contains; {0, 0, 0} before the first. */
+/** The last log entry that was applied to a slot. All fields are 0 before the first entry. */
 export interface AppliedPosition {
   readonly index: number;
   readonly term: number;
-  /** CRC-32 of that entry, which the next entry names. */
+  /** The CRC-32 of the last applied entry. The next log entry refers to it. */
   readonly crc: number;
 }
 
@@ -46,7 +46,7 @@ export interface SlotRecord {
   readonly applied: AppliedPosition;
   /** The slot's time: never goes back. Milliseconds since 1970. */
   readonly nowMs: number;
-  /** All records of the generation: those of every database, and those that wait for the collector. */
+  /** The number of records in the generation, across all databases. It includes abandoned records that are not collected yet. */
   readonly keyCount: number;
   /** The keys that have an expiry. */
   readonly expiringCount: number;
@@ -55,7 +55,7 @@ export interface SlotRecord {
   readonly sizeBytes: number;
   /** `sizeBytes` was checked against the stored entries (size-check.ts). Older releases ignore and clear it. */
   readonly isSizeVerified?: boolean;
-  /** The ends of the terms before the applied one, the oldest first. Kept from feature level 2 on. */
+  /** The last entries of the terms before `applied.term`, oldest first. They are stored from feature level 2 on. */
   readonly termEnds?: readonly TermEnd[] | undefined;
   /** Undefined while the generation has used database 0 alone. */
   readonly databases?: SlotDatabases | undefined;

@@ -1,9 +1,10 @@
 /**
- * Keeps the newest files of the database open, so that deleting them costs LevelDB nothing.
- * LevelDB 1.20 deletes the inputs of a compaction while it holds its mutex, and every read takes that mutex on the data's thread.
- * Freeing the blocks and the cached pages of those files can take more than 100 ms. The system puts that work off until a file's
- * last descriptor is closed, and here that happens on the thread pool.
- * Nothing depends on it: a file that cannot be opened, or that came and went between two looks, is freed by LevelDB itself.
+ * Keeps the database's newest files open, so that LevelDB can delete them quickly.
+ * LevelDB 1.20 deletes the inputs of a compaction while it holds its mutex, which every read on the command thread needs.
+ * Freeing the disk blocks and cached pages of those files can take more than 100 ms.
+ * The kernel defers that work until a file's last descriptor is closed, and this class closes it on the thread pool.
+ * This is only an optimization. LevelDB itself frees a file that could not be opened here, or that existed only between two
+ * polls.
  */
 
 import { type FileHandle, open, readdir } from "node:fs/promises";
@@ -11,21 +12,24 @@ import { join } from "node:path";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Service } from "../../base/lifecycle.ts";
 
-/** A file of LevelDB's log lives for some tenths of a second under the heaviest writes. */
+/** The poll interval for a busy database. Under the heaviest writes, a LevelDB log file lives only a few hundred milliseconds. */
 const BUSY_LOOK_MS = 100;
 const IDLE_LOOK_MS = 1000;
-/** Looks without a change after which the database counts as idle. */
+/** After this many polls without a new file, the database counts as idle. */
 const BUSY_LOOKS = 20;
-/** Listing a file takes this thread about a microsecond, so this keeps the looks below a hundredth of its time. */
+/**
+ * The minimum poll interval per listed file. Listing a file takes about a microsecond, so polling uses at most about 1 % of this
+ * thread.
+ */
 const LOOK_MS_A_FILE = 0.1;
-/** LevelDB maps so many tables, and needs a descriptor for each further one. */
+/** LevelDB memory-maps this many SST files. Each further file needs a file descriptor. */
 const MAPPED_TABLES = 1000;
 const MAX_HELD_FILES = 2048;
 const DATA_FILE = /^\d+\.(ldb|log)$/;
 
 export interface HeldFilesOptions {
   readonly directory: string;
-  /** The descriptors that LevelDB may take for its tables. Only those that it does not need are used. */
+  /** LevelDB's budget of file descriptors for SST files. HeldFiles uses only the part that LevelDB does not need. */
   readonly tableDescriptors: number;
   /** Whether the directory has a LevelDB database now. Default: always. */
   readonly isNeeded?: () => boolean;
@@ -45,7 +49,7 @@ export class HeldFiles implements Service {
     this.#clock = clock;
   }
 
-  /** Waits for nothing. */
+  /** Starts polling, without waiting for the first poll. */
   async start(): Promise<void> {
     this.#looking = this.#look();
   }
@@ -61,7 +65,8 @@ export class HeldFiles implements Service {
     const { directory, tableDescriptors, isNeeded = () => true } = this.#options;
     const names = (isNeeded() ? await readdir(directory).catch(() => []) : []).filter((name) => DATA_FILE.test(name));
     const spareCount = Math.min(MAX_HELD_FILES, tableDescriptors - Math.max(0, names.length - MAPPED_TABLES));
-    // Files are numbered as they are made, with zeros in front up to six digits. The listing is sorted as text.
+    // Sort the files from oldest to newest. The listing is already sorted as text, but file numbers are zero-padded to only six
+    // digits.
     names.sort((left, right) => left.length - right.length);
     const wanted = new Set(names.slice(Math.max(0, names.length - spareCount)));
     this.#busyLooks--;
@@ -80,7 +85,7 @@ export class HeldFiles implements Service {
     });
   }
 
-  /** One at a time, since the other threads of the pool are for reads and flushes. */
+  /** Closes the unwanted files one at a time, to leave the pool's other threads for reads and flushes. */
   async #closeAllBut(wanted: ReadonlySet<string>): Promise<void> {
     for (const [name, file] of this.#held) {
       if (wanted.has(name)) continue;

@@ -14,12 +14,12 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { NO_STATISTICS, type StoreStatistics } from "../store/statistics.ts";
 
-/** Read and parsed in one go: about 400 lines. */
+/** How much of the log is read and parsed at a time: about 400 lines. */
 const CHUNK_BYTES = 32 * 1024;
 const EVENT =
   /^(\d{4})\/(\d\d)\/(\d\d)-(\d\d:\d\d:\d\d)(\.\d+) \w+ (Compacting|compacted to|Current memtable full|Too many L0 files|Level-0 table #\d+: started)/gm;
 
-/** Follows the log of one opening. */
+/** Tails the LOG file for as long as the database stays open. */
 export class InfoLog {
   readonly #path: string;
   readonly #counts = { ...NO_STATISTICS };
@@ -48,7 +48,7 @@ export class InfoLog {
         const { bytesRead } = await file.read(chunk, 0, CHUNK_BYTES, this.#offset);
         const text = chunk.toString("latin1", 0, bytesRead);
         isFull = bytesRead === CHUNK_BYTES;
-        // An unfinished line waits for the next call. One that is longer than a chunk is no event.
+        // Leave an unfinished line for the next read. Skip a line that is longer than a chunk, because no event is that long.
         const length = text.lastIndexOf("\n") + 1 || (isFull ? bytesRead : 0);
         this.#offset += length;
         for (const [, year, month, day, time, fraction, event = ""] of text.slice(0, length).matchAll(EVENT)) {
@@ -72,14 +72,14 @@ export class InfoLog {
       counts.stallMs += elapsedMs(this.#stalledSinceMs ?? atMs, atMs);
       this.#stalledSinceMs = undefined;
     } else if (this.#stalledSinceMs === undefined) {
-      // A writer that is woken too early logs its line again, which is the same stall.
+      // Count only the first line of a stall. A writer that is woken too early logs the line again.
       counts.stallCount++;
       this.#stalledSinceMs = atMs;
     }
   }
 }
 
-/** 0 if the clock was set back, or a time cannot be read. */
+/** Returns the elapsed time, or 0 if the clock was set back or a time could not be parsed. */
 function elapsedMs(fromMs: number, toMs: number): number {
   return toMs > fromMs ? toMs - fromMs : 0;
 }

@@ -1,23 +1,28 @@
 /**
- * A range of LevelDB, read in slices. The library keeps a copy of an iterator's last slice outside the heap, also after
- * `close`, until a full collection finds the iterator. V8 does not know of that memory and has no reason for such a
- * collection, so deleting or scanning gigabytes would fill the node. Here the copy is made small, and what is left is reported.
+ * Reads a key range of LevelDB in slices, and works around two problems of the LevelDB library.
  *
- * LevelDB skips a block that it cannot read, and the library reports that only when it finds the end of the range or of
- * the limit. So a read that reaches its limit asks for one more entry, which also empties the copy.
+ * The library keeps an off-heap copy of an iterator's last slice, even after `close`, until a full garbage collection. V8 does
+ * not count that memory, so scanning or deleting gigabytes would exhaust the node's memory.
+ * This class keeps the copy small, and reports its size to `onAbandoned`.
+ *
+ * LevelDB skips an unreadable block, and the library reports the error only when a read runs into the end of the range or the
+ * limit. So a read that reaches its limit asks for one more entry. That also empties the copy.
  */
 
 import type { StoreEntry, StoreIterator } from "../store/store.ts";
 
-/** What the library keeps of each entry beside its bytes, and of each iterator. */
+/** The LevelDB library's memory overhead for each entry, and for each iterator. */
 const ENTRY_BYTES = 64;
 const ITERATOR_BYTES = 1024;
-/** A last slice of this size is replaced by one more entry, which costs a trip to the library's thread. */
+/**
+ * If the last slice has at least this size, `close` reads one more entry to replace the library's copy of the slice.
+ * That costs a round trip to the library's thread.
+ */
 const REPLACED_FROM_BYTES = 8 * 1024;
 
 export interface NativeIterator {
   nextv(count: number): Promise<readonly (readonly [Buffer, Buffer])[]>;
-  /** What `nextv` calls, unless it has counted that the limit is reached. */
+  /** The library's internal read. `nextv` calls it unless `count` has reached the iterator's limit. */
   _nextv(count: number): ReturnType<NativeIterator["nextv"]>;
   /** The entries that `nextv` has returned. */
   readonly count: number;
@@ -25,9 +30,9 @@ export interface NativeIterator {
 }
 
 export interface IteratorEvents {
-  /** Is notified of the entries that an iterator has read. Each has buffers of its own. */
+  /** Called with the number and size of the entries that an iterator has read. Each entry has its own buffers. */
   readonly onIterated?: (count: number, sizeBytes: number) => void;
-  /** Is notified of the bytes that a closed iterator holds until the next full collection. */
+  /** Called with the bytes that a closed iterator holds until the next full garbage collection. */
   readonly onAbandoned?: (sizeBytes: number) => void;
 }
 
@@ -38,12 +43,13 @@ export class LevelIterator implements StoreIterator {
   #lastSliceBytes = 0;
   #longestSliceCount = 0;
 
-  /** @param limit the most entries that it gives. The library's iterator must have the same. */
+  /** `limit` is the most entries to return. `native` must have been created with the same limit. */
   constructor(native: NativeIterator, limit: number, events: IteratorEvents) {
     this.#native = native;
     this.#leftCount = limit;
     this.#events = events;
-    // Within `nextv`, so that closing the database waits for the further read too.
+    // At the limit, read one more entry to surface any error. Do so inside `nextv`, so that closing the database waits for this
+    // read too.
     const read = native._nextv.bind(native);
     native._nextv = async (count) => {
       const slice = await read(count);
@@ -72,7 +78,7 @@ export class LevelIterator implements StoreIterator {
   }
 
   async close(): Promise<void> {
-    // Nobody wants that entry, so nobody needs to know that it could not be read.
+    // This read only shrinks the library's copy of the last slice, so its errors are ignored.
     if (this.#lastSliceBytes >= REPLACED_FROM_BYTES) await this.#read(1).catch(() => undefined);
     await this.#native.close();
     this.#events.onAbandoned?.(ITERATOR_BYTES + ENTRY_BYTES * this.#longestSliceCount + this.#lastSliceBytes);
@@ -80,7 +86,7 @@ export class LevelIterator implements StoreIterator {
 
   async #read(count: number): ReturnType<NativeIterator["nextv"]> {
     const slice = await this.#native.nextv(count);
-    // At the end of the range the library may answer without touching its copy.
+    // At the end of the range, the library may keep its copy of the previous slice, so keep counting that slice.
     if (slice.length === 0) return slice;
     this.#lastSliceBytes = slice.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
     this.#longestSliceCount = Math.max(this.#longestSliceCount, slice.length);

@@ -1,8 +1,10 @@
 /**
- * The Store over LevelDB (base/files/level-database.ts).
- * Invariants: every error that leaves this file is an OperatingError; `close` waits for what is under way;
- * after `close` the same object can be opened again, which recovers from a full disk: after an ENOSPC every write gets that error
- * until then. LevelDB 1.20 itself may take one again, behind a torn record of its log, and lose it at the next opening.
+ * The Store implementation for LevelDB (base/files/level-database.ts).
+ * Invariants
+ * - Every error that leaves this file is an OperatingError.
+ * - `close` waits for the operations in flight. The same object can then be opened again.
+ * - After an ENOSPC, every write fails with that error until the store is reopened.
+ *   LevelDB 1.20 might accept such a write, append it after a torn record in its log, and lose it at the next opening.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -39,16 +41,16 @@ export interface LevelStoreOptions extends IteratorEvents {
   /** Directory of the database; made when it is not there. */
   readonly location: string;
   /**
-   * Bytes of a memtable; up to two are held in memory. 16 MiB holds two of the largest flush batches, and a fourth
-   * of the compactions of LevelDB's default 4 MiB.
+   * The size of a memtable. Up to two are in memory. A memtable of 16 MiB holds two of the largest flush batches, and causes a
+   * quarter as many compactions as LevelDB's default of 4 MiB.
    */
   readonly writeBufferBytes: number;
-  /** Bytes of LevelDB's own cache of blocks. Small: the record cache is in front of it, the page cache behind. */
+  /** The size of LevelDB's block cache. It can be small, because the record cache and the OS page cache also hold the data. */
   readonly blockCacheBytes: number;
   /**
-   * Tables that stay open, LevelDB's option of this name, as `openTablesWithin` says. They need fewer descriptors: LevelDB
-   * 1.20 maps the first thousand and closes their files, keeps a fifth of the process's limit open, and opens others anew for
-   * each read.
+   * How many SST files LevelDB keeps open (see `openTablesWithin`). Not each of them needs a file descriptor.
+   * LevelDB 1.20 memory-maps the first thousand files and closes their descriptors.
+   * Further files keep a descriptor, up to a fifth of the process's limit. The rest are reopened for each read.
    */
   readonly maxOpenFiles?: number;
 }
@@ -56,19 +58,19 @@ export interface LevelStoreOptions extends IteratorEvents {
 type LevelSnapshotHandle = ReturnType<LevelDatabase["snapshot"]>;
 
 /**
- * The memory for indexes of open tables where nobody says how many may be open, in write buffers, which are smaller where
- * memory is short: 96 MiB, enough for 3 GB on disk, with the default of 16 MiB.
+ * Without `maxOpenFiles`, the indexes of open SST files may take this multiple of `writeBufferBytes`, which is smaller on nodes
+ * with little memory. The default of 16 MiB gives 96 MiB, enough for 3 GB on disk.
  */
 const INDEX_BUFFERS = 6;
-/** What an iterator reads in one go on the library's thread; the library's 16 KiB are four pages. */
+/** How much an iterator reads at a time on the library's thread. The library's default of 16 KiB holds only four pages. */
 const HIGH_WATER_BYTES = 256 * 1024;
-/** Entries that a pin reads from a key on, since the next keys that are asked for often lie behind it. */
+/** How many entries a pin reads after each seek. The next requested keys are often among them. */
 const PIN_READ_ENTRIES = 8;
 
 /**
- * The library's batch by the methods that its public ones end in. The public ones close a batch for good when it is
- * written, and its memory, which V8 does not know of, is freed by some later garbage collection: at full load 136 MiB
- * of written batches were waiting for one (measured). Through these a batch is cleared and used again.
+ * The internal methods of the library's batch, which let a batch be cleared and reused.
+ * The public methods close a batch when it is written. Its native memory, which V8 does not count, is then freed only by a later
+ * garbage collection. At full load, 136 MiB of such batches were measured.
  */
 interface NativeBatch {
   _put(key: Buffer, value: Buffer): void;
@@ -78,22 +80,23 @@ interface NativeBatch {
   close(): Promise<void>;
 }
 
-/** Cleared batches that are kept; each has the room of the largest that it ever held. */
+/** How many cleared batches are kept for reuse. Each keeps the capacity of its largest content. */
 const MAX_SPARE_BATCHES = 2;
-/** A batch that held more (one huge value) is not kept: slots are flushed by jobs of a few MiB at most. */
+/** A larger batch is not kept for reuse. Normal flush jobs have a few MiB at most, so only a huge value exceeds this. */
 const MAX_SPARE_BYTES = 8 * 1024 * 1024;
 
 /**
- * While a snapshot is open, LevelDB 1.20 keeps several versions of a key, may cut a table between them, and may then move the
- * newer one to a deeper level: reads find the older one. An iterator needs its snapshot only to be made, since it holds on to
- * the tables of that moment. So the snapshot is closed at once, and this keeps the library from counting the iterator as its user.
+ * Keeps the library from counting an iterator as a user of its snapshot, so that the snapshot can be closed at once.
+ * An iterator needs the snapshot only at its creation, because it then holds the SST files of that moment.
+ * Open snapshots trigger a bug in LevelDB 1.20. It keeps several versions of a key, and may split an SST file between them.
+ * It may then move the newer version to a deeper level, so that reads find the older version.
  */
 const UNCOUNTED: PropertyDescriptorMap = { ref: { value() {} }, unref: { value() {} } };
 
 class LevelBatchWriter implements StoreBatch {
   sizeBytes = 0;
   operationCount = 0;
-  /** The database that it was made by: closed or opened anew it takes the batch no more. */
+  /** The database handle that created the batch. The batch cannot be written after the store was closed or reopened. */
   readonly db: LevelDatabase;
   #native: NativeBatch | undefined;
   readonly #giveBack: (native: NativeBatch, sizeBytes: number) => void;
@@ -163,9 +166,9 @@ export class LevelStore implements DiskStore {
   #infoLog: InfoLog | undefined;
   /** The spare batches of the open database. */
   #spareBatches: NativeBatch[] = [];
-  /** Why the open database takes no writes any more. */
+  /** The StoreFull error with which every write fails until the database is reopened. */
   #refusal: OperatingError | undefined;
-  /** One write at a time: the next must know whether this one was refused. */
+  /** Serializes the writes, because each write must know whether the previous write hit a full disk. */
   readonly #writes = new SerialQueue();
 
   constructor(options: LevelStoreOptions) {
@@ -225,7 +228,7 @@ export class LevelStore implements DiskStore {
 
   async write(batch: StoreBatch, options: { readonly sync: boolean }): Promise<void> {
     assert(batch instanceof LevelBatchWriter, "a batch is written by the store that made it");
-    // The native write does not look whether the database is open.
+    // Check here that the database is still open, because the native write does not.
     if (batch.db !== this.#db) throw notOpenError(this.#options.location);
     const written = this.#writes.run(() => this.#convert("writing", () => this.#writeNext(batch, options)));
     written.catch((error: OperatingError) => {
@@ -252,7 +255,7 @@ export class LevelStore implements DiskStore {
     });
     void own?.close();
     const read = async (keys: readonly Buffer[]) => {
-      // The library seeks on this thread. This brings most of the blocks that it needs into the page cache before.
+      // Warm the OS page cache on the thread pool first, because the seeks below block this thread.
       await this.getMany(keys);
       const found = new Map<Buffer, Buffer | undefined>();
       let near: readonly (readonly [Buffer, Buffer])[] = [];
@@ -281,7 +284,7 @@ export class LevelStore implements DiskStore {
     const entries: StoreEntry[] = [];
     try {
       for (let sizeBytes = 0; sizeBytes < read.maxBytes; ) {
-        // The iterator counts only the bytes of values. With a limit of one, it stops at the library's high-water mark.
+        // The iterator's byte limit ignores keys, so count the bytes here. A byte limit of 1 returns one library slice at a time.
         const slice = await iterator.next(read.limit, 1);
         if (slice.length === 0) break;
         for (const entry of slice) {
@@ -293,7 +296,8 @@ export class LevelStore implements DiskStore {
       await iterator.close();
     }
     const slice = sliceOf(entries, read);
-    // A read that stops at its bytes does not learn of a skipped block. One that stops at its count does.
+    // A read that stops at its byte limit does not report a damaged block that LevelDB skipped.
+    // So repeat it with a count limit, which does.
     if (!slice.isEnd && entries.length < read.limit)
       await this.#readRange({ ...read, limit: slice.count, maxBytes: Number.POSITIVE_INFINITY });
     return slice;
@@ -338,7 +342,7 @@ export class LevelStore implements DiskStore {
     return this.#convert("reading its statistics", async () => {
       const log = this.#infoLog;
       const reading = await log?.read();
-      // After a `close`, the file may already be that of the next opening.
+      // Discard the reading if the store was closed meanwhile. The LOG file may already belong to the reopened database.
       if (log === undefined || reading === undefined || log !== this.#infoLog)
         throw notOpenError(this.#options.location);
       return this.#statistics.update(log, reading);

@@ -1,15 +1,15 @@
-/** LevelStore's check, one SST file a step. The position is the number of the last file that was read. */
+/** LevelStore's check for damage, which reads one SST file per step. Its resume position is the number of the last file read. */
 
 import { type LevelTable, listLevelTables } from "../../base/level-files/level-tables.ts";
 import { readTable } from "../../base/level-files/table-blocks.ts";
 import { type CheckStep, damagedFileError } from "../store/disk-store.ts";
 
-/** Its checksum takes this thread about a third of a millisecond. */
+/** How much of a file is read at a time. Checksumming that much takes this thread about a third of a millisecond. */
 const PART_BYTES = 256 * 1024;
 
 export class TableCheck {
   readonly #location: string;
-  /** As of the first step. Otherwise a pass would never catch up with the files that writes add. */
+  /** The SST files as listed at the pass's first step. With a fresh list, the pass might never catch up with newly written files. */
   #tables: readonly LevelTable[] | undefined;
 
   constructor(location: string) {

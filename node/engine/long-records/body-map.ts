@@ -1,20 +1,24 @@
 /**
- * Which ranges of a long record equal ranges of its stored body. While those cover nearly all of the record, a flush stores only
- * the rest, in the head. The cache keeps each map as bytes behind its record, and one object decodes them in turn.
+ * Maps the byte ranges of a long record that equal ranges of its stored body.
+ * While these ranges cover nearly the whole record, a flush stores only the remaining bytes, in the head.
+ * The cache stores each map as bytes after its record, and decodes it into a shared object.
  *
- * Invariant: the ranges ascend within the record, do not overlap there, and lie within the body.
+ * Invariant: within the record, the ranges ascend and do not overlap. Their sources lie within the body.
  */
 
-/** Offsets have 16 bits. No command makes a record longer than about 16 KiB. */
+/** The longest record that can have a map, because its offsets have 16 bits. No command makes a record longer than about 16 KiB. */
 export const MAX_MAPPED_BYTES = 0xffff;
 const MAX_RANGES = 12;
-/** The bytes that `save` takes. */
+/** The most bytes that `save` writes. */
 export const BODY_MAP_BYTES = 4 + 6 * MAX_RANGES;
-/** A shorter range saves the head hardly more than it costs. */
+/** Shorter ranges are not mapped, because listing them in the head would save almost nothing. */
 const MIN_RANGE_BYTES = 16;
 const MAX_CHANGED_BYTES = 1024;
 
-/** The most bytes that a head stores of a record. Larger heads would slow reads and compactions by more than they save writes. */
+/**
+ * Returns how many changed bytes of a record its head may store. Larger heads would cost more in reads and compactions than they
+ * save in writes.
+ */
 export function changedBytesLimit(recordBytes: number): number {
   return Math.min(MAX_CHANGED_BYTES, recordBytes >> 3);
 }
@@ -47,7 +51,7 @@ export class BodyMap {
     this.add(0, 0, bodyBytes);
   }
 
-  /** Appends a range. A range that is too short, or finds no room, is left out, so its bytes count as changed. */
+  /** Appends a range, unless it is too short or the map is full. The bytes of an omitted range count as changed. */
   add(start: number, source: number, length: number): void {
     if (length < MIN_RANGE_BYTES || this.count === MAX_RANGES) return;
     this.starts[this.count] = start;

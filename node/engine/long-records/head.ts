@@ -19,7 +19,10 @@ import { generationOf } from "../format/key-codec.ts";
 import { scannedBytes } from "../format/record-format.ts";
 import { BodyMap, MAX_MAPPED_BYTES } from "./body-map.ts";
 
-/** RocksDB's addon puts values of this size into blob files, and its iterators read every blob that they pass. */
+/**
+ * From this size on, a record is stored as a head and a body. RocksDB's addon puts such values into blob files, and its iterators
+ * read every blob that they pass.
+ */
 export const LONG_RECORD_BYTES = 2048;
 
 const IS_HEAD = 0x80;
@@ -34,7 +37,7 @@ export function isHead(buf: Uint8Array, start: number): boolean {
   return ((buf[start] as number) & IS_HEAD) !== 0;
 }
 
-/** @param map given if the record keeps an earlier body. */
+/** Encodes the head of a long record. Pass `map` if the record keeps its previously stored body. */
 export function encodeHead(record: Buffer, map?: BodyMap): Buffer {
   const keptBytes = scannedBytes(record, 0);
   const changesBytes = map ? MAP_HEADER_BYTES + RANGE_BYTES * map.count + record.length - map.mappedBytes : 0;
@@ -110,7 +113,7 @@ function changesStart(head: Buffer): number {
   return scannedBytes(head, 0) + LENGTH_BYTES;
 }
 
-/** The error for a head whose body the database lacked at the same moment. */
+/** Returns the error for a head whose body is missing or does not match, although both were read from the same database state. */
 export function lostBody(key: Buffer): OperatingError {
   const generation = generationOf(key);
   return new OperatingError(

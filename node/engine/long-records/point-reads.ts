@@ -1,4 +1,4 @@
-/** Reads values by their keys, with whole records in place of heads. */
+/** Reads values by their keys, and joins the head and the body of each long record. */
 
 import { bodyKey, isRecordKey } from "../format/key-codec.ts";
 import type { Store } from "../store/store.ts";
@@ -11,12 +11,15 @@ export interface StoredValue {
   readonly head?: Buffer | undefined;
 }
 
-/** Stands for a record whose head was found without its body. The caller knows whether the record can have changed meanwhile. */
+/** The result for a head that was found without a matching body. The caller decides whether a concurrent change can explain that. */
 export const TORN: StoredValue = { value: undefined, head: undefined };
 
-/** From this share of long records on, the lookups of bodies that do not exist cost less than a second job for those that do. */
+/**
+ * From this share of long records on, a body is looked up together with every record.
+ * The wasted lookups then cost less than a second thread-pool job.
+ */
 const TOGETHER_FROM_SHARE = 1 / 4;
-/** The share is the mean of about 16 reads. */
+/** The weight of one read in `longReadShare`, a moving average of about 16 reads. */
 const WEIGHT = 1 / 16;
 
 export interface PointRead {
@@ -25,15 +28,16 @@ export interface PointRead {
   readonly space: { longReadShare: number };
 }
 
-/** The record must not be flushed meanwhile. */
+/** Reads a page or a whole record on this thread. The record must not be flushed during the read. */
 export function readWholeSync(store: Pick<Store, "getSync">, key: Buffer): StoredValue {
   const value = store.getSync(key);
   return join(key, value, hasBody(key, value) ? store.getSync(bodyKey(key)) : undefined);
 }
 
 /**
- * One job of the thread pool reads both halves in slots where long records are common. Elsewhere, a second job reads the few long
- * records. That job reads their heads again, because only the keys of one job are read at one moment.
+ * Reads pages and whole records on the thread pool. In slots with many long records, one job reads both heads and bodies.
+ * In other slots, a second job reads the few long records. It rereads their heads, because only reads within one job see the same
+ * database state.
  */
 export async function readWhole(
   store: Pick<Store, "getMany">,

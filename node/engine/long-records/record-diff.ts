@@ -7,16 +7,16 @@
 import type { BufferRange } from "../../base/bytes/bytes.ts";
 import { type BodyMap, changedBytesLimit } from "./body-map.ts";
 
-/** A collection's payload begins with its count, which most writes change. */
+/** The leading payload bytes that the comparison skips. They hold a collection's element count, which most writes change. */
 const COUNT_BYTES = 2;
 /** Up to this length a loop compares faster than a native call. */
 const LOOP_BYTES = 64;
-/** A shorter gap is probably one new element, and is not searched. */
+/** A changed region below this size is not searched for unchanged ranges, because it is probably one new element. */
 const SEARCHED_GAP_BYTES = 192;
 const NEEDLE_BYTES = 32;
 const MAX_SEARCHES = 24;
 
-/** A record's payload, wherever it lies, and the length of the header before it. */
+/** The location of a record's payload, and the length of the record's header. */
 export interface Payload extends BufferRange {
   readonly headerBytes: number;
 }
@@ -33,7 +33,8 @@ export function diffRecords(before: Payload, after: Payload, edit: BodyMap): voi
   const suffixBytes = commonSuffix(old, next, Math.min(old.length, next.length) - at);
   const end = next.length - suffixBytes;
   add(0, 0, at);
-  // A needle that is not found lies in new bytes, so the next one is taken twice as far behind the last match.
+  // Search the old record for short samples (needles) of the new record.
+  // A needle without a match lies in new bytes, so the next needle is taken twice as far from the last match.
   for (let skip = 0, left = MAX_SEARCHES; left > 0 && end - at > SEARCHED_GAP_BYTES; left--) {
     const needle = at + skip;
     if (needle + NEEDLE_BYTES > end || skip > 2 * changedBytesLimit(next.length)) break;
@@ -42,7 +43,7 @@ export function diffRecords(before: Payload, after: Payload, edit: BodyMap): voi
     if (found < 0) continue;
     const ahead = commonPrefix(old.subarray(found), next.subarray(needle), Math.min(old.length - found, end - needle));
     const behind = commonSuffix(old.subarray(0, found), next.subarray(0, needle), Math.min(found, needle - at));
-    // A short match is more likely a similar element than the place where the old record goes on.
+    // Ignore a short match. It is more likely a similar element than the continuation of the old record.
     if (behind + ahead < SEARCHED_GAP_BYTES) continue;
     add(needle - behind, found - behind, behind + ahead);
     [at, source, skip] = [needle + ahead, found + ahead, 0];
@@ -50,7 +51,7 @@ export function diffRecords(before: Payload, after: Payload, edit: BodyMap): voi
   add(end, old.length - suffixBytes, suffixBytes);
 }
 
-/** How many of the first `limit` bytes are equal, up to the first difference. */
+/** Returns the length of the common prefix of `a` and `b`, up to `limit`. */
 function commonPrefix(a: Buffer, b: Buffer, limit: number): number {
   let length = 0;
   for (let most = a[0] === b[0] ? limit : 0; most - length > LOOP_BYTES; ) {
@@ -62,7 +63,7 @@ function commonPrefix(a: Buffer, b: Buffer, limit: number): number {
   return length;
 }
 
-/** The same, from the ends. */
+/** Returns the length of the common suffix of `a` and `b`, up to `limit`. */
 function commonSuffix(a: Buffer, b: Buffer, limit: number): number {
   const [aEnd, bEnd] = [a.length, b.length];
   let length = 0;

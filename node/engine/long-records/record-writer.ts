@@ -1,10 +1,10 @@
 /**
- * Puts records into batches, from feature level 6 on each long one as a head and a body.
+ * Adds records to batches. From feature level 6 on, it stores each long record as a head and a body.
  *
  * Invariants
- * 1. Release 0.5.0 would misread a head or a long inline collection. So the data directory durably has a version which that
- *    release refuses before a batch with either is written.
- * 2. A body precedes its head in a batch. The first part of a split batch may therefore end with a lone body, but not a lone head.
+ * 1. The data directory's format version is raised durably before a head or a long inline collection is written.
+ *    Release 0.5.0 would misread both, and refuses the raised version.
+ * 2. A body precedes its head in a batch. So a partly written batch can leave a body without its head, but never the reverse.
  */
 
 import { LONG_RECORDS_LEVEL } from "../../meta/protocol-version.ts";
@@ -30,7 +30,10 @@ export class RecordWriter {
     this.#deps = deps;
   }
 
-  /** Returns whether the record got a body. If not, the caller deletes the body that an earlier value of the key may have had. */
+  /**
+   * Adds a record to `out`, and returns whether it got a body. If it did not, the caller must delete any body of the key's
+   * previous value.
+   */
   put(out: BatchOutput, key: Buffer, record: Buffer): boolean {
     if (record.length < LONG_RECORD_BYTES || !this.#maySplit(record)) {
       out.put(key, record);
@@ -49,7 +52,10 @@ export class RecordWriter {
     this.#version = "raised";
   }
 
-  /** A follower can get data of level 6 before it gets the topology with that level. A long collection proves the level. */
+  /**
+   * Whether the feature level allows a head and a body. A long collection proves level 6 by itself, because a follower can
+   * receive such data before the topology with that level.
+   */
   #maySplit(record: Buffer): boolean {
     return this.#deps.level() >= LONG_RECORDS_LEVEL || isLongCollection(record, 0, record.length);
   }

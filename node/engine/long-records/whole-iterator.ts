@@ -1,6 +1,6 @@
 /**
- * Reads a range of one generation with whole records in place of heads, and without the keys of bodies.
- * Heads and bodies have the same order, so one iterator over each finds all pairs.
+ * Iterates over a range of one generation, and joins each long record's head and body into one entry.
+ * Heads and bodies sort in the same order, so two parallel iterators find all pairs.
  */
 
 import { EntryView } from "../../base/bytes/entry-view.ts";
@@ -13,11 +13,12 @@ const READ_BODY_BYTES = 256 * 1024;
 
 /** How a range is read. */
 export type WholeRead =
-  /** At one moment of a live generation. A head without its body is damage. */
+  /** Reads a snapshot of a live generation. A head without its body counts as damage. */
   | { readonly snapshot: StoreSnapshot; readonly onDamage: (error: unknown) => void }
   /**
-   * Where halves may be alone, as in an interrupted copy. A lone head is returned as it is. The key of a lone body is reported
-   * before any entry at or behind its record's key is returned.
+   * Reads a range in which heads or bodies may be missing, as after an interrupted snapshot transfer.
+   * A head without a body is returned as it is.
+   * A body without a head is reported to `onLoneBody`, before any entry at or after its record's key is returned.
    */
   | { readonly snapshot?: undefined; readonly onLoneBody: (key: Buffer) => void };
 
@@ -69,7 +70,7 @@ export class WholeIterator implements StoreIterator {
     throw error;
   }
 
-  /** Skips the bodies before `key`, or all of them, and returns the body at `key` if there is one. */
+  /** Skips the bodies before `key`, and returns the body at `key` if it exists. An undefined `key` skips all remaining bodies. */
   async #takeBody(key: Buffer | undefined): Promise<StoreEntry | undefined> {
     while (this.#hasMoreBodies) {
       const body = this.#bodiesAhead.at(-1);

@@ -1,6 +1,7 @@
 /**
- * How far the build of an ordered index has come. It walks the stored records in the order of their database keys: key space 0,
- * then all others. A position is such a key without its generation, so that it stays valid in a snapshot.
+ * The progress of an ordered index's build. The build walks the stored records in the order of their database keys: key space 0,
+ * then all others.
+ * A position is a record's database key without the generation, so it stays valid in a snapshot.
  */
 
 import type { Keyspace, SlotDatabases } from "../../meta/tables/databases.ts";
@@ -17,18 +18,21 @@ import type { StoreRange } from "../store/store.ts";
 
 const GENERATION_BYTES = 8;
 const HASHES = 2 ** 32;
-/** Only a complete index counts as whole. */
+/** The highest progress that a running build reports. Only a complete index reports 100 %. */
 const MAX_SHARE = 0.99;
 
 export const BUILD_START = positionOf(keyspacesRange(0, 0, 1).gte);
-/** Pages and expiry entries lie between key space 0 and this. */
+/** The position at which the key spaces above 0 begin. Pages and expiry entries sort between key space 0 and this position. */
 const OTHER_KEYSPACES = positionOf(keyspacesRange(0, 1, KEYSPACES).gte);
 
 export function positionOf(key: Buffer): Buffer {
   return Buffer.from(key.subarray(GENERATION_BYTES));
 }
 
-/** The records from the position on, as far as they lie together. */
+/**
+ * Returns the contiguous range of records that starts at `position`: the rest of key space 0, or the rest of the other key
+ * spaces.
+ */
 export function buildRange(generation: Generation, position: Buffer): StoreRange {
   const { lt } = isInFirstKeyspace(position)
     ? keyspacesRange(generation, 0, 1)
@@ -36,12 +40,15 @@ export function buildRange(generation: Generation, position: Buffer): StoreRange
   return { gte: keyAt(generation, position), lt };
 }
 
-/** Where the build goes on after the position's `buildRange`. Undefined at its end. */
+/**
+ * Returns the position at which the build continues after the `buildRange` of `position`, or undefined if the build is then
+ * complete.
+ */
 export function afterRange(position: Buffer, hasDatabases: boolean): Buffer | undefined {
   return hasDatabases && isInFirstKeyspace(position) ? OTHER_KEYSPACES : undefined;
 }
 
-/** The share of a slot's records that lie before the position. Their hashes are evenly spread. */
+/** Estimates the share of a slot's records that sort before `position`. It relies on the even distribution of their hashes. */
 export function builtShare(position: Buffer, databases: SlotDatabases | undefined): number {
   const key = keyAt(0, position);
   const keyspace: Keyspace = recordKeyspace(key);

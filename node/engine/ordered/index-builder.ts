@@ -2,10 +2,11 @@
  * Builds and removes ordered indexes in the background.
  *
  * Invariants
- * 1. Work on an index begins after a flush has stored its state. From that flush on, every flush keeps the entries of a build
- *    right, and none adds to the entries of a removal.
- * 2. A turn reads and writes while no flush is under way. So an entry is made from the record that the database has.
- * 3. The entries and the position after them are one synced batch, so a build goes on after a crash or in a snapshot's receiver.
+ * 1. A build or removal begins only after a flush has stored the index's new state.
+ *    Every later flush updates an index that is being built, and adds nothing to an index that is being removed.
+ * 2. A `turn` reads and writes while no flush is running. So each index entry matches the stored record.
+ * 3. New entries and the build's position are written in one synced batch.
+ *    So a build resumes after a crash, or on a snapshot's receiver.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -26,10 +27,10 @@ import type { PieceLoader } from "./piece-loader.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
 const POLL_MS = 250;
-/** What a turn reads. Small slots share a turn, and with it a sync. */
+/** The limits on what one `turn` reads. Several small slots are handled together, so that they share one sync. */
 export const TURN = { entryCount: 4096, sizeBytes: 4 * 1024 * 1024, slotCount: 64 };
 
-/** Builds wait while the disk is low. Removals go on. */
+/** While `isDiskLow` returns true, index builds pause and removals continue. */
 export interface IndexBuilderDeps extends IndexWorkDeps {
   readonly pieces: PieceLoader;
 }
@@ -45,7 +46,7 @@ interface Step {
 
 interface StepEnd {
   readonly runs: StoredRuns;
-  /** Where the work goes on. Undefined at its end. */
+  /** The position at which the build or removal continues, or undefined if it has finished. */
   readonly next: Buffer | undefined;
 }
 
@@ -86,7 +87,7 @@ export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
     return spaces;
   }
 
-  /** Adds to `emptied` the ranges that are worth a compaction. */
+  /** Performs the steps in one batch. Adds the deleted key ranges that are worth compacting to `emptied`. */
   async #work(steps: readonly Step[], emptied: StoreRange[]): Promise<void> {
     const { store, write } = this.deps;
     const slices = await this.#turns.readTogether(steps.map(({ space, read }) => ({ space, reads: [read] })));
@@ -133,7 +134,7 @@ export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
     return [{ gte, lt: next ?? lt }];
   }
 
-  /** A position moves only after its batch was written. */
+  /** There is nothing to reset, because a position advances only after its batch was written. */
   protected forgetProgress(): void {}
 }
 
@@ -162,7 +163,10 @@ function indexRecord(block: KeyBlock, slice: RangeSlice, position: number): void
   block.set(at, recordType(slice.buf, valueStart), recordEndMs(slice.buf, valueStart));
 }
 
-/** Adds the index's state after the slice to the batch. Returns where the work goes on, or undefined at its end. */
+/**
+ * Adds the index's new state to the batch. Returns the position at which the build or removal continues, or undefined if it has
+ * finished.
+ */
 function endStep(
   batch: StoreBatch,
   { space, index }: Step,

@@ -1,4 +1,7 @@
-/** What a flush writes of a slot's ordered index, in the batch of its records: a run of the changed keys, and the index's state. */
+/**
+ * Writes the ordered index's part of a flush: a run of the changed keys, and the index's state.
+ * Both go into the batch with the slot's records.
+ */
 
 import { assert } from "../../base/assert.ts";
 import type { Pace } from "../../base/time/pace.ts";
@@ -14,7 +17,7 @@ import type { FrozenIndex, SlotIndex } from "./slot-index.ts";
 
 interface NewRun {
   readonly index: SlotIndex;
-  /** The oldest first. */
+  /** The keys for the run, with the oldest block first. */
   readonly blocks: readonly KeyBlock[];
 }
 
@@ -38,10 +41,10 @@ export async function writeRun({ index, blocks }: NewRun, batch: StoreBatch, pac
   return { list: [...runs.list, { id: runs.nextId, entryCount: writer.entryCount }], nextId: runs.nextId + 1 };
 }
 
-/** @param record the slot record of the same batch. */
+/** Adds the index's state to the batch. `record` is the slot record in the same batch. */
 export function putIndexState({ index, runs }: FrozenIndex, batch: StoreBatch, record: SlotRecord): void {
   const { generation, isMaintained, buildFrom } = index;
-  // The removal may have ended, and deleted the state, since the freeze.
+  // Do not store a removal's state twice. Since the freeze, the removal may have finished and deleted that state.
   if (!isMaintained && index.isStored) return;
   index.mayBeStored = true;
   batch.put(

@@ -9,7 +9,7 @@ import { assert } from "../../base/assert.ts";
 import { readU32, readU64, writeU32, writeU64 } from "../../base/bytes/bytes.ts";
 import type { SlotRecord } from "../format/slot-record.ts";
 
-/** In place of the type of a key that was deleted. */
+/** The type in the index entry of a deleted key. */
 export const NO_TYPE = 0;
 
 const PHASE_BUILDING = 1;
@@ -25,15 +25,15 @@ export interface Run {
 }
 
 export interface StoredRuns {
-  /** The oldest first. A later run overrides an earlier one. */
+  /** The runs, oldest first. A newer run overrides an older run. */
   readonly list: readonly Run[];
   readonly nextId: number;
 }
 
 export interface IndexState {
-  /** Whether flushes keep the entries right. If not, they are being removed. */
+  /** Whether flushes keep the index up to date. If false, the index is being removed. */
   readonly isMaintained: boolean;
-  /** The first record that the build has not seen: its key without the generation. Undefined unless it is building. */
+  /** The database key, without its generation, at which the build continues. Undefined unless the index is being built. */
   readonly buildFrom: Buffer | undefined;
   readonly runs: StoredRuns;
 }
@@ -43,7 +43,7 @@ const NO_RUNS: StoredRuns = { list: [], nextId: 1 };
 export const EMPTY: IndexState = { isMaintained: true, buildFrom: undefined, runs: NO_RUNS };
 export const REMOVING: IndexState = { isMaintained: false, buildFrom: undefined, runs: NO_RUNS };
 
-/** @param record the slot record that the database has together with this state. */
+/** Encodes the index's state. `record` is the slot record that is stored together with it. */
 export function encodeIndexState({ isMaintained, buildFrom, runs }: IndexState, record: SlotRecord): Buffer {
   if (!isMaintained) return Buffer.of(PHASE_REMOVING);
   assert(areValid(runs), "each run has entries, and an id that no other run has or will get");
@@ -56,7 +56,10 @@ export function encodeIndexState({ isMaintained, buildFrom, runs }: IndexState, 
   return value;
 }
 
-/** A state that was not written with `record` is stale: something has flushed the slot without keeping the index. */
+/**
+ * Decodes the stored state of an index. Returns REMOVING if the state is malformed or does not match `record`.
+ * A mismatch means that the slot was flushed without updating the index.
+ */
 export function decodeIndexState(value: Buffer, record: SlotRecord): IndexState {
   if (value.length < HEAD_BYTES || (value[0] !== PHASE_COMPLETE && value[0] !== PHASE_BUILDING)) return REMOVING;
   const length = readU32(value, HEAD_BYTES - 4);

@@ -1,9 +1,9 @@
 /**
- * Merges the runs of ordered indexes in the background, so that a scan has few to seek in.
+ * Merges the runs of ordered indexes in the background, so that a scan has to seek in only a few runs.
  *
  * Invariants
- * 1. A turn reads and writes while no flush is under way. Its blocks and the states that name them are one synced batch.
- * 2. The newest merge of a slot goes first. So the runs of later flushes do not pile up behind a long merge.
+ * 1. A `turn` reads and writes while no flush is running. It writes its blocks and the new index states in one synced batch.
+ * 2. A slot's newest merge has priority. So the runs of later flushes do not pile up during a long merge.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -19,14 +19,14 @@ import { BLOCK } from "./run-format.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
 const POLL_MS = 250;
-/** What a turn reads. A busy flusher lets it have only a few turns a second. */
+/** The limits on what one `turn` reads. While the flusher is busy, the merger gets only a few such steps a second. */
 export const MERGE_TURN = { blockCount: 1024, sizeBytes: 2 * 1024 * 1024, slotCount: 128 };
-/** While the disk is low, a slot may have so many runs. */
+/** While disk space is low, a slot's runs are merged only if there are more than this many. */
 const LOW_DISK_RUNS = 32;
 
 export interface IndexWorkDeps extends BackgroundDeps {
   readonly indexes: IndexSwitch;
-  /** See Flusher. */
+  /** Runs `work` while no flush is running (`Flusher.runAlone`). */
   readonly runAlone: (work: () => Promise<void>) => Promise<void>;
   readonly write: (batch: StoreBatch) => Promise<void>;
   readonly isDiskLow: () => boolean;
@@ -35,9 +35,9 @@ export interface IndexWorkDeps extends BackgroundDeps {
 interface SlotStep extends MergeStep {
   readonly space: SlotSpace;
   readonly index: SlotIndex;
-  /** The entries of all inputs. */
+  /** The total number of entries in the merge's input runs. */
   readonly entryCount: number;
-  /** What the index had when the step was chosen. */
+  /** The index's runs when the step was chosen. */
   readonly runs: StoredRuns;
 }
 
@@ -56,7 +56,7 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
     return true;
   }
 
-  /** A failed turn has changed nothing. */
+  /** There is nothing to reset, because a failed `turn` changes nothing. */
   protected forgetProgress(): void {}
 
   #findStep(space: SlotSpace): SlotStep | undefined {
@@ -75,7 +75,7 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
     };
   }
 
-  /** Small merges share a turn, and with it a sync. */
+  /** Picks the merge steps for one `turn`. Small merges of several slots are combined, so that they share one sync. */
   #nextSteps(first: SlotSpace): SlotStep[] {
     const steps = new Map<SlotSpace, SlotStep>();
     let leftCount = MERGE_TURN.blockCount * BLOCK.entryCount;
@@ -129,7 +129,10 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
   }
 }
 
-/** A new merge of the runs that came after the last one under way, or else that one. */
+/**
+ * Returns the merge to work on, if any. It prefers a new merge of the runs that are newer than all running merges.
+ * Otherwise it returns the latest running merge.
+ */
 function nextMerge({ runs, merges, waste }: SlotIndex, space: SlotSpace): RunMerge | undefined {
   const last = merges.at(-1);
   const from = runs.list.findIndex(({ id }) => id === last?.inputs.at(-1)) + 1;

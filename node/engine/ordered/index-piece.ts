@@ -1,7 +1,7 @@
 /**
- * A piece of a slot's ordered index as the database had it.
- * Invariant: the slice, overridden by `flushedSince` and then by the slot's unflushed keys, is the index as it is now, between
- * `gte` and `lt`. So a flush during the read, or soon after it, does not make a scan read again.
+ * A piece of a slot's ordered index, as it was read from the database.
+ * Invariant: between `gte` and `lt`, the current index equals `slice`, overridden first by `flushedSince` and then by the slot's
+ * unflushed keys. So a flush during or soon after the read does not force a scan to read again.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -15,34 +15,34 @@ import type { KeyBlock } from "./key-block.ts";
 export class IndexPiece {
   readonly keyspace: Keyspace;
   readonly isReverse: boolean;
-  /** The most entries that are read for it. */
+  /** The most entries to read for the piece. */
   readonly limit: number;
-  /** The keys that it is wanted for, and once it is read, those that it covers. */
+  /** The piece's key range. Before the read, it is the requested range. Afterwards, it is the range that `slice` covers. */
   gte: Buffer;
   lt: Buffer | undefined;
-  /** Undefined while it is being read. */
+  /** The piece's entries. Undefined until the read has finished. */
   slice: RangeSlice | undefined;
-  /** Why it could not be read. It then has no slice. */
+  /** The error if the read hit damaged data. The piece then has no slice. */
   damage: unknown;
-  /** What was flushed since it was asked for, the oldest first. */
+  /** The key blocks that were flushed since the piece was requested, oldest first. */
   readonly flushedSince: KeyBlock[] = [];
-  /** Flushes since it was read. */
+  /** The number of flushes since the piece was read. */
   flushCount = 0;
-  /** The flusher's tick at which it was read. */
+  /** The flusher's tick at which the piece was read. */
   tick = 0;
-  /** Whether the scan that asked for it has had it. */
+  /** Whether a scan has used the piece yet. */
   isUsed = false;
 
   constructor(keyspace: Keyspace, span: KeySpan, limit: number) {
     this.keyspace = keyspace;
     this.isReverse = span.isReverse;
     this.limit = limit;
-    // The bounds may lie in a client's input.
+    // Copy the bounds, because they may point into a client's input buffer.
     this.gte = Buffer.from(span.gte);
     this.lt = span.lt && Buffer.from(span.lt);
   }
 
-  /** @param end the index key at which the slice ends short of the piece's bound. */
+  /** Stores the result of the read. If the slice covers only part of the requested range, `end` is the index key at which it ends. */
   fill(slice: RangeSlice, end: Buffer | undefined, tick: number): void {
     assert(this.slice === undefined, "a piece is read once");
     this.slice = slice;
@@ -50,14 +50,14 @@ export class IndexPiece {
     if (end !== undefined) this[this.isReverse ? "gte" : "lt"] = Buffer.from(end.subarray(INDEX_KEY_OFFSET));
   }
 
-  /** Whether a scan of the span can begin with it. */
+  /** Whether a scan of `span` can start with this piece. */
   serves(keyspace: Keyspace, span: KeySpan): boolean {
     if (!this.#isAlike(keyspace, span)) return false;
     if (span.isReverse) return compareBounds(this.gte, span.lt) < 0 && compareBounds(span.lt, this.lt) <= 0;
     return compareBounds(this.gte, span.gte) <= 0 && compareBounds(span.gte, this.lt) < 0;
   }
 
-  /** Whether it was asked for by a scan of this very span. */
+  /** Whether this piece was requested for exactly this span. */
   isFor(keyspace: Keyspace, { gte, lt, isReverse }: KeySpan): boolean {
     if (this.keyspace !== keyspace || this.isReverse !== isReverse) return false;
     return this.gte.equals(gte) && compareBounds(this.lt, lt) === 0;
@@ -74,7 +74,7 @@ export class IndexPiece {
   }
 }
 
-/** Undefined is above every key. */
+/** Compares two key bounds. An undefined bound sorts after every key. */
 export function compareBounds(one: Buffer | undefined, other: Buffer | undefined): number {
   if (one === undefined || other === undefined) return Number(one === undefined) - Number(other === undefined);
   return compareRanges(one, 0, one.length, other, 0, other.length);

@@ -1,11 +1,11 @@
 /**
- * Decides which ordered index a slot has, from what the database says and what its table wants.
+ * Switches a slot's ordered index between these states, based on the stored state and the table's setting:
  *
  *   none ─► building ─► complete ─► removing ─► none        an empty slot goes from none to complete
  *
  * Invariants
- * 1. Until a slot learns what its table wants, the stored state decides. A replay at startup therefore keeps the index right.
- * 2. A build begins only where no entry is left, so an index that was off is never trusted again.
+ * 1. Until a slot learns its table's setting, the stored state applies. So a replay at startup keeps the index up to date.
+ * 2. A build begins only after all old entries are removed. So an index that was switched off is never trusted again.
  * 3. A new state takes effect in memory at once, and reaches the database with the slot's next flush.
  */
 
@@ -35,7 +35,7 @@ export class IndexSwitch {
     this.#indexDeps = { dirty: deps.dirty, dropPiece: (piece) => deps.pieces.drop(piece) };
   }
 
-  /** Whether the slot's table wants an index. */
+  /** Sets whether the slot's table wants an ordered index, and starts a build or removal if needed. */
   set(space: SlotSpace, isWanted: boolean): void {
     space.isIndexWanted = isWanted;
     this.#follow(space);
@@ -46,14 +46,17 @@ export class IndexSwitch {
     if (space.index?.isMaintained) this.#change(space, REMOVING);
   }
 
-  /** A batch with runs of the index was refused. It may be in the database when that is opened again, so the runs are unknown. */
+  /**
+   * Discards the index after a batch with its runs has failed. The batch may still appear when the database is reopened, so the
+   * stored runs are unknown.
+   */
   distrust(space: SlotSpace): void {
     space.isIndexInDoubt = true;
     if (space.frozen?.index !== undefined) space.frozen.index.index.isDistrusted = true;
     this.discard(space);
   }
 
-  /** The slot is what the database has of it: it was opened or reverted, or has taken a snapshot. */
+  /** Loads the index's state from the database, after the slot was opened, was reverted, or has installed a snapshot. */
   load(space: SlotSpace): void {
     const state = space.isIndexInDoubt ? REMOVING : this.#read(space);
     if (state?.isMaintained === false) this.#change(space, REMOVING);
@@ -62,19 +65,19 @@ export class IndexSwitch {
     this.#follow(space);
   }
 
-  /** The slot has a new, empty generation. */
+  /** Resets the index after the slot has switched to a new, empty generation. */
   startEmpty(space: SlotSpace): void {
     this.#replace(space, (space.isIndexWanted ?? space.index?.isMaintained) ? EMPTY : undefined);
   }
 
-  /** The database has nothing left of the slot's index. */
+  /** Ends a removal after the last stored entry of the index was deleted. */
   endRemoval(space: SlotSpace): void {
     assert(space.index?.isMaintained === false && space.index.isStored, "only a stored removal ends");
     this.#replace(space, undefined);
     this.#follow(space);
   }
 
-  /** The slot is closed. */
+  /** Releases the index of a closed slot. */
   forget(space: SlotSpace): void {
     this.#replace(space, undefined);
   }
@@ -93,7 +96,7 @@ export class IndexSwitch {
   #follow(space: SlotSpace): void {
     const { index, isIndexWanted } = space;
     if (isIndexWanted === true && index === undefined) {
-      // Nothing is written for an empty slot: the state goes with its first records.
+      // An empty slot needs no write now. The index's state is flushed with the slot's first records.
       if (space.keyCount === 0) this.#replace(space, EMPTY);
       else this.#change(space, { ...EMPTY, buildFrom: BUILD_START });
     } else if (isIndexWanted === false && index?.isMaintained) {
@@ -102,7 +105,7 @@ export class IndexSwitch {
     }
   }
 
-  /** To a state whose work waits for a flush. */
+  /** Starts a build or removal. It requests an early flush, because the work begins only after the new state is stored. */
   #change(space: SlotSpace, state: IndexState): void {
     assert(!state.isMaintained || space.index === undefined, "a build begins only where no entry is left");
     this.#replace(space, state);

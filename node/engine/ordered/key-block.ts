@@ -1,11 +1,12 @@
 /**
- * Keys with a type and a number each, in one buffer: found by their hashes, and kept in a few sorted runs.
- * Sorting is a merge sort that proceeds as keys arrive. The runs follow the binary digits of the count, so a key takes part in
- * at most 14 merges, and no merge takes long.
+ * A set of keys in one buffer, each with a type and a number. Keys can be looked up by hash, and are also kept in a few sorted
+ * runs.
+ * An incremental merge sort runs as keys arrive. The run lengths follow the binary digits of the key count.
+ * So a key takes part in at most 14 merges, and no merge takes long.
  *
  *   entry   key length u16, type u8, 1 byte unused, number f64, hash u32, key space u32, key, zeros up to a multiple of 4 bytes
  *
- * An entry is known by its offset, which never changes. Its key space and key together are its index key.
+ * An entry is identified by its offset, which never changes. Its key space and key together form its index key.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -20,13 +21,13 @@ const KEY_AT = 20;
 /** A full block takes no more keys, so that growing never copies much. */
 const FULL = { count: 64 * 1024, sizeBytes: 2 * 1024 * 1024 };
 const FIRST = { count: 8, sizeBytes: 256 };
-/** Merging two halves of this takes a quarter of a millisecond. */
+/** The most keys in a sorted run. The merge that produces such a run takes a quarter of a millisecond. */
 const MAX_RUN = 16 * 1024;
 /** Keys are sorted in groups, while their part of the block is in the CPU's cache. */
 const SORTED_TOGETHER = 128;
 /** Longer keys are compared natively. */
 const LOOP_COMPARE_BYTES = 128;
-/** What an entry takes in the table and in the order. */
+/** The memory that each entry takes in `#table` and `#order`. */
 const LOOKUP_BYTES = 20;
 
 const NO_TABLE = new Int32Array(2);
@@ -42,16 +43,19 @@ export interface HashedKey {
 }
 
 export class KeyBlock {
-  /** Set while a flush writes it, and afterwards. */
+  /** Set from the moment that a flush freezes the block. A frozen block must not change. */
   isFrozen = false;
   count = 0;
   buf = Buffer.allocUnsafeSlow(FIRST.sizeBytes);
   #view = new DataView(this.buf.buffer);
   #length = 0;
-  /** Offsets. The first `#sortedCount` are in runs. */
+  /** The offsets of the entries. The first `#sortedCount` offsets are arranged in sorted runs. */
   #order = new Int32Array(FIRST.count);
   #sortedCount = 0;
-  /** Pairs of hash and offset + 1, open addressing, at most half full. It is filled by `find`, which new keys do not need. */
+  /**
+   * A hash table of (hash, offset + 1) pairs with open addressing, at most half full.
+   * `find` fills it lazily, because adding a new key needs no lookup.
+   */
   #table = NO_TABLE;
   /** The entries before this offset are in the table. */
   #enteredLength = 0;
@@ -64,7 +68,7 @@ export class KeyBlock {
     return this.#length + LOOKUP_BYTES * this.count;
   }
 
-  /** The key's entry, or −1. */
+  /** Returns the offset of the key's entry, or −1. */
   find({ hash, keyspace, keyBuf, keyStart, keyEnd }: HashedKey): number {
     if (this.#enteredLength < this.#length) this.#fillTable();
     const table = this.#table;
@@ -77,7 +81,7 @@ export class KeyBlock {
     return -1;
   }
 
-  /** Copies a key that the block does not have, and returns its entry, which must then be `set`. */
+  /** Adds a key that is not in the block yet, and returns its entry's offset. The caller must then call `set`. */
   add({ hash, keyspace, keyBuf, keyStart, keyEnd }: HashedKey): number {
     const at = this.#length;
     const end = padded(at + KEY_AT + keyEnd - keyStart);
@@ -121,13 +125,13 @@ export class KeyBlock {
     return at + KEY_AT + this.#view.getUint16(at, true);
   }
 
-  /** All entries, run after run. Valid until the next `add`. */
+  /** Returns the offsets of all entries, one sorted run after another. The array is valid until the next `add`. */
   sorted(): Int32Array {
     this.#sort();
     return this.#order;
   }
 
-  /** Where the run ends that begins at `from`. */
+  /** Returns the end of the sorted run that starts at position `from`. */
   runEnd(from: number): number {
     return from + Math.min(MAX_RUN, 1 << (31 - Math.clz32(this.count - from)));
   }
@@ -160,7 +164,7 @@ export class KeyBlock {
     while (left < width) order[out++] = leftHalf[left++] as number;
   }
 
-  /** By key space, then by key. The zeros behind a key let it be compared four bytes at a time. */
+  /** Compares two entries by key space, then by key. The zero padding after a key allows comparing four bytes at a time. */
   #isBefore(one: number, other: number): boolean {
     const view = this.#view;
     const oneLength = view.getUint16(one, true);

@@ -44,7 +44,7 @@ export abstract class KeyCursor implements KeySource {
     return false;
   }
 
-  /** False if the position says nothing about its key. */
+  /** Loads the entry at `position` into the cursor's fields. Returns false to skip an entry that records no change of its key. */
   protected abstract show(position: number): boolean;
 }
 
@@ -98,7 +98,7 @@ class BlockCursor extends KeyCursor {
   }
 }
 
-/** Its keys are index keys. */
+/** A BlockCursor that yields whole index keys, including the key space. */
 class WholeBlockCursor extends BlockCursor {
   protected override show(position: number): boolean {
     super.show(position);
@@ -116,7 +116,7 @@ export function wholeBlockCursors(block: KeyBlock): KeyCursor[] {
   return cursors;
 }
 
-/** @param slice was read in the direction of the span. */
+/** Returns a cursor over the slice's keys within the span. The slice must have been read in the span's direction. */
 export function sliceCursor(slice: RangeSlice, { gte, lt, isReverse }: KeySpan): KeyCursor {
   const { buf, bounds, count } = slice;
   const firstPast = (bound: Buffer) =>
@@ -133,7 +133,7 @@ export function sliceCursor(slice: RangeSlice, { gte, lt, isReverse }: KeySpan):
 export interface RunQuery {
   readonly keyspace: Keyspace;
   readonly span: KeySpan;
-  /** Given for a block whose numbers are positions in this overlay. */
+  /** Set if the block belongs to a transaction. The number in each of its entries is then a position in this overlay. */
   readonly overlay?: Overlay | undefined;
 }
 

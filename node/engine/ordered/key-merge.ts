@@ -1,25 +1,25 @@
-/** Merges sorted sources of index entries. Where several have a key, the latest source counts. */
+/** Merges sorted sources of index entries. If several sources have the same key, the newest source wins. */
 
 import { compareRanges } from "../../base/bytes/bytes.ts";
 import type { View } from "../transaction.ts";
 
 export interface KeySource {
-  /** These three describe the present entry. */
+  /** `key`, `type` and `endMs` describe the current entry. */
   readonly key: View;
   readonly type: number;
   readonly endMs: number;
-  /** Set by the merge. Of two sources at one key, the higher rank has the later state. */
+  /** Set by the merge. If two sources have the same key, the source with the higher rank is newer. */
   rank: number;
   /** Moves to the first entry, or to the next. False at the end. */
   advance(): boolean;
 }
 
 export class SourceMerge<Source extends KeySource = KeySource> {
-  /** The sources that have an entry. The one that comes first is last. */
+  /** The sources that are not exhausted, sorted so that the source of the next key is at the end. */
   readonly sources: Source[] = [];
   readonly #direction: number;
 
-  /** @param sources the oldest first. */
+  /** `sources` must be ordered from oldest to newest. */
   constructor(sources: readonly Source[], isReverse = false) {
     this.#direction = isReverse ? -1 : 1;
     for (const [rank, source] of sources.entries()) {
@@ -28,12 +28,12 @@ export class SourceMerge<Source extends KeySource = KeySource> {
     }
   }
 
-  /** The latest source of the first key that is left. */
+  /** The newest source that has the next key, or undefined if all sources are exhausted. */
   get first(): Source | undefined {
     return this.sources[this.sources.length - 1];
   }
 
-  /** Moves every source past that key. Returns how many had it. */
+  /** Advances all sources past the key of `first`. Returns how many sources had that key. */
   skip(): number {
     const { sources } = this;
     const first = sources.pop() as Source;
@@ -45,7 +45,7 @@ export class SourceMerge<Source extends KeySource = KeySource> {
     return count;
   }
 
-  /** Moves a source that was taken out, and puts it back in its place unless it has ended. */
+  /** Advances a source that is not in `sources`, and inserts it in order unless it is exhausted. */
   #advance(source: Source): void {
     if (!source.advance()) return;
     const { sources } = this;
@@ -65,7 +65,7 @@ export function compareKeys(one: View, other: View): number {
   return compareRanges(one.buf, one.start, one.end, other.buf, other.start, other.end);
 }
 
-/** From the end, where neighbouring keys differ. */
+/** Compares two keys from their last byte, because adjacent keys usually differ near the end. */
 function haveSameKey({ key: one }: KeySource, { key: other }: KeySource): boolean {
   const length = one.end - one.start;
   if (length !== other.end - other.start) return false;

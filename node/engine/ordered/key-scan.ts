@@ -1,7 +1,8 @@
 /**
- * `Transaction.scanKeys`: merges a piece of the stored index, the slot's unflushed keys and the overlay. The later ones override
- * the earlier. A call costs one binary search for each sorted run, and then about one comparison for each key that it passes.
- * Invariant: nothing between the span's start and the rest that is returned is left out or visited twice.
+ * Implements `Transaction.scanKeys`. It merges a piece of the stored index, the slot's unflushed keys and the overlay, in rising
+ * precedence.
+ * A call costs one binary search per sorted run, and then about one comparison per key.
+ * Invariant: every key from the span's start up to the returned remaining span is visited exactly once.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -18,15 +19,18 @@ import { SourceMerge } from "./key-merge.ts";
 import type { OverlayKeys } from "./overlay-keys.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
-/** A call ends after a number of deleted keys that grows with the expected count, since a step may seek in many slots. */
+/**
+ * Limits the deleted keys that one call skips before it returns. The limit scales with `expectedCount`, because one step of a
+ * scan may seek in many slots.
+ */
 const SKIPPED = { leastCount: 128, mostCount: 2048, perExpected: 8 };
-/** A long key counts as one more for each so many of its bytes. */
+/** A skipped key counts as one more key for each SKIPPED_KEY_BYTES of its length. */
 const SKIPPED_KEY_BYTES = 128;
 
 export interface KeyScanTarget {
   readonly space: SlotSpace;
   readonly keyspace: Keyspace;
-  /** Undefined where the key space has no records but the overlay's. */
+  /** The slot's ordered index. Undefined if the key space has records only in the overlay. */
   readonly index: SlotIndex | undefined;
   readonly changed: OverlayKeys | undefined;
   readonly misses: Misses;
@@ -52,7 +56,7 @@ export function scanOrdered(target: KeyScanTarget, span: KeySpan, visit: KeyVisi
   return spanAfter(span, last);
 }
 
-/** As of the last flush. */
+/** Whether the key space had any keys at the slot's last flush. */
 function hasStoredKeys({ flushed, generation }: SlotSpace, keyspace: Keyspace): boolean {
   if (flushed.generation !== generation) return false;
   if (flushed.databases === undefined) return keyspace === 0 && flushed.keyCount > 0;

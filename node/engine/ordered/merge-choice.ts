@@ -1,18 +1,28 @@
 /**
- * Which runs of an ordered index to merge. Pure.
- * While a slot is only written, few rewrites matter most. Once it rests or is scanned, few runs do.
+ * Chooses which runs of an ordered index to merge. Pure.
+ * While a slot is only being written, the goal is to rewrite few entries.
+ * Once it is idle or being scanned, the goal is to have few runs.
  */
 
 import type { Run } from "./index-format.ts";
 
-/** A merge has at least `runCount` runs. The newer ones together have at least `newerShare` times the entries of the oldest. */
+/**
+ * A merge needs at least `runCount` runs. Its newer runs must together have at least `newerShare` times as many entries as its
+ * oldest run.
+ */
 const POLICIES = { fewRewrites: { runCount: 4, newerShare: 2 }, fewRuns: { runCount: 2, newerShare: 1 / 8 } };
 
-/** What scans have spent in vain, as the number of entries whose merge costs as much. */
+/** The work that scans have wasted because runs were not merged. The unit is the cost of merging one entry. */
 export interface ScanWaste {
-  /** On further runs, since the last merge. It pays for a merge of the newest runs, however few they are. */
+  /**
+   * The cost of seeks in additional runs since the last merge. Once it equals the cost of merging the newest runs, they are
+   * merged, however few they are.
+   */
   seekCount: number;
-  /** On deleted and overridden entries, since the last merge of all runs. It pays for the next such merge. */
+  /**
+   * The cost of skipping deleted and overridden entries since the last full merge.
+   * Once it equals the cost of a full merge, all runs are merged.
+   */
   staleCount: number;
 }
 
@@ -20,14 +30,14 @@ export interface MergeNeed {
   readonly runs: readonly Run[];
   /** The runs before this position are being merged already. */
   readonly from: number;
-  /** The keys of the slot. */
+  /** The number of keys in the slot. */
   readonly keyCount: number;
   readonly waste: ScanWaste;
   /** Whether the slot has no unflushed change. */
   readonly isResting: boolean;
 }
 
-/** The position of the oldest run to merge with all newer ones, or undefined. */
+/** Returns the position from which all runs should be merged, or undefined if no merge is due. */
 export function chooseMerge({ runs, from, keyCount, waste, isResting }: MergeNeed): number | undefined {
   if (runs.length - from < 2) return undefined;
   const allCount = runs.reduce((sum, { entryCount }) => sum + entryCount, 0);

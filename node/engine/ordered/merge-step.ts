@@ -1,7 +1,7 @@
 /**
- * One step of a merge: it moves the first keys of some neighbouring runs to a new run that takes their place.
- * Invariant: a step takes all entries up to some key from all inputs. So after each step the runs are a whole index, and a merge
- * that is given up needs no cleaning.
+ * One step of a merge. It moves the lowest keys of several adjacent runs to the new run that replaces them.
+ * Invariant: a step moves all entries up to some key from every input run.
+ * So the runs form a valid index after each step, and an abandoned merge needs no cleanup.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -18,7 +18,7 @@ export interface RunMerge {
   readonly inputs: readonly number[];
   /** The new run. Undefined until it has an entry. */
   readonly output?: number | undefined;
-  /** The last index key that was moved. The storage engine would walk over all deleted blocks before it. */
+  /** The last index key that was moved. Reads start here, so that the storage engine need not scan the deleted blocks before it. */
   readonly movedTo?: Buffer;
 }
 
@@ -29,11 +29,11 @@ export interface MergeStep {
 
 export interface StepResult {
   readonly runs: StoredRuns;
-  /** It has no inputs once it has ended. */
+  /** The merge after this step. Its `inputs` are empty if it has finished. */
   readonly merge: RunMerge;
 }
 
-/** Reads the first blocks of each input, in proportion to its size. */
+/** Returns the reads for the first blocks of each input run. Each run's share of the limits is proportional to its size. */
 export function planReads({ index, merge }: MergeStep, blockCount: number, sizeBytes: number): RangeRead[] {
   const inputs = index.runs.list.filter(({ id }) => merge.inputs.includes(id));
   const allCount = inputs.reduce((sum, { entryCount }) => sum + entryCount, 0);
@@ -94,7 +94,7 @@ function areNeighbours(list: readonly Run[], { output, inputs }: RunMerge): bool
   return ids.every((id, i) => list[first + i]?.id === id);
 }
 
-/** The index key up to which the slices have all entries. Undefined where they have the whole runs. */
+/** Returns the index key up to which every slice is complete, or undefined if all slices reach the end of their runs. */
 export function findLastCommonKey(slices: readonly RangeSlice[]): Buffer | undefined {
   let lowest: Buffer | undefined;
   for (const slice of slices) {
@@ -104,7 +104,10 @@ export function findLastCommonKey(slices: readonly RangeSlice[]): Buffer | undef
   return lowest;
 }
 
-/** Deletes the blocks that the cursor has passed. `rest` is given if it stands in one, and gets what is left of that. */
+/**
+ * Deletes the blocks that the cursor has entered. If the cursor stopped inside a block, `rest` is given and rewrites that block's
+ * remaining entries.
+ */
 function dropMoved(
   cursor: RunCursor,
   slice: RangeSlice,
@@ -117,7 +120,7 @@ function dropMoved(
   rest.endBlock();
 }
 
-/** A new output goes before the inputs. Empty runs go away. */
+/** Returns the runs with their new entry counts. A new output run is inserted before the inputs, and empty runs are removed. */
 function applyChanges(
   list: readonly Run[],
   merge: RunMerge,

@@ -1,13 +1,14 @@
 /**
- * The records of a transaction's overlay in the order of their keys. It is kept until the transaction ends, so a script that
- * scans and writes in a loop sorts each key once. An entry's number is its position in the overlay, which has its present state.
+ * The records of a transaction's overlay, sorted by key. The order is kept until the transaction ends, so a script that scans and
+ * writes in a loop sorts each key once.
+ * Each KeyBlock entry stores only the record's position in the overlay. The record's current state is read from there.
  */
 
 import type { Overlay } from "../transactions/overlay.ts";
 import { NO_TYPE } from "./index-format.ts";
 import { KeyBlock } from "./key-block.ts";
 
-/** About a millisecond. */
+/** How many overlay entries one `catchUp` handles, which takes about a millisecond. */
 const STEP_ENTRIES = 2048;
 
 export class OverlayKeys {
@@ -19,7 +20,7 @@ export class OverlayKeys {
     this.overlay = overlay;
   }
 
-  /** Takes in some of the entries that the overlay has gained. Returns whether it has all of them now. */
+  /** Adds up to STEP_ENTRIES of the overlay's new entries. Returns true if none are left to add. */
   catchUp(): boolean {
     const { overlay, blocks } = this;
     for (

@@ -1,8 +1,8 @@
 /**
- * Reads pieces of ordered indexes for scans, and keeps them for a while. All pieces that are asked for in one event-loop
- * iteration are read together, because a scan of a table with hash distribution seeks in every slot.
+ * Reads pieces of ordered indexes for scans, and caches them briefly. All pieces that are requested in one event-loop iteration
+ * are read together, because a scan of a hash-distributed table seeks in every slot.
  *
- * Invariant: the kept pieces of the node stay within a number of bytes. Those that their scan has not seen yet go last.
+ * Invariant: the node's cached pieces stay within KEPT_BYTES. Pieces that no scan has used yet are evicted last.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -20,17 +20,20 @@ import type { SlotIndex } from "./slot-index.ts";
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const PIECE = { leastCount: 16, mostCount: 4096, mostBytes: 256 * KIB };
-/** A scan that has used up a piece gets a longer one: it skips deleted keys, or its filter lets few through. */
+/**
+ * When a scan exhausts a piece, its next piece is this many times longer.
+ * Such a scan is skipping deleted keys, or its filter matches few keys.
+ */
 const GROWTH = 4;
-/** One call of the store, during which it writes no batch. */
+/** The limits of one read request to the store, which writes no batch while it serves the request. */
 const TRIP = { pieceCount: 256, entryCount: 32 * 1024, sizeBytes: 4 * MIB };
-/** Only pieces that were used are dropped above the first limit. */
+/** Above `used` bytes, pieces that a scan has used are evicted. Above `all` bytes, unused pieces are evicted too. */
 const KEPT_BYTES = { used: 4 * MIB, all: 32 * MIB };
-/** Each seek looks at all pieces of its slot. */
+/** Limits the used pieces that a slot keeps, because each seek checks all pieces of its slot. */
 const KEPT_USED_PER_SLOT = 4;
 /** Ticks of the flusher after which a piece is dropped. */
 const KEPT_TICKS = 12;
-/** What a piece takes beside its entries. */
+/** A piece's memory overhead in addition to its entries. */
 const PIECE_BYTES = 512;
 
 export interface PieceRequest {
@@ -40,7 +43,7 @@ export interface PieceRequest {
 }
 
 export interface PieceLoaderDeps {
-  /** Gives undefined if the database was closed meanwhile. */
+  /** Reads the ranges from the store. Resolves to undefined if the database was closed meanwhile. */
   readonly read: (reads: readonly RangeRead[]) => Promise<readonly RangeSlice[] | undefined>;
   readonly tick: () => number;
   readonly account: () => TimeAccount;
@@ -66,7 +69,10 @@ export class PieceLoader {
     this.#deps = deps;
   }
 
-  /** The newest piece that a scan of the span can begin with. Throws the damage that the read of its piece has met, once. */
+  /**
+   * Returns the newest cached piece with which a scan of the span can start.
+   * If the read for this span hit damage, it throws that error once.
+   */
   find({ index, keyspace, span }: PieceRequest): IndexPiece | undefined {
     let found: IndexPiece | undefined;
     for (const piece of index.pieces) if (piece.serves(keyspace, span)) found = piece;
@@ -88,13 +94,13 @@ export class PieceLoader {
 
   /** Makes the piece that `load` will read. It copies the bounds. */
   prepare({ index, keyspace, span }: PieceRequest): IndexPiece {
-    // One more shows whether the span ends there.
+    // Read one entry more than expected, to learn whether the span has further keys.
     let limit = Math.max(PIECE.leastCount, Math.ceil(span.expectedCount) + 1);
     for (const piece of index.pieces) if (piece.precedes(keyspace, span)) limit = Math.max(limit, GROWTH * piece.limit);
     return new IndexPiece(keyspace, span, Math.min(limit, PIECE.mostCount));
   }
 
-  /** Resolves when the piece is kept, is damaged, or is of no more use. Rejects with the store's other errors. */
+  /** Reads a piece. Resolves when the piece is cached, has hit damage, or was dropped. Rejects with any other error of the store. */
   load(index: SlotIndex, piece: IndexPiece): Promise<void> {
     if (index.pieces.size >= KEPT_USED_PER_SLOT) {
       const oldest = index.pieces.values().find(({ isUsed }) => isUsed);
@@ -132,7 +138,7 @@ export class PieceLoader {
     } catch (error) {
       if (!isStoreDamage(error)) throw error;
       const unread = asked.filter((piece) => !isRead(piece));
-      // One damaged piece must not fail the scans of other slots and tables.
+      // Retry each piece separately, so that one damaged piece does not fail the scans of other slots and tables.
       if (asked.length > 1) for (const piece of unread) await this.#read([piece]);
       else for (const piece of unread) [piece.damage, piece.tick] = [error, this.#deps.tick()];
     } finally {

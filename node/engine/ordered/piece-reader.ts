@@ -13,18 +13,21 @@ import { findLastCommonKey } from "./merge-step.ts";
 import { BLOCK, blocksOf, RunCursor } from "./run-format.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
-/** A seek in a run costs about as much as the merge of so many entries. */
+/** A seek in a run costs about as much as merging this many entries. */
 const SEEK_ENTRIES = 128;
 
 export type PieceLimits = Pick<RangeRead, "limit" | "maxBytes">;
 
 export class PieceReader {
-  /** One for each run. In reverse there are two: a block lies under its last key, so that of the upper bound is above it. */
+  /**
+   * One read per run, or two for a reverse scan. A block is stored under its last key, so the second read fetches the block that
+   * contains the upper bound.
+   */
   readonly reads: RangeRead[] = [];
   readonly #index: SlotIndex;
   readonly #isReverse: boolean;
   readonly #limits: PieceLimits;
-  /** Index keys. */
+  /** The piece's bounds, as index keys. */
   readonly #gte: Buffer;
   readonly #lt: Buffer;
 
@@ -47,7 +50,10 @@ export class PieceReader {
     }
   }
 
-  /** Adds the piece's entries in the order of its scan. Returns the index key at which it ends short of its bound. */
+  /**
+   * Adds the piece's entries to `packer` in scan order. Returns the index key at which they end, or undefined if they cover the
+   * whole requested range.
+   */
   pack(slices: readonly RangeSlice[], packer: SlicePacker): Buffer | undefined {
     return this.#isReverse ? this.#packDownward(slices, packer) : this.#packUpward(slices, packer);
   }
@@ -96,7 +102,7 @@ export class PieceReader {
   }
 }
 
-/** Begins at a key within its first block. */
+/** A RunCursor that skips the entries below `low` in its first block. */
 class CursorFrom extends RunCursor {
   #low: View | undefined;
 

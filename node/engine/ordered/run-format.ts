@@ -17,7 +17,10 @@ import { View } from "../transaction.ts";
 import { NO_TYPE } from "./index-format.ts";
 import type { KeySource } from "./key-merge.ts";
 
-/** A block ends when it reaches one of these. It stays below 2 KiB unless a key is long, so RocksDB keeps it out of blob files. */
+/**
+ * A block is closed when it reaches any of these limits. Unless a key is long, the block stays below 2 KiB, so RocksDB keeps it
+ * out of blob files.
+ */
 export const BLOCK = { entryCount: 128, sizeBytes: 1536, keyBytes: 8 * 1024 };
 const TIMED = 0x80;
 const MAX_HEAD_BYTES = 1 + 8 + 3 + 3;
@@ -66,7 +69,7 @@ export class RunWriter {
       this.endBlock();
   }
 
-  /** Must follow the last entry. */
+  /** Writes the current block to the batch. It must be called after the last entry. */
   endBlock(): void {
     if (this.#length === 0) return;
     this.#batch.put(indexBlockKey(this.#place, this.#last), this.#block.subarray(0, this.#length));
@@ -74,15 +77,15 @@ export class RunWriter {
   }
 }
 
-/** Reads the entries of blocks, in the order in which these are added. Its key is an index key. */
+/** Iterates over the entries of a run's blocks, in the given order of the blocks. `key` is a whole index key. */
 export class RunCursor implements KeySource {
   readonly key = new View();
   type = NO_TYPE;
   endMs = 0;
   rank = 0;
-  /** The blocks that it has not begun, the next one first. */
+  /** The blocks that the cursor has not entered yet, in order. */
   readonly waiting: Buffer[];
-  /** How many blocks it has begun, and entries it has shown. */
+  /** How many blocks the cursor has entered, and how many entries it has read. */
   blockCount = 0;
   entryCount = 0;
   #block: Buffer = Buffer.alloc(0);
@@ -122,7 +125,7 @@ export class RunCursor implements KeySource {
     const end = this.#at + restBytes;
     if (shared > (isFirst ? 0 : key.end) || end > block.length || shared + restBytes > MAX_INDEX_KEY_BYTES)
       throw damagedBlock();
-    // Merges and scans assert the order, so it is checked where the bytes come in.
+    // Report keys that are out of order as damage here. Otherwise they would fail an assertion in a merge or scan.
     if (compareRanges(block, this.#at, end, key.buf, shared, key.end) < 0) throw damagedBlock();
     key.buf = withRoom(key.buf, shared, shared + restBytes);
     key.end = copyRange(block, this.#at, end, key.buf, shared);
@@ -142,7 +145,7 @@ export class RunCursor implements KeySource {
   }
 }
 
-/** The values of a slice, in its order. */
+/** Returns the values of a slice in order. Each value is one block. */
 export function blocksOf({ buf, bounds, count }: RangeSlice): Buffer[] {
   return Array.from({ length: count }, (_, i) => buf.subarray(bounds[2 * i + 1], bounds[2 * i + 2]));
 }
@@ -155,7 +158,7 @@ function writeLength(out: Buffer, start: number, length: number): number {
   return at + 1;
 }
 
-/** `buf`, or a larger one with the same first bytes. */
+/** Returns `buf` if it has `wantedBytes`. Otherwise returns a larger buffer with a copy of the first `keptBytes`. */
 function withRoom(buf: Buffer, keptBytes: number, wantedBytes: number): Buffer {
   if (wantedBytes <= buf.length) return buf;
   const larger = Buffer.allocUnsafe(Math.max(FIRST_KEY_BYTES, 2 * wantedBytes));

@@ -1,11 +1,11 @@
 /**
- * The ordered index of one generation of a slot, as this process knows it: its state, and the entries that the database lacks.
- * Switching the index off or on, emptying the slot and reverting it all close this object and make another.
+ * The in-memory part of the ordered index of one generation of a slot: the index's state, and its unflushed entries.
+ * This object is closed and replaced when the index is switched on or off, and when the slot is emptied or reverted.
  *
  * Invariants
- * 1. While it is maintained, `blocks` has every key whose existence, type or end has changed since the last flush.
- *    A later block overrides an earlier one.
- * 2. Frozen blocks do not change. So the index needs no early writes, as cached records do.
+ * 1. While the index is maintained, `blocks` has every key whose existence, type or expiry has changed since the last flush.
+ *    A newer block overrides an older block.
+ * 2. Frozen blocks do not change. So unlike cached records, they need no saved copies (`EarlyWrites`).
  */
 
 import { assert } from "../../base/assert.ts";
@@ -18,14 +18,14 @@ import { KeyBlock } from "./key-block.ts";
 import type { ScanWaste } from "./merge-choice.ts";
 import type { RunMerge, StepResult } from "./merge-step.ts";
 
-/** A piece that was read outlives so many flushes, whose keys it keeps in memory. */
+/** A cached piece survives this many flushes. It keeps the keys of those flushes in memory. */
 const PIECE_FLUSHES = 2;
 
 /** What a flush writes of an index. */
 export interface FrozenIndex {
   readonly index: SlotIndex;
   readonly blocks: readonly KeyBlock[];
-  /** What the index has with this flush. Set when the flush is encoded. */
+  /** The index's runs after this flush. Set when the flush is encoded. */
   runs: StoredRuns;
 }
 
@@ -39,7 +39,7 @@ export class SlotIndex implements IndexState {
   readonly generation: Generation;
   readonly isMaintained: boolean;
   buildFrom: Buffer | undefined;
-  /** What the database has. */
+  /** The runs that are stored in the database. */
   runs: StoredRuns;
   /** The running merges, in the order of their runs. */
   readonly merges: RunMerge[] = [];
@@ -47,13 +47,16 @@ export class SlotIndex implements IndexState {
   moveCount = 0;
   moving: Promise<void> | undefined;
   readonly waste: ScanWaste = { seekCount: 0, staleCount: 0 };
-  /** Whether the database has this state. No build or removal begins before. */
+  /** Whether this state has been flushed. A build or removal begins only afterwards. */
   isStored = false;
-  /** Whether a batch with this state was given to the database. One that was refused may be there nevertheless. */
+  /** Whether this state was put into a batch. Even a failed batch may have reached the database. */
   mayBeStored = false;
-  /** Whether the database may have other runs than `runs`. A flush that was frozen before must not store them. */
+  /**
+   * Whether the stored runs may differ from `runs`. If so, a flush that is already frozen must not store `runs` as the index's
+   * state.
+   */
   isDistrusted = false;
-  /** Where the removal goes on: the storage engine would walk over all that was deleted before. */
+  /** The key at which the removal continues, so that the storage engine need not scan the earlier tombstones. */
   removeFrom: Buffer | undefined;
   /** Bytes that the removal has deleted. */
   removedBytes = 0;
@@ -76,11 +79,11 @@ export class SlotIndex implements IndexState {
   }
 
   /**
-   * Takes in what a commit does to a record, before the cache does.
-   * @param isDirty whether the record was unflushed already. If not, no block has its key.
+   * Records a commit's change of a record. Call it before the cache is updated.
+   * `isDirty` says whether the record already had unflushed changes. If it had none, no block contains its key.
    */
   noteChange(entry: OverlayEntry, isDirty: boolean): void {
-    // The internal database is never flushed or swapped, so it keeps the key space of its own number.
+    // The internal database is not indexed. FLUSHDB and SWAPDB never affect it, so its key space equals its database number.
     if (!this.isMaintained || entry.keyspace === INTERNAL_DATABASE) return;
     const isWritten = entry.state === OVERLAY_WRITTEN;
     if (!isWritten && !(entry.state === OVERLAY_DELETED && entry.existed)) return;
@@ -98,13 +101,13 @@ export class SlotIndex implements IndexState {
     return { index: this, blocks: [...this.blocks], runs: this.runs };
   }
 
-  /** What was frozen could not be written. */
+  /** Unfreezes the blocks after a failed flush. */
   thaw(): void {
     for (const block of this.blocks) block.isFrozen = false;
     this.#frozenCount = 0;
   }
 
-  /** The database has what was frozen. */
+  /** Releases the frozen blocks after a flush has stored them. */
   settle(runs: StoredRuns): void {
     this.runs = runs;
     this.isStored = true;
@@ -120,7 +123,7 @@ export class SlotIndex implements IndexState {
     }
   }
 
-  /** A step of a merge is being written. `written` settles after `endMove`, or after this index was closed. */
+  /** Records that a merge step is being written. `written` settles after `endMove`, or after this index was closed. */
   beginMove(written: Promise<void>): void {
     assert(this.moving === undefined, "one step of a merge is written at a time");
     this.moveCount++;
@@ -130,7 +133,10 @@ export class SlotIndex implements IndexState {
     this.moving = written.then(end, end);
   }
 
-  /** The database has a step of `before`, which is the last merge or a new one. */
+  /**
+   * Applies a merge step that has been stored. `before` is the merge before the step: either the last of `merges`, or a new
+   * merge.
+   */
   endMove(before: RunMerge, { runs, merge }: StepResult): void {
     if (before.inputs[0] === this.runs.list[0]?.id || before.output === this.runs.list[0]?.id)
       this.waste.staleCount = 0;
@@ -141,13 +147,13 @@ export class SlotIndex implements IndexState {
     if (merge.inputs.length > 0) this.merges.push(merge);
   }
 
-  /** It is the slot's index no longer. What a flush has frozen of it may still be written. */
+  /** Releases the blocks and pieces when the slot stops using this index. A running flush may still write the frozen blocks. */
   close(): void {
     this.#release(this.blocks.length);
     for (const piece of this.pieces) this.#deps.dropPiece(piece);
   }
 
-  /** False if no block that may change has the key. */
+  /** Updates the key's entry in an unfrozen block. Returns false if no unfrozen block has the key. */
   #update(entry: OverlayEntry, type: number, endMs: number): boolean {
     const { blocks } = this;
     for (let i = blocks.length - 1; i >= this.#frozenCount; i--) {

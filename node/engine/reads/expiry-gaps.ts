@@ -1,14 +1,17 @@
 /**
- * The stretches of a slot's expiry index that eviction need not read again. The index also lists hashes with expiring fields and keys
- * that were deleted since the last flush, and only the record distinguishes them from keys with an expiry. Gaps live in memory. Pure.
+ * Tracks gaps: the ranges of a slot's expiry index that hold no candidate for eviction, and need not be read again.
+ * Gaps exist only in memory. Pure.
+ * Besides keys with an expiry, the index lists hashes with expiring fields, and keys that were deleted since the last flush.
+ * Only reading the record tells these apart.
  *
- * Invariant: no clean record that a list is for has its entry in a gap of that list. A flush splits the gaps that it writes one into.
+ * Invariant: a GapList's gaps never cover the entry of a clean record that is a candidate for that list.
+ * A flush that writes such an entry splits the gap.
  */
 
 import { assert } from "../../base/assert.ts";
 import { recordDueMs, recordExpireAtMs } from "../format/record-format.ts";
 
-/** A shorter stretch is cheaper to read than to skip. */
+/** The fewest entries of a gap. A shorter range is cheaper to read than to skip. */
 export const MIN_GAP_ENTRIES = 16;
 /** Beyond this, the gap with the fewest entries is forgotten. */
 const MAX_GAPS = 32;
@@ -21,24 +24,24 @@ export function positionOf(timeMs: number, saltedHash: number): ExpiryPosition {
   return (BigInt(timeMs) << 32n) | BigInt(saltedHash >>> 0);
 }
 
-/** From `from`, up to but without `to`. */
+/** The half-open range `[from, to)` of the expiry index. */
 export interface Stretch {
   readonly from: ExpiryPosition;
   readonly to: ExpiryPosition;
 }
 
 export interface Gap extends Stretch {
-  /** Its first entry. The entries count as evenly spread from there on. */
+  /** The position of the gap's first entry. The entries are assumed to be evenly spread from there on. */
   readonly first: ExpiryPosition;
-  /** An estimate after a split. */
+  /** The number of index entries in the gap. After a split, it is only an estimate. */
   readonly entryCount: number;
 }
 
 export class GapList {
-  /** Ascending. No two of them touch. */
+  /** The gaps in ascending order. No two gaps touch. */
   #gaps: Gap[] = [];
 
-  /** The first stretch from `position` on that has no gap. */
+  /** Returns the first range at or after `position` that lies outside all gaps. */
   nextOpen(position: ExpiryPosition): Stretch {
     let from = position;
     for (const gap of this.#gaps) {
@@ -57,7 +60,7 @@ export class GapList {
     this.#trim();
   }
 
-  /** Takes one position out of its gap, if it is in one. */
+  /** If a gap covers `position`, splits the gap so that it excludes the position. */
   open(position: ExpiryPosition): void {
     const at = this.#gaps.findIndex(({ to }) => position < to);
     const gap = this.#gaps[at];
@@ -81,14 +84,14 @@ export class GapList {
 }
 
 export class ExpiryGaps {
-  /** Stretches without a key that has an expiry. */
+  /** The ranges of the index that list no key with an expiry of its own. */
   readonly volatile = new GapList();
-  /** Stretches without a key that is listed at its own expiry. */
+  /** The ranges of the index in which no entry's time is its key's own expiry. */
   readonly exact = new GapList();
-  /** Whether a key with an expiry was seen that is listed earlier, at the expiry of one of its fields. */
+  /** Whether an expiring hash was seen whose index entry has the earlier expiry of one of its fields. */
   hasEarlyEntries = false;
 
-  /** A flush has written the record whose value begins at `start`. */
+  /** Updates the gaps after a flush has written the record at `buf[start]`. */
   noteStored(saltedHash: number, buf: Uint8Array, start: number): void {
     const expireAtMs = recordExpireAtMs(buf, start);
     if (expireAtMs === 0) return;

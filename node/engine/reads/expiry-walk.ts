@@ -1,6 +1,7 @@
 /**
- * Reads the records that a slot's expiry index lists, in its order, until enough of them were taken. It skips the known gaps, and adds
- * those that it finds. Damaged records are passed, but never become part of a gap, because an I/O error may not last.
+ * Reads the records in a slot's expiry index in order, until the caller has accepted enough of them.
+ * It skips the known gaps (expiry-gaps.ts), and records new gaps.
+ * Damaged records are skipped too. They never become part of a gap, because an I/O error may be transient.
  */
 
 import { hash32 } from "../../base/bytes/hash.ts";
@@ -28,17 +29,17 @@ import {
 /** Entries that are read and checked in one step. */
 const STEP_ENTRIES = 512;
 const NO_KEY = { buf: Buffer.alloc(0), start: 0, end: 0 };
-/** In place of a value that cannot be read. */
+/** The placeholder for a value that cannot be read. */
 const DAMAGED = Buffer.alloc(0);
 
 export interface ExpiryWalkOptions {
   readonly space: SlotSpace;
   readonly gaps: GapList;
-  /** So many records are wanted. */
+  /** The number of records wanted. */
   readonly count: number;
-  /** False for a record that is not wanted, and will not be until it is flushed again. */
+  /** Offers a record to the caller. Returning false means that the record stays unwanted until it is flushed again. */
   readonly take: (record: StoreEntry) => boolean;
-  /** Asked before each step but the first. False ends the walk. */
+  /** Called before each step except the first. Returning false ends the walk. */
   readonly goOn: () => Promise<boolean>;
 }
 
@@ -55,12 +56,15 @@ export class ExpiryWalk {
     this.#generation = options.space.generation;
   }
 
-  /** Walks from `start` to the end of the index, and then from its beginning to `start`. Answers where the next walk goes on. */
+  /**
+   * Walks from `start` to the end of the index, and then from its beginning to `start`.
+   * Returns the start position for the next walk.
+   */
   async around(start: ExpiryPosition): Promise<ExpiryPosition> {
     return (await this.#walk({ from: start, to: INDEX_END })) ?? (await this.#walk({ from: 0n, to: start })) ?? start;
   }
 
-  /** Answers where it has stopped, or undefined at the end of the stretch. */
+  /** Walks one range. Returns the position at which it stopped early, or undefined if it reached the range's end. */
   async #walk(stretch: Stretch): Promise<ExpiryPosition | undefined> {
     const { space, gaps, count, goOn } = this.#options;
     for (let position = stretch.from; ; ) {
@@ -73,17 +77,17 @@ export class ExpiryWalk {
     }
   }
 
-  /** Checks the first entries of a stretch. Answers the position behind them. */
+  /** Checks the first entries of a range. Returns the position after them. */
   async #step({ from, to }: Stretch): Promise<ExpiryPosition> {
     const { space, gaps, count, take } = this.#options;
     const { settleCount } = space;
-    // The more entries were of no use, the more are read at once.
+    // The read grows with the number of entries that were rejected so far.
     const limit = Math.min(STEP_ENTRIES, Math.max(MIN_GAP_ENTRIES, count - this.#takenCount + this.#passedCount));
     const entries = await this.#readIndex({ from, to }, limit).catch(ignoreDamage);
     if (entries === undefined) return to;
     const keys = entries.map(({ key }) => this.#recordKeyOf(key));
     const values = keys.length === 0 ? [] : await this.#readRecords(keys);
-    // A flush may have added entries that this read has missed.
+    // Record gaps only if no flush has ended meanwhile. A flush may have added entries that this read missed.
     const isCurrent = space.settleCount === settleCount && space.generation === this.#generation;
     let run = { from, first: from, entryCount: 0 };
     const endRun = (end: ExpiryPosition) => {
@@ -105,7 +109,7 @@ export class ExpiryWalk {
       } else if (position >= run.from && run.entryCount++ === 0) run.first = position;
     }
     const isEnd = entries.length < limit;
-    // New entries mostly come behind the last one, so no gap reaches to the end of the index.
+    // Never extend a gap to the end of the index, because most new entries are added there.
     endRun(isEnd && to !== INDEX_END ? to : next);
     return isEnd ? to : next;
   }

@@ -1,9 +1,9 @@
 /**
- * Pieces of slots' records as the database has them: read for a scan, kept for the next one while nothing that was
- * dirty has become clean since. Invariant: up to `rangeEnd` no record of the database from `fromHash` on is missing.
+ * Caches ranges of stored records that were read for scans. A range is valid until its slot's next flush ends.
+ * Invariant: a range has every stored record with a hash from `fromHash` up to `rangeEnd`.
  *
- * A command that scans from several places begins again after each piece that was read for it, and wants all of them in
- * the end: so a new piece does not push out the others, until there are too many.
+ * Several ranges are kept, up to a limit. A command that scans from several positions restarts after each read, and its last
+ * attempt needs all of its ranges.
  */
 
 import type { Keyspace } from "../../meta/tables/databases.ts";
@@ -19,7 +19,7 @@ export interface ScanStart {
 
 export interface LoadedRange extends ScanStart {
   readonly generation: number;
-  /** The slot's `settleCount` when the read began: where it has grown the piece may be out of date. */
+  /** The slot's `settleCount` when the read began. If that count has grown since, the range may be stale. */
   readonly settleCount: number;
   readonly limit: number;
   readonly pack: RecordPack;
@@ -32,21 +32,21 @@ export const HASHES = 2 ** 32;
 
 const NOTHING = new RecordPack();
 
-/** Records of the database: those of `pack` from number `from` on. */
+/** Stored records for a scan: the records of `pack` from index `from` on. */
 export interface StoredPiece {
   readonly pack: RecordPack;
   readonly from: number;
-  /** Records of hashes from this one on may be missing. */
+  /** Records with this hash or a higher hash may be missing. */
   readonly endHash: number;
 }
 
-/** The part of a range from `fromHash` on, and up to where it is whole. */
+/** Returns the part of a loaded range from `fromHash` on, with the hash up to which it is complete. */
 export function rangePiece(range: LoadedRange | undefined, fromHash: number): StoredPiece {
   if (range === undefined) return { pack: NOTHING, from: 0, endHash: HASHES };
   return { pack: range.pack, from: range.pack.firstFrom(fromHash), endHash: rangeEnd(range) };
 }
 
-/** Hashes from this one on may be missing in the range, in part or all. */
+/** Returns the lowest hash for which the range may lack records. */
 function rangeEnd({ pack, limit, damage }: LoadedRange): number {
   if (damage !== undefined) return damage.endHash;
   return pack.count < limit ? HASHES : pack.hashAt(pack.count - 1);
@@ -63,18 +63,19 @@ function rangeCovers(range: LoadedRange, fromHash: number): boolean {
 }
 
 /**
- * Records in all pieces that are kept, some MiB: many walks go on at once, and the memory does not grow with the number of
- * slots that were ever scanned. The latest two are kept whatever their size: RANDOMKEY may want two long ones.
+ * Limits the records in all cached ranges to a few MiB. That allows many concurrent scans, and memory does not grow with the
+ * number of scanned slots.
+ * The latest MIN_KEPT_RANGES ranges are kept regardless of their size, because RANDOMKEY may need two long ranges.
  */
 const MAX_KEPT_RECORDS = 64 * 1024;
 const MIN_KEPT_RANGES = 2;
 
 export class LoadedRanges {
-  /** The latest last. */
+  /** The cached ranges, oldest first. */
   readonly #ranges: LoadedRange[] = [];
   #recordCount = 0;
 
-  /** Among the pieces that a scan from `fromHash` can begin with, the one that reaches farthest. */
+  /** Returns the fresh range that covers `fromHash` and reaches farthest, if there is one. */
   find({ space, keyspace, fromHash }: ScanStart): LoadedRange | undefined {
     let best: LoadedRange | undefined;
     for (const range of this.#ranges) {
@@ -85,7 +86,7 @@ export class LoadedRanges {
     return best;
   }
 
-  /** The piece that was read last from `fromHash` on, be it out of date. */
+  /** Returns the latest range that starts exactly at `fromHash`, even if it is stale. */
   lastFrom({ space, keyspace, fromHash }: ScanStart): LoadedRange | undefined {
     return this.#ranges.find(
       (range) => range.space === space && range.keyspace === keyspace && range.fromHash === fromHash,

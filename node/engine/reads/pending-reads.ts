@@ -1,13 +1,13 @@
 /**
  * The reads that wait for the thread pool or are in flight, by their database keys.
  *
- * It is no Map, because V8 links each table that a Map has outgrown to the next one. Once one of them is old, young collections
- * keep all later ones, with every read that they ever held and its buffers. Only a full collection would free those.
+ * A Map would retain too much memory. V8 links each hash table that a Map has outgrown to its successor. Once one table is in the
+ * old generation, minor GCs keep all later tables, with their reads and buffers. Only a full GC frees them.
  */
 
 import { assert } from "../../base/assert.ts";
 
-/** A power of two, and more than there are reads at most times. */
+/** A power of two that usually exceeds the number of pending reads. */
 const BUCKETS = 4096;
 
 export interface PendingRead {

@@ -6,34 +6,43 @@
  *   from a cloud disk, about 1 ms       on the pool, because reading here would cap the node at a thousand reads a second
  */
 
-/** Mean latency above which all reads go to the pool, and below which they come back. Apart, so that it does not flap. */
+/**
+ * All reads move to the thread pool above the first mean latency, and return to this thread below the second.
+ * The gap prevents flapping.
+ */
 const ASYNCHRONOUS_ABOVE_US = 200;
 const SYNCHRONOUS_BELOW_US = 100;
 /** A read that takes longer has probably waited for the disk. */
 const DISK_READ_US = 50;
-/** A value from a blob file counts as such a read sooner. Even from the page cache, it can cost this thread more than the pool does. */
+/**
+ * A lower threshold than DISK_READ_US, for values in blob files. Even from the page cache, such a read can cost this thread more
+ * than a pool job does.
+ */
 const BLOB_READ = { fromBytes: 2048, slowUs: 20 };
-/** From this share of such reads on, it pays to overlap them. Unlike the mean, a share hardly moves when the thread loses its core. */
+/**
+ * Above this share of slow reads, it pays to run reads concurrently.
+ * A share is used because, unlike a mean, it hardly moves when the thread is descheduled.
+ */
 const OVERLAP_FROM_SHARE = 1 / 3;
 /** Weight of one sample: the mean of some 32 reads. */
 const WEIGHT = 1 / 32;
-/** No sample counts for more: a thread that lost its core for some milliseconds says nothing about the disk. */
+/** Latency samples are capped at this value. A thread that was descheduled for some milliseconds says nothing about the disk. */
 const MAX_SAMPLE_US = 2000;
 /**
- * A read beside those of the pool may queue behind them, on a disk that takes one at a time. Counted in full, it would keep
- * reads on the pool for good.
+ * The share of a synchronous read's latency that counts while the pool is reading too. On a disk that serves one read at a time,
+ * the read may have queued behind the pool's reads. Its full latency would keep reads on the pool forever.
  */
 const QUEUED_SHARE = 1 / 4;
 const FAST_JOB_KEYS = 6;
-/** Beyond so many keys, a job's share of this thread's time for each key hardly falls. */
+/** Pool jobs with more keys than this hardly reduce this thread's overhead per key. */
 export const BUSY_JOB_KEYS = 16;
-/** A busy event-loop iteration takes about so many times as long as its commands took to ask for their reads. */
+/** A busy event-loop iteration lasts about this many times as long as the part in which its commands request their reads. */
 const TICK_PER_GATHERING = 3;
 
 export interface ReadMode {
   readonly isAsynchronous: boolean;
   readonly averageUs: number;
-  /** As `averageUs`, with the time that reads have queued behind those of the pool. */
+  /** Like `averageUs`, but including the time that reads have queued behind the pool's reads. */
   readonly fullAverageUs: number;
   /** The share of reads that have waited for the disk. */
   readonly diskShare: number;
@@ -58,10 +67,10 @@ export function shouldOverlap({ isAsynchronous, diskShare }: ReadMode): boolean 
 }
 
 /**
- * The least number of keys in a job of the thread pool. A job reads its keys one after the other, so a slow disk needs small jobs.
- * But each job costs this thread about as much as a command. A busy thread would take a result only after its iteration, so its
- * jobs may last that long.
- * @param gatheringUs how long this iteration has worked since its first read was asked for.
+ * Returns the minimum number of keys for a thread-pool job. A job reads its keys sequentially, so a slow disk needs small jobs.
+ * But each job costs this thread about as much as a command.
+ * A busy thread handles results only after its event-loop iteration, so a job may last as long as that iteration.
+ * `gatheringUs` is how long this iteration has worked since its first read was requested.
  */
 export function keysPerPoolRead({ isAsynchronous, fullAverageUs }: ReadMode, gatheringUs: number): number {
   const fitting = Math.floor((TICK_PER_GATHERING * gatheringUs) / Math.max(DISK_READ_US, fullAverageUs));

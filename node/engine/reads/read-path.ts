@@ -1,10 +1,13 @@
 /**
- * Reads records and pages that are not cached. A read is either made and timed on this thread, or goes to the thread pool
- * with the other reads of its event-loop iteration.
- * Invariant: what the pool read enters the cache only if no flush of the slot ended meanwhile and the slot is still in
- * the same generation: otherwise the database may have been older than what was evicted since. It is then read once more,
- * because what was read ahead would be missed one by one. After that, the command that wanted it misses again.
- * Damage that a read on the pool meets is remembered for the next attempt, which fails with it instead of missing again.
+ * Reads records and pages that are not cached. A read either runs on this thread and is timed, or goes to the thread pool with
+ * the other reads of its event-loop iteration.
+ *
+ * Invariant: a result from the pool is cached only if the slot has neither finished a flush nor changed its generation during the
+ * read. Otherwise the result may be older than an entry that has been evicted since.
+ * A result that a flush made stale is read once more, or commands would miss their read-ahead records one by one.
+ * If it is stale again, the command misses again.
+ * If a pool read hits damage, its keys are remembered. The command's next attempt then fails with the error, instead of missing
+ * again.
  */
 
 import { crc32 } from "node:zlib";
@@ -36,17 +39,17 @@ import { readPrefix } from "./readable-prefix.ts";
 import { RecordPack } from "./record-pack.ts";
 
 /**
- * While reads go to the pool, one in so many is made here to see whether the disk has become fast. If a read takes 1 ms,
- * that costs 8 µs for each miss.
+ * While reads go to the pool, one in PROBE_EVERY runs on this thread to detect whether the disk has become fast.
+ * If a read takes 1 ms, that costs 8 µs per miss.
  */
 const PROBE_EVERY = 128;
-/** So many reads in one event-loop iteration may be those of a single command, which would gain nothing from the pool. */
+/** The first LONE_READS reads of an event-loop iteration may all belong to one command, which would gain nothing from the pool. */
 const LONE_READS = 4;
-/** Ticks of the flusher during which a slot whose range is read is not frozen, from the last slice on. */
+/** After each slice that a scan reads, the slot's routine flush is postponed for this many ticks of the flusher. */
 const SCAN_HOLD_TICKS = 8;
 /** Entries read from an iterator at a time. */
 const RANGE_SLICE = 1024;
-/** Nothing is read ahead while so many reads wait. Their values may arrive all at once. */
+/** Read-ahead stops while this many reads are pending, because their values may all arrive at once. */
 const MAX_READS_AHEAD = 4096;
 /** The most keys of failed reads that are remembered. */
 const MAX_SUSPECTS = 16 * 1024;
@@ -86,7 +89,10 @@ export class ReadPath {
   readonly #fatal: (error: unknown) => void;
   readonly #onDamage: ((error: unknown) => void) | undefined;
   readonly #poolReads: number;
-  /** The second job of a read may come while the database is closed, and then waits as a first job does. */
+  /**
+   * The store's `getMany`, made to wait while the database is being reopened.
+   * The second job of `readWhole` may start during that time.
+   */
   readonly #pool: Pick<Store, "getMany"> = {
     getMany: (keys) => this.#paused?.resumed.then(() => this.#pool.getMany(keys)) ?? this.#store.getMany(keys),
   };
@@ -95,18 +101,24 @@ export class ReadPath {
   #turnReadCount = 0;
   #waiting: Wanted[] = [];
   readonly #loads = new PendingReads<Wanted>();
-  /** Hashes of the database keys of reads that met damage. One damaged key fails all that are read with it. */
+  /**
+   * Hashes of the database keys in pool jobs that hit damage. One damaged key fails its whole job, so each of these keys is only
+   * a suspect.
+   */
   readonly #suspects = new Set<number>();
   #inFlightCount = 0;
   /** Whether the waiting reads go to the pool at the end of this iteration. */
   #isScheduled = false;
-  /** When the first waiting read of this iteration was asked for, moved on by the time of synchronous reads. Monotonic ms. */
+  /**
+   * When this iteration's first pool read was requested, in monotonic ms.
+   * It is shifted forward to exclude the time of synchronous reads.
+   */
   #gatheringSinceMs = 0;
-  /** Set while the database is closed for a reopen: only the pool's reads can wait for it. */
+  /** Set while the database is being reopened. All reads then go to the pool, because a synchronous read cannot wait. */
   #paused: { readonly resumed: Promise<void>; readonly resume: () => void } | undefined;
   #pauseCount = 0;
 
-  /** @param options.poolReads reads that are with the thread pool at once; more wait here, gathered. */
+  /** `options.poolReads` is the most read jobs on the thread pool at once. Further reads queue here, and are batched. */
   constructor(
     options: { readonly poolReads: number },
     deps: {
@@ -114,7 +126,7 @@ export class ReadPath {
       readonly cache: RecordCache;
       readonly clock: Clock;
       readonly account: TimeAccount;
-      /** The database failed: ends the node. */
+      /** Stops the node after a failure of the database. */
       readonly fatal: (error: unknown) => void;
       /** See EngineDeps. */
       readonly onDamage?: (error: unknown) => void;
@@ -151,7 +163,7 @@ export class ReadPath {
     this.#suspects.add(crc32(databaseKey));
   }
 
-  /** Whether the read could overlap with others. */
+  /** Whether the next read should go to the pool because it can overlap with other reads. */
   #hasCompany(): boolean {
     if (!shouldOverlap(this.mode)) return false;
     if (this.#loads.count > 0) return true;
@@ -163,7 +175,7 @@ export class ReadPath {
     return this.#turnReadCount > LONE_READS;
   }
 
-  /** The database is about to be closed and opened again: reads wait. */
+  /** Makes reads wait until `resume`, while the database is closed and reopened. */
   pause(): void {
     if (this.#paused !== undefined) return;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -176,17 +188,17 @@ export class ReadPath {
     this.#paused = undefined;
   }
 
-  /** Until reads need not wait any more; undefined where they need not. */
+  /** A promise that resolves when reads resume, or undefined if they are not paused. */
   get pauseEnd(): Promise<void> | undefined {
     return this.#paused?.resumed;
   }
 
-  /** The database is about to be closed for good: reads that fail then mean nothing. */
+  /** Called before the database closes for good. Read errors are no longer fatal afterwards. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** Reads one value here and now. A failure other than damage ends the node. */
+  /** Reads one value synchronously. Any failure other than damage stops the node. */
   readSync(space: SlotSpace, key: Buffer): StoredValue {
     const startMs = this.#clock.monotonicMs();
     let stored: StoredValue;
@@ -195,7 +207,7 @@ export class ReadPath {
     } catch (error) {
       throw this.#failed(error);
     }
-    // A record that is not cached is in no flush, so its halves cannot have changed between the two reads.
+    // A mismatch of head and body is damage. An uncached record is in no flush, so it cannot have changed between the two reads.
     if (stored === TORN) {
       const error = lostBody(key);
       this.#onDamage?.(error);
@@ -221,14 +233,14 @@ export class ReadPath {
     if (this.#cache.index.find(generation, hash, buf, start, end) !== 0 || !this.#cache.mayBeStored(space, hash))
       return false;
     const databaseKey = recordKey({ generation, keyspace }, plainHash, key);
-    // The command that wants the record meets the same failure.
+    // Ignore errors here. The command that needs the record will get the same error.
     this.load({ space, pageFlag: 0, hash, key: databaseKey.subarray(recordKeyOffset(databaseKey)), databaseKey }).catch(
       () => undefined,
     );
     return true;
   }
 
-  /** Reads one missed entry on the pool, together with what else is missed in this turn; resolves when it is cached. */
+  /** Loads one missed entry on the thread pool, batched with this turn's other misses. Resolves when the entry is cached. */
   load(entry: MissedEntry): Promise<void> {
     const known = this.#loads.find(entry);
     if (known !== undefined) return known.loaded.promise;
@@ -257,7 +269,7 @@ export class ReadPath {
     try {
       this.ranges.add({ ...place, ...(await this.#readRecords(place).catch(salvage)) });
     } catch (error) {
-      // Closed meanwhile, which ends iterators: the scan misses again.
+      // Ignore the error if the database was reopened meanwhile, which ends its iterators. The scan will miss again.
       if (pauseCount === this.#pauseCount) throw this.#failed(error);
     }
   }
@@ -268,7 +280,7 @@ export class ReadPath {
     const pack = new RecordPack();
     try {
       for (;;) {
-        // Again and again: a flush that settles meanwhile makes all of it stale.
+        // Postpone the slot's flush before every slice. A flush that ended during this read would make the whole range stale.
         place.space.holdUntilTick = this.#cache.dirty.tick + SCAN_HOLD_TICKS;
         const slice = await iterator.next(RANGE_SLICE);
         if (slice.length === 0) return { pack };
@@ -290,7 +302,7 @@ export class ReadPath {
     }
   }
 
-  /** A database that cannot be read may be broken: the node ends, as after a failed sync. */
+  /** Reports a read error to `fatal` and returns it. An unreadable database may be broken, so it is treated like a failed sync. */
   #failed(error: unknown): unknown {
     if (!this.#isStopped) this.#fatal(error);
     return error;
@@ -304,7 +316,8 @@ export class ReadPath {
   #dispatch(gatheringUs: number): void {
     const limit = Math.min(this.#poolReads, this.limit);
     while (this.#waiting.length > 0 && this.#inFlightCount < limit) {
-      // One free thread must not take all that wait: it would read them one after the other, while others fall idle.
+      // Cap the job's size. If one free thread took all waiting reads, it would read them sequentially while the other threads
+      // fall idle.
       const mostKeys = Math.max(BUSY_JOB_KEYS, Math.ceil(this.#waiting.length / limit));
       const share = Math.min(mostKeys, Math.ceil(this.#waiting.length / (limit - this.#inFlightCount)));
       const batch = this.#waiting.splice(0, Math.max(share, keysPerPoolRead(this.mode, gatheringUs)));
@@ -327,9 +340,9 @@ export class ReadPath {
     if (!this.#isScheduled) this.#dispatch(0);
   }
 
-  /** Answers the reads that a flush has made stale. */
+  /** Reads a batch on the pool and caches the results. Returns the reads that a flush has made stale. */
   async #readIntoCache(batch: readonly Wanted[]): Promise<readonly Wanted[]> {
-    // What is with the pool is read to its end before the database closes.
+    // Only new reads wait for a reopening. Reads that are already on the pool finish before the database closes.
     while (this.#paused !== undefined) await this.#paused.resumed;
     const settleCounts = batch.map(({ entry }) => entry.space.settleCount);
     const values = await readWhole(
@@ -353,7 +366,10 @@ export class ReadPath {
   }
 }
 
-/** A refused batch may yet replace a body that is read now. Without its head, the record gets a new body at its next flush. */
+/**
+ * Drops the head from a read result while a failed batch may still appear and replace the record's body.
+ * Without its head, the record gets a new body at its next flush.
+ */
 function withTrustedHead(space: SlotSpace, stored: StoredValue): StoredValue {
   return space.isInDoubt ? { value: stored.value, head: undefined } : stored;
 }

@@ -12,7 +12,7 @@ const MAX_STEP = 1024;
 
 export interface ReadablePrefix {
   readonly pack: RecordPack;
-  /** The pack has every record with a lower hash. */
+  /** `pack` is complete for the hashes below this value. */
   readonly endHash: number;
 }
 
@@ -38,13 +38,14 @@ export async function readPrefix(
     gte = keyBehind((entries.at(-1) as StoreEntry).key);
   }
   if (pack.count === 0) return { pack, endHash: start.fromHash };
-  // A damaged record may share the last hash. A scan may pass that hash only if it then fails at the next one.
+  // A damaged record may have the same hash as the last record read.
+  // So count that hash as complete only if the scan will then fail at the next hash.
   const next = pack.hashAt(pack.count - 1) + 1;
   const failsNext = next < HASHES && (await tryRead(store, { ...recordRange(start, next), limit: 1 })) === undefined;
   return { pack, endHash: failsNext ? next : next - 1 };
 }
 
-/** Undefined if the read meets damage. */
+/** Returns the range's entries, or undefined if the read hits damage. */
 async function tryRead(
   store: Store,
   range: StoreRange & { readonly limit: number },

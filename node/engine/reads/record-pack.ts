@@ -1,7 +1,7 @@
 /**
- * Records of one slot as a scan needs them, in the order of (hash, key), packed into one buffer: hash, user key and
- * the first bytes of the value, which hold its header. A scan of a million records takes the room of its keys, not of
- * its values, and no object for each. Records are only ever added at the end.
+ * Packs the records of one slot into one buffer for a scan, ordered by (hash, key). Records can only be appended.
+ * For each record, it keeps the hash, the user key, and the first bytes of the value, which hold the header.
+ * So a large scan needs no memory for whole values, and no object per record.
  */
 
 import { copyRange } from "../../base/bytes/bytes.ts";
@@ -19,10 +19,10 @@ export class RecordPack {
   #bytes = Buffer.allocUnsafeSlow(FIRST_BYTES);
   #usedBytes = 0;
   #hashes = new Uint32Array(FIRST_COUNT);
-  /** For each record: where its key starts and where its value does; a value ends where the next key starts. */
+  /** Two offsets per record: the start of its key, and the start of its value. A value ends where the next key starts. */
   #offsets = new Uint32Array(2 * FIRST_COUNT);
 
-  /** Adds a record of the database; its key is at or behind the last one. */
+  /** Appends a stored record. Its key must not sort before the previous record's key. */
   add(entry: StoreEntry): void {
     const { buf, keyStart, keyEnd, valueStart, valueEnd } = entry instanceof EntryView ? entry : viewOfBeginning(entry);
     const userKeyStart = recordKeyOffset(buf, keyStart);
@@ -43,7 +43,7 @@ export class RecordPack {
     return this.#hashes[index] as number;
   }
 
-  /** The first record whose hash is at least `hash`; `count` where there is none. */
+  /** Returns the index of the first record whose hash is at least `hash`, or `count` if there is none. */
   firstFrom(hash: number): number {
     let low = 0;
     for (let high = this.count; low < high; ) {
@@ -61,14 +61,14 @@ export class RecordPack {
     return true;
   }
 
-  /** Shows the user key of a record. */
+  /** Points `out` at a record's user key. */
   viewKey(index: number, out: View): void {
     out.buf = this.#bytes;
     out.start = this.#offsets[2 * index] as number;
     out.end = this.#offsets[2 * index + 1] as number;
   }
 
-  /** Shows the beginning of a record's value, with all of its header. */
+  /** Points `out` at the first bytes of a record's value, which include the whole header. */
   viewValue(index: number, out: View): void {
     out.buf = this.#bytes;
     out.start = this.#offsets[2 * index + 1] as number;

@@ -1,11 +1,12 @@
 /**
- * Draws records of a slot for eviction and to find large keys, without a list of its keys in memory. Stored records lie in the order of their hashes,
- * so a run of them is a random sample, and the store's thread reads it in one piece. The same share of the dirty records is added.
- * Keys with an expiry are found through the expiry index where they are few, or where their order matters.
+ * Samples a slot's records, for eviction and to find large keys, without a list of keys in memory.
+ * Stored records are sorted by hash, so consecutive records form a random sample that takes one read.
+ * The dirty records are sampled at the same rate.
+ * Keys with an expiry are found through the expiry index if they are rare, or if their order matters.
  *
  * Invariants
- * 1. It changes nothing, and puts nothing into the cache. A sample may be out of date when it is used.
- * 2. It never gives a record of the internal database or of an abandoned key space, nor one that has expired by the slot's time.
+ * 1. Sampling changes nothing, and adds nothing to the cache. A sample may be stale when it is used.
+ * 2. A sample excludes the internal database, abandoned key spaces, and records that have expired by the slot's time.
  */
 
 import type { BufferRange } from "../../base/bytes/bytes.ts";
@@ -27,37 +28,37 @@ import { View } from "../transaction.ts";
 import { ExpiryGaps, type ExpiryPosition } from "./expiry-gaps.ts";
 import { ExpiryWalk } from "./expiry-walk.ts";
 
-/** Limits of one sample. Deleted records and pages use them up too, until the next flush. */
+/** The limits of one sample. Until the next flush, deleted records and pages count towards them too. */
 const MAX_STORED_RECORDS = 1024;
 const MAX_STORED_BYTES = 1024 * 1024;
 /** Dirty entries that are checked in one step. */
 const DIRTY_STEP = 8192;
-/** Where fewer records than this share have an expiry, those are found through the expiry index. */
+/** If less than this share of the records has an expiry, expiring records are found through the expiry index. */
 const SPARSE_SHARE = 1 / 4;
 
 export interface SampledRecord {
   readonly database: number;
-  /** One character a byte. */
+  /** The key as a latin1 string, with one character per byte. */
   readonly key: string;
   /** The hash of the key, without a salt. */
   readonly hash: number;
-  /** 0 where it has no expiry. */
+  /** The key's expiry, or 0 if it has none. */
   readonly expireAtMs: number;
-  /** About what its deletion frees. */
+  /** The approximate bytes that deleting the key would free. */
   readonly sizeBytes: number;
 }
 
 export interface SampleRequest {
-  /** About so many records are wanted. */
+  /** The approximate number of records wanted. */
   readonly count: number;
-  /** `volatile`: only those with an expiry. `soonest`: of those, the ones that expire first. */
+  /** Which records to sample. `volatile` means keys with an expiry, and `soonest` means the keys that expire first. */
   readonly among: "all" | "volatile" | "soonest";
   readonly nowMs: number;
-  /** From 0 to 1. */
+  /** A random number from 0 to 1. */
   readonly random: number;
   /**
-   * Lets the sample take further steps where the wanted records are rare. It is asked before each of them, and false ends the search.
-   * Without it, the sample has what its first step finds.
+   * Lets the search take further steps if matching records are rare.
+   * It is called before each further step, and false ends the search. If absent, the search takes only one step.
    */
   readonly goOn?: () => Promise<boolean>;
 }
@@ -69,7 +70,7 @@ interface Cursors {
   expiry: ExpiryPosition;
 }
 
-/** One sample while it is taken. */
+/** The state of a sample in progress. */
 interface Draw extends SampleRequest {
   readonly space: SlotSpace;
   readonly cursors: Cursors;
@@ -84,7 +85,7 @@ interface FoundRecord {
   readonly value: BufferRange;
 }
 
-/** The records of the databases that clients see: all of them, or those with an expiry. */
+/** Counts the records in the databases that clients see. With `isVolatile`, it counts only records with an expiry. */
 export function countEvictable({ databases, keyCount, expiringCount }: SlotSpace, isVolatile: boolean): number {
   if (databases === undefined) return Math.max(0, isVolatile ? expiringCount : keyCount);
   const counts = isVolatile ? databases.expiringCounts : databases.keyCounts;
@@ -101,14 +102,15 @@ export class RecordSampler {
     this.#cache = cache;
   }
 
-  /** It leaves out what is damaged, and rejects with the store's other errors. */
+  /** Returns a sample of the slot's records. Damaged records are left out. Rejects with any other error of the store. */
   async sample(space: SlotSpace, request: SampleRequest): Promise<readonly SampledRecord[]> {
     const { count, among } = request;
     const population = countEvictable(space, among !== "all");
     if (population === 0) return [];
     const { goOn = async () => false } = request;
     const isByIndex = among === "soonest" || population < SPARSE_SHARE * countEvictable(space, false);
-    // A key that the index walk passes is not read again, so only the slot's own time may call it expired: that never goes back.
+    // The index walk never rereads a key that it skips as expired. So it must judge expiry by the slot's time, which never goes
+    // back.
     const nowMs = isByIndex ? Math.min(request.nowMs, space.nowMs) : request.nowMs;
     const draw: Draw = { ...request, nowMs, goOn, space, cursors: this.#cursorsOf(space), records: [] };
     const stored = storedCounts(space, isByIndex);
@@ -116,7 +118,7 @@ export class RecordSampler {
     const dirtyCount = dirtyListsOf(space).reduce((sum, list) => sum + list.count, 0);
     const storedShare = isByIndex ? 1 : MAX_STORED_RECORDS / storedCount;
     const share = Math.min(1, count / population, storedShare, request.goOn ? 1 : DIRTY_STEP / dirtyCount);
-    // Rounding up would favor the keys of a small database.
+    // Round at random, because always rounding up would favor the keys of a small database.
     const shareOf = (recordCount: number) => Math.floor(share * recordCount + request.random);
     await this.#drawDirty(draw, share);
     if (space.generation !== draw.cursors.generation) return [];
@@ -126,7 +128,7 @@ export class RecordSampler {
     return space.generation === draw.cursors.generation ? draw.records : [];
   }
 
-  /** The size of a record that is in the cache, with its trees; else 0. */
+  /** Returns the size of a cached record including its trees, or 0 if the record is not cached. */
   peekBytes(space: SlotSpace, database: number, { buf, start, end }: BufferRange): number {
     const keyspace = space.databases?.keyspaces[database] ?? database;
     const salted = (hash32(space.hashKey, buf, start, end) ^ saltOf(keyspace)) >>> 0;
@@ -154,7 +156,7 @@ export class RecordSampler {
     for (const list of dirtyListsOf(space)) {
       for (let at = draw.random / share, end = list.count; at < end; at += 1 / share) {
         if (++stepCount % DIRTY_STEP === 0 && !(await draw.goOn())) return;
-        // The slot may have given the list up meanwhile, and its refs are not valid then.
+        // Stop if the slot has released the list during the wait, because its refs are then invalid.
         if (list !== space.dirty && list !== frozenListOf(space)) break;
         const ref = list.refs[Math.floor(at)] as number;
         if (ref === 0 || (cache.flagsOf(ref) & (FLAG_PAGE | FLAG_ABSENT)) !== 0) continue;
@@ -182,7 +184,7 @@ export class RecordSampler {
     for (const entry of entries) this.#addStored(draw, entry);
   }
 
-  /** The stored keys that expire first. */
+  /** Adds the stored keys that expire first to the sample. */
   async #drawSoonest(draw: Draw, count: number): Promise<void> {
     const { space, goOn } = draw;
     const gaps = gapsOf(space);
@@ -193,11 +195,12 @@ export class RecordSampler {
       return false;
     };
     await new ExpiryWalk(this.#store, { space, gaps: gaps.exact, count, take, goOn }).around(0n);
-    // A hash is listed at its first field's expiry, which says nothing about its own. Such keys are sampled in turn.
+    // A hash may be indexed at a field's expiry, which says nothing about the key's own expiry.
+    // Such keys are sampled round-robin instead.
     if (gaps.hasEarlyEntries) await this.#drawVolatile(draw, count);
   }
 
-  /** The next stored keys with an expiry. */
+  /** Adds stored keys with an expiry to the sample, continuing where the previous sample ended. */
   async #drawVolatile(draw: Draw, count: number): Promise<void> {
     const { space, cursors, goOn } = draw;
     if (space.generation !== cursors.generation) return;
@@ -206,7 +209,7 @@ export class RecordSampler {
     cursors.expiry = await walk.around(cursors.expiry);
   }
 
-  /** Up to `count` entries from `from` on, going on at the beginning of the range where it ends. */
+  /** Reads up to `count` entries starting at `from`, and wraps around at the end of the range. */
   async #readAround({ gte, lt }: StoreRange, from: Buffer, count: number): Promise<readonly StoreEntry[]> {
     const tail = await this.#read({ gte: from, lt, limit: count });
     const isCut = tail.reduce((sum, { value }) => sum + value.length, 0) >= MAX_STORED_BYTES;
@@ -234,7 +237,7 @@ export class RecordSampler {
   }
 }
 
-/** About what a record takes with its key and its trees, uncompressed. The value may be a head. */
+/** Estimates a record's uncompressed size, including its key and its trees. `value` may be the head of a long record. */
 export function measureRecord(keyBytes: number, value: BufferRange): number {
   let sizeBytes = keyBytes + wholeRecordBytes(value.buf, value.start, value.end);
   visitTrees(value, (_, treeBytes) => {
@@ -243,7 +246,7 @@ export function measureRecord(keyBytes: number, value: BufferRange): number {
   return sizeBytes;
 }
 
-/** False where the record is no candidate. */
+/** Adds a record to the sample if it is a candidate. Returns whether it was added. */
 function add({ space, among, nowMs, records }: Draw, { keyspace, hash, key, value }: FoundRecord): boolean {
   const database = space.databases?.databaseOf(keyspace) ?? keyspace;
   const expireAtMs = recordExpireAtMs(value.buf, value.start);
@@ -254,7 +257,10 @@ function add({ space, among, nowMs, records }: Draw, { keyspace, hash, key, valu
   return true;
 }
 
-/** How many records the database has in each key space that clients see, where there are any: all, or those with an expiry. */
+/**
+ * Returns the number of stored records in each key space that clients see, omitting zero counts.
+ * With `isVolatile`, it counts only records with an expiry.
+ */
 function storedCounts(
   { flushed, generation, databases }: SlotSpace,
   isVolatile: boolean,

@@ -1,13 +1,15 @@
 /**
- * Writes batches as transactions, on the store's own thread. A batch that may be split becomes many small transactions.
- * They are staged while the batch before is synced, and are committed on this thread, whose CPU cache still has their keys.
+ * Writes batches as RocksDB transactions, on the store's own thread. A batch that may be split becomes many small transactions.
+ * These are staged while the previous batch is being synced. They are committed on this thread, whose CPU cache still has their
+ * keys.
  *
  * Invariants
- * 1. The caller begins a `write` only after the last one has ended, so two transactions never want the same key.
- * 2. Nothing is committed while a sync is in flight, or after one has failed. A crash can therefore tear only the last synced batch,
- *    and a full disk never shows as a failed sync.
+ * 1. The caller starts a `write` only after the previous `write` has ended, so two transactions never conflict on a key.
+ * 2. Nothing is committed while a sync is in flight, or after a sync has failed.
+ *    So a crash can tear only the last synced batch, and a full disk never shows up as a failed sync.
  * 3. This thread also serves reads, so a commit that RocksDB may stall runs on the addon's thread.
- * 4. After a failure, transactions are left to the database's `close`. They cannot be rolled back, and no other write follows.
+ * 4. After a failure, open transactions are left for the database's `close`.
+ *    They cannot be rolled back, and no other write follows.
  */
 
 import { nextTurn } from "../../base/clock.ts";
@@ -16,7 +18,10 @@ import { type Chunks, freeChunks } from "../store/packed-batch.ts";
 import { loadBinding, type NativeDatabase, type NativeTransaction, readProperty } from "./binding.ts";
 import { stage } from "./staging.ts";
 
-/** A transaction keeps several tables of its keys. With about 60 KB they fit the CPU's cache, and a key costs a third less. */
+/**
+ * The chunks per transaction of a split batch, about 60 KB. At that size, the transaction's lookup tables fit in the CPU cache,
+ * and each key costs a third less.
+ */
 const SPLIT_CHUNKS = 2;
 /** RocksDB stops writes when its second memtable is full while the first is still being flushed. */
 const STALL_MEMTABLES = 1.75;
@@ -37,7 +42,7 @@ export class BatchWriter {
     const partChunks = mayBeSplit ? SPLIT_CHUNKS : chunks.length;
     const staged: NativeTransaction[] = [];
     for (let at = 0; at < chunks.length; at += partChunks) {
-      // This lets the thread's other calls run, and a sync end.
+      // Yield, so that this thread can serve other calls and notice the end of a sync.
       if (at > 0) await nextTurn();
       staged.push(this.#stage(chunks.slice(at, at + partChunks)));
       if (this.#syncCount > 0 && at + partChunks < chunks.length) continue;
@@ -59,7 +64,8 @@ export class BatchWriter {
 
   #syncLog(): Promise<void> {
     return new Promise<void>((resolve, reject) => this.#database.syncWal(resolve, reject)).catch((error: unknown) => {
-      // The batch is visible and may not be durable. Even if the disk was only full, the store must not go on.
+      // Reword the error so that it is not taken for a recoverable full disk.
+      // The batch is visible but may not be durable, so the store must stop.
       throw new Error(`fsync of the write-ahead log failed: ${messageOf(error).replace(/no space left/i, "no room")}`);
     });
   }

@@ -10,7 +10,7 @@ import { noteValues } from "../../base/network/large-reads.ts";
 import type { Compression } from "../../meta/storage-engine.ts";
 import { explainLoadFailure } from "./load-failure.ts";
 
-/** The addon reads `start` and `end` of a buffer, if it has them, so a part of it needs no object of its own. */
+/** A buffer with `start` and `end` properties. The addon uses only that range, so passing a part of a buffer needs no new object. */
 export type BufferPart = Buffer & { start: number; end: number };
 
 type Resolve<T = void> = (value: T) => void;
@@ -67,7 +67,10 @@ export interface NativeTransaction extends NativeReader {
 }
 
 export interface NativeIterator {
-  /** ITERATOR_RESULT_FAST if the entry is in the shared buffers, the entry if it is too large for them, or another number at the end. */
+  /**
+   * Advances the iterator. Returns ITERATOR_RESULT_FAST if it put the entry into the shared buffers.
+   * An entry that is too large for them is returned directly. Any other number means the end.
+   */
   next(): number | { readonly key: Buffer; readonly value: Buffer };
   return(): void;
 }
@@ -78,7 +81,7 @@ export interface Binding {
   readonly Iterator: new (
     ...args: [source: NativeReader, flags: number, gteEnd: number, ltStart: number, ltEnd: number]
   ) => NativeIterator;
-  /** For the whole process. */
+  /** Sets options that apply to every database in the process. */
   config(settings: { blockCacheSize: number; commitThreads: number }): void;
   readonly constants: Readonly<
     Record<
@@ -99,7 +102,10 @@ const PACKAGES = (process.platform === "linux" ? ["-glibc", "-musl"] : [""]).map
 
 let loaded: Binding | undefined;
 
-/** @throws OperatingError `EngineUnavailable` if this platform has no binary, it was not installed, or a library is too old for it. */
+/**
+ * Loads RocksDB's native addon.
+ * @throws OperatingError `EngineUnavailable` if no binary is installed for this platform, or a system library is too old.
+ */
 export function loadBinding(): Binding {
   const errors: unknown[] = [];
   for (const name of PACKAGES) {
@@ -117,7 +123,10 @@ export function readProperty(database: NativeDatabase, name: string): number {
   return database.getDBIntProperty(`rocksdb.${name}`) ?? 0;
 }
 
-/** Where the keys of a read end. A small typed array lies on V8's heap, and moving it out for the addon is expensive. */
+/**
+ * The end offsets of the keys of one read. The array is reused, because a new small typed array lives on V8's heap, and moving it
+ * off the heap for the addon is expensive.
+ */
 const sharedEnds = new Int32Array(1024);
 
 /** Reads the keys with one MultiGet on the thread pool. The values share one buffer. */

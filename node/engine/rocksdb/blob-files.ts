@@ -20,13 +20,13 @@ export interface BlobFile {
 /** The files of a RocksDB database at one moment. */
 export interface FileUse {
   readonly sstBytes: number;
-  /** The oldest first. */
+  /** The blob files, oldest first. */
   readonly blobs: readonly BlobFile[];
   /** What running compactions and flushes have written to blob files so far. */
   readonly unfinishedBytes: number;
 }
 
-/** With fewer files, the oldest quarter is empty. */
+/** A compaction rewrites the oldest quarter of the blob files. With fewer files than this, it rewrites none. */
 export const FILES_PER_REWRITTEN_FILE = 4;
 
 const FILE_LINE = /^blob_file_number: (\d+) .*?total_blob_bytes: (\d+) .*garbage_blob_bytes: (\d+)/gm;
@@ -46,8 +46,8 @@ export function sumBlobs(files: readonly BlobFile[], field: "liveBytes" | "deadB
 }
 
 /**
- * The most that compactions can still write to blob files before they delete one.
- * The quarter is rounded up, because the next flush adds a file.
+ * Returns the most bytes that compactions may still write to new blob files before they delete an old file.
+ * They rewrite the oldest quarter of the files. That count is rounded up, because the next flush adds a file.
  */
 export function blobCompactionBytes({ blobs, unfinishedBytes }: FileUse): number {
   const oldest = blobs.slice(0, Math.ceil(blobs.length / FILES_PER_REWRITTEN_FILE));

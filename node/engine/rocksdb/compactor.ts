@@ -14,13 +14,13 @@ export class Compactor {
     this.#database = database;
   }
 
-  /** While the whole database is being compacted, which can take hours, the range is only queued. */
+  /** Compacts a range. During a full compaction, which can take hours, it queues the range and returns without waiting. */
   async compact(range: StoreRange): Promise<void> {
     const done = this.#enqueue(range, false);
     if (this.#wholeCount === 0) await done;
   }
 
-  /** @param isForced also rewrites the last level, and every live value of every blob file. */
+  /** Compacts the whole database. With `isForced`, it also rewrites the last level and all live values in blob files. */
   async compactAll(isForced: boolean): Promise<void> {
     this.#wholeCount++;
     try {
@@ -34,7 +34,7 @@ export class Compactor {
     return new Promise((resolve, reject) => (this.#isStopped ? resolve() : this.#database.flush(resolve, reject)));
   }
 
-  /** Closing the database cancels the compaction that is running. */
+  /** Skips all queued and future compactions. The running compaction is cancelled when the database closes. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -42,7 +42,7 @@ export class Compactor {
   #enqueue(range: StoreRange | undefined, isForced: boolean): Promise<void> {
     const run = (resolve: () => void, reject: (error: Error) => void): void =>
       this.#isStopped ? resolve() : this.#database.compact(resolve, reject, range?.gte, range?.lt, isForced);
-    // RocksDB keeps a background error, and the next write reports it.
+    // A failure is not lost if nobody awaits this compaction: RocksDB keeps the background error, and the next write reports it.
     return this.#queue.run(() => new Promise<void>(run));
   }
 }

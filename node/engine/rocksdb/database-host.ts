@@ -1,7 +1,8 @@
 /**
- * The part of RocksStore that runs on the store's own thread: all that blocks in the addon. That is opening and closing,
- * building batches, and iterating. Its public methods are the calls that the thread takes, in the order in which they were sent.
- * Buffers arrive as Uint8Arrays. Errors leave as the addon threw them.
+ * The part of RocksStore that runs on the store's own thread. It makes the addon's blocking calls: opening, closing, building
+ * batches and iterating.
+ * The main thread calls its public methods by messages, which are handled in order. Buffers arrive as Uint8Arrays.
+ * The addon's errors are passed on unconverted.
  */
 
 import { readdirSync, statSync } from "node:fs";
@@ -39,7 +40,7 @@ import {
   type SstTotals,
 } from "./tuning.ts";
 
-/** A step of a check keeps batches and iterators waiting, so it is short. */
+/** The bytes that one step of a check reads. Steps are short because they block batches and iterators. */
 const CHECK_BYTES = 512 * 1024;
 const NO_BOUND = Buffer.alloc(0);
 const ANY_KEY = Buffer.alloc(1);
@@ -50,7 +51,7 @@ export interface SentRange {
   readonly lt: Uint8Array;
 }
 
-/** The bounds have one character for each byte: a string is sent faster than a buffer. */
+/** A RangeRead with its bounds as latin1 strings, which are faster than buffers to send between threads. */
 export interface SentRead extends Omit<RangeRead, "gte" | "lt"> {
   readonly gte: string;
   readonly lt: string;
@@ -66,16 +67,20 @@ interface Open {
 
 export class DatabaseHost {
   #open: Open | undefined;
-  /** As measured when the database was opened. */
+  /** The totals of the SST files, measured when the database was opened. */
   #totals = NO_SST_FILES;
-  /** By the ids that the store gives them. A snapshot ends when nothing uses it any more. */
+  /** The open snapshots, by the ids that RocksStore assigns. A snapshot is released when it has no users left. */
   readonly #snapshots = new Map<number, { readonly transaction: NativeTransaction; userCount: number }>();
   readonly #iterators = new Map<number, { readonly native: NativeIterator; readonly snapshot: number | undefined }>();
 
-  /** Returns the settings that it has chosen, which take no more memory than `most`. */
+  /**
+   * Opens the database, and returns the chosen settings for open files and filters.
+   * They take no more memory than the settings in `most`.
+   */
   open(location: string, tuning: RocksTuning, most: OpenFiles): OpenFiles {
     loadBinding().config({ blockCacheSize: tuning.blockCacheBytes, commitThreads: 1 });
-    // Files are opened when they are first read, so there is time to measure them.
+    // Opening with the largest settings is safe. SST files are loaded only at their first read, so they can be measured before
+    // that.
     this.#openWith(location, tuning, most);
     this.#totals = this.#measureSstFiles(tuning, most);
     const fitting = fitOpenFiles(tuning, this.#totals, most);
@@ -165,7 +170,7 @@ export class DatabaseHost {
     return this.#opened.compactor.compactAll(isForced);
   }
 
-  /** The addon estimates only keys, so this assumes that all take the same room in SST files. */
+  /** Estimates a range's size in SST files. The addon estimates only key counts, so all entries are assumed to have the same size. */
   approximateSize({ gte, lt }: SentRange): number {
     const { database } = this.#opened;
     const { count } = database.estimateCount(bufferOf(gte), bufferOf(lt));
@@ -173,7 +178,10 @@ export class DatabaseHost {
     return readProperty(database, "live-sst-files-size") * Math.min(1, count / Math.max(1, all));
   }
 
-  /** RocksDB verifies each block and each blob that it reads, so a walk over all entries is a check. The position is a key in hex. */
+  /**
+   * Checks the next entries by reading them, since RocksDB verifies each block and blob that it reads.
+   * `from` is the key to resume at, in hex.
+   */
   check(from: string | undefined): CheckStep {
     const { database, ranges } = this.#opened;
     const iterator = ranges.open({ gte: Buffer.from(from ?? "", "hex"), lt: NO_BOUND });
@@ -189,7 +197,8 @@ export class DatabaseHost {
     } finally {
       iterator.return();
     }
-    // Compression makes the first too large, and deletes the second.
+    // Use the smaller of two estimates of the progress. Compression inflates the estimate by bytes, and deletions inflate the
+    // estimate by keys.
     const shares = [
       sizeBytes / Math.max(1, this.#fileBytes()),
       count / Math.max(1, readProperty(database, "estimate-num-keys")),
@@ -227,13 +236,13 @@ export class DatabaseHost {
     };
   }
 
-  /** How much less the blob files hold than the manifest says. RocksDB itself checks only its SST files when it opens. */
+  /** Returns how many bytes the blob files lack compared with the manifest. When RocksDB opens, it checks only its SST files. */
   lostBlobBytes(): number {
     const versionOf = () => readProperty(this.#opened.database, "current-super-version-number");
     for (;;) {
       const [version, liveBytes] = [versionOf(), this.#blobBytes()];
       const foundBytes = this.#measureBlobFiles();
-      // A compaction that has ended meanwhile has replaced files.
+      // Measure again if the version has changed, because a compaction may have replaced files meanwhile.
       if (foundBytes >= liveBytes || version === versionOf()) return Math.max(0, liveBytes - foundBytes);
     }
   }
@@ -263,7 +272,10 @@ export class DatabaseHost {
     this.#open = { location, database, writer: new BatchWriter(database, tuning.writeBufferBytes), ranges, compactor };
   }
 
-  /** Reads the properties of every SST file, unless the files are few and their memory has not been short. */
+  /**
+   * Adds up the properties of all SST files. Returns zeros instead if the database is small and its filters have not been reduced
+   * to save memory.
+   */
   #measureSstFiles(tuning: RocksTuning, most: OpenFiles): SstTotals {
     const { database } = this.#opened;
     const fileBytes = readProperty(database, "live-sst-files-size");

@@ -1,8 +1,9 @@
 /**
- * Closes a database whose memtables cannot be flushed, because the disk is full or a file is damaged. Its write-ahead log has
- * their data. The addon refuses to close such a database or to open its path again, and RocksDB cannot resume after a
- * compaction has filled the disk. The addon's only way to let go of it is `destroy`, which deletes what it finds at the path.
- * So the directory is renamed for that moment.
+ * Closes a database whose memtables cannot be flushed, because the disk is full or a file is damaged.
+ * Their data is safe in the write-ahead log.
+ * The addon refuses to close such a database or to reopen its path, and RocksDB cannot resume after a compaction has filled the
+ * disk.
+ * Only `destroy` releases the database, but it also deletes the files at the path. So the directory is renamed during that call.
  */
 
 import { existsSync, renameSync, rmSync } from "node:fs";
@@ -18,7 +19,7 @@ export function forceClose(database: NativeDatabase, location: string): void {
   }
 }
 
-/** Gives the directory its name back, also after a crash. */
+/** Restores the name of a directory that `forceClose` has renamed. It also recovers from a crash during `forceClose`. */
 export function finishForcedClose(location: string): void {
   if (!existsSync(asideOf(location)) || existsSync(join(location, "CURRENT"))) return;
   rmSync(location, { recursive: true, force: true });

@@ -7,7 +7,10 @@ export const NEEDED_VERSIONS = { libstdcxx: "GLIBCXX_3.4.30", glibc: "GLIBC_2.34
 
 const IMAGE = "run the node in Pika's container image";
 
-/** @param errors one for each package that was tried. The dynamic linker's message names the symbol version that it lacks. */
+/**
+ * Returns the message for a failed load, with a remedy. `errors` has one error per package tried.
+ * The remedy depends on the missing symbol version that the dynamic linker names.
+ */
 export function explainLoadFailure(platform: string, errors: readonly unknown[]): string {
   const installed = errors.find((error) => codeOf(error) !== "MODULE_NOT_FOUND");
   const [reason = ""] = messageOf(installed ?? errors[0]).split("\n");

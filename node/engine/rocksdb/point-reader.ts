@@ -6,14 +6,14 @@
 import { noteValues } from "../../base/network/large-reads.ts";
 import type { NativeDatabase } from "./binding.ts";
 
-/** The buffer takes any page or record. The addon creates a Buffer for a larger value. */
+/** The shared buffer fits any page or record. For a larger value, the addon allocates a Buffer. */
 const SHARED_BYTES = 17 * 1024;
 
 export class PointReader {
   readonly #database: NativeDatabase;
   readonly #shared = Buffer.allocUnsafeSlow(SHARED_BYTES);
 
-  /** @param database an open handle that nobody iterates with, because iterators use its value buffer too. */
+  /** `database` must be open and must not be used for iterators, because they would share its value buffer. */
   constructor(database: NativeDatabase) {
     this.#database = database;
     database.setDefaultValueBuffer(this.#shared);

@@ -29,7 +29,7 @@ export class RangeReader {
     database.setIteratorState(Buffer.from(this.#lengths.buffer));
   }
 
-  /** An empty bound is no bound. */
+  /** Opens an iterator over a range. An empty bound leaves that side unbounded. */
   open({ gte, lt }: StoreRange, snapshot?: NativeTransaction, isReverse = false): NativeIterator {
     const { Iterator, constants } = loadBinding();
     const flags =
@@ -57,7 +57,7 @@ export class RangeReader {
     return { chunks: entries.take(), isEnd };
   }
 
-  /** Visits entries until the visitor returns false. They are valid during the visit only. Returns whether the range has ended. */
+  /** Visits entries until the visitor returns false. An entry is valid only during its visit. Returns whether the range has ended. */
   visit(iterator: NativeIterator, visitor: (key: Buffer, value: Buffer) => boolean, valueBytes = VALUE_BYTES): boolean {
     const isShared = loadBinding().constants.ITERATOR_RESULT_FAST;
     const lengths = this.#lengths;

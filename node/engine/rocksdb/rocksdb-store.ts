@@ -63,13 +63,16 @@ export interface IndexUse extends Pick<IndexNeed, "presentBytes" | "fullBytes"> 
   readonly needsReopening: boolean;
 }
 
-/** The time from one `open` to the next `close`. */
+/** The store's state between one `open` and the next `close`. */
 interface Opening {
   readonly thread: StoreThread;
   readonly database: NativeDatabase;
   readonly points: PointReader;
   readonly files: OpenFiles;
-  /** Reads in flight. A Set of their promises would keep their values until a full collection (see reads/pending-reads.ts). */
+  /**
+   * The number of reads in flight. A Set of their promises would retain their values until a full GC (see
+   * reads/pending-reads.ts).
+   */
   readCount: number;
   onReadsEnded?: () => void;
   refusal?: OperatingError;
@@ -94,11 +97,14 @@ export class RocksStore implements DiskStore {
   readonly #options: RocksStoreOptions;
   readonly #statistics = new StatisticsSum();
   #opening: Opening | undefined;
-  /** A job ends when its batch is committed and its sync has been asked for. */
+  /** Serializes the commits. The next commit may start once the previous batch is committed and its sync has been requested. */
   readonly #commits = new SerialQueue();
   #syncing: Promise<unknown> = Promise.resolve();
   #lastId = 0;
-  /** The settings that `indexUse` last asked for. An opening measures a little less memory, and might not take that step by itself. */
+  /**
+   * The settings that `indexUse` last recommended, for the next `open`.
+   * On its own, `open` measures slightly less memory, and might keep the old settings.
+   */
   #revised: OpenFiles | undefined;
 
   /** @throws OperatingError `EngineUnavailable`. */
@@ -163,7 +169,7 @@ export class RocksStore implements DiskStore {
     };
     let synced: Promise<void> | undefined;
     const committed = this.#commits.run(async () => {
-      // An empty batch is not synced, but ends after those before it.
+      // An empty batch needs no sync of its own, but must wait for the syncs of earlier batches.
       if (chunks.length === 0) await this.#syncing;
       await this.#commit(opening, chunks, options);
       if (!options.sync || chunks.length === 0) return;
@@ -178,7 +184,7 @@ export class RocksStore implements DiskStore {
   snapshot(): StoreSnapshot {
     const opening = this.#opened();
     const id = ++this.#lastId;
-    // If this fails, so does each use of the snapshot.
+    // An error can be ignored here, because every use of the snapshot will fail too.
     opening.thread.call("openSnapshot", [id]).catch(() => undefined);
     const snapshot: RocksSnapshot = { id, opening, close: this.#closer(opening, "releaseSnapshot", id) };
     return snapshot;
@@ -280,7 +286,10 @@ export class RocksStore implements DiskStore {
     return this.#read(this.#opening, "measuring its files", ({ thread }) => thread.call("fileUse", []));
   }
 
-  /** @param of the opening in which a batch or a snapshot was made. It is invalid in a later one. */
+  /**
+   * Returns the state of the open database, or throws if it is closed.
+   * A batch or snapshot passes its own state as `of`, so that it fails after a reopening.
+   */
   #opened(of = this.#opening): Opening {
     if (of === undefined || of !== this.#opening) throw notOpenError(this.#options.location);
     return of;
@@ -308,7 +317,7 @@ export class RocksStore implements DiskStore {
     }
   }
 
-  /** A `close` that acts once and waits for nothing: later calls reach the thread after it. */
+  /** Returns an idempotent `close` function. It need not wait for the store's thread, which handles all calls in order. */
   #closer(opening: Opening, method: "releaseSnapshot" | "closeIterator", id: number): () => Promise<void> {
     let isClosed = false;
     return async () => {
@@ -330,7 +339,7 @@ export class RocksStore implements DiskStore {
   }
 }
 
-/** Sending a Buffer to another thread would copy the whole pool that it lies in. */
+/** Copies a key into its own memory. Sending a pooled Buffer to another thread would copy its whole pool. */
 function copyOf(key: Buffer): Uint8Array {
   return new Uint8Array(key);
 }

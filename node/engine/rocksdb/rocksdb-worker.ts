@@ -1,4 +1,4 @@
-/** The program of a RocksStore's own thread. It makes the calls that store-thread.ts sends. */
+/** The entry point of a RocksStore's own thread. It executes the calls that store-thread.ts sends. */
 
 import { parentPort } from "node:worker_threads";
 import { messageOf } from "../../base/errors.ts";

@@ -1,7 +1,7 @@
 /**
- * Puts the entries of a packed batch into a transaction. The addon looks up the properties `start` and `end` of each argument
- * by name, which is a sixth of what a key costs. That is quickest for a DataView that has neither those nor a prototype, so
- * short keys and values are copied into such views.
+ * Puts the entries of a packed batch into a RocksDB transaction.
+ * The addon looks up the properties `start` and `end` on each argument, which is a sixth of the cost per key. The lookup is
+ * fastest on a DataView without these properties and without a prototype. So short keys and values are copied into such views.
  */
 
 import { copyRange } from "../../base/bytes/bytes.ts";
@@ -12,10 +12,10 @@ const SHORT_BYTES = 1024;
 
 class Argument {
   readonly #bytes = Buffer.allocUnsafeSlow(SHORT_BYTES);
-  /** By their length. */
+  /** Views of `#bytes` without a prototype, indexed by their length. */
   readonly #bare = new Array<DataView | undefined>(SHORT_BYTES).fill(undefined);
 
-  /** Valid until the next call. */
+  /** Returns `chunk[start, end)` as an argument for the addon. It is valid until the next call. */
   of(chunk: BufferPart, start: number, end: number): DataView | BufferPart {
     const length = end - start;
     if (length === 0 || length >= SHORT_BYTES) {

@@ -6,7 +6,7 @@ import type { Chunks } from "../store/packed-batch.ts";
 import type { DatabaseHost } from "./database-host.ts";
 import type { Answer, Call } from "./rocksdb-worker.ts";
 
-/** Sources end in .ts, and what is built in .js. */
+/** The worker's file has the same extension as this file: .ts in the sources, and .js in the build. */
 const PROGRAM = new URL(`./rocksdb-worker${extname(import.meta.filename)}`, import.meta.url);
 const HEAP_LIMITS = { maxYoungGenerationSizeMb: 1 };
 
@@ -17,7 +17,8 @@ export class StoreThread {
   #end: Error | undefined;
 
   constructor() {
-    // With its own streams, the thread does not make Node open the standard ones, which the log writes to by itself.
+    // Give the worker its own stdout and stderr. Otherwise Node would open its streams for the process's standard output, to
+    // which the logger writes directly.
     const options = { name: "pika-store", resourceLimits: HEAP_LIMITS, execArgv: [], stdout: true, stderr: true };
     this.#worker = new Worker(PROGRAM, options);
     this.#worker.on("message", (answer: Answer) => this.#settle(answer));
@@ -25,7 +26,10 @@ export class StoreThread {
     this.#worker.on("exit", () => this.#fail(new Error("its thread has ended")));
   }
 
-  /** @param moved chunks among the arguments. They belong to the other thread afterwards. */
+  /**
+   * Calls a method of DatabaseHost on the store's thread. `moved` lists the chunks among the arguments whose ownership passes to
+   * that thread.
+   */
   call<Method extends keyof DatabaseHost>(
     method: Method,
     args: Parameters<DatabaseHost[Method]>,

@@ -15,7 +15,7 @@ import type { NativeOptions } from "./binding.ts";
 export interface RocksTuning {
   /** Bytes of a memtable. Two are in memory at most. */
   readonly writeBufferBytes: number;
-  /** Small, because the record cache is in front of it and the page cache behind it. */
+  /** The size of RocksDB's block cache. It can be small, because the record cache and the OS page cache also hold the data. */
   readonly blockCacheBytes: number;
   /** The most memory that the indexes and filters of open SST files may take. */
   readonly indexBytes: number;
@@ -35,9 +35,9 @@ export interface SstTotals {
 
 /** The memory that indexes and filters take if all SST files are open. */
 export interface IndexNeed {
-  /** With the filters that are in use. */
+  /** The memory needed with the current filters. */
   readonly presentBytes: number;
-  /** With filters of the full size. */
+  /** The memory needed with full-size filters. */
   readonly fullBytes: number;
   /** The size of the SST files. */
   readonly fileBytes: number;
@@ -47,18 +47,27 @@ export const NO_SST_FILES: SstTotals = { fileBytes: 0, indexBytes: 0, filterByte
 
 /** The addon fixes the size of SST files. */
 const FILE_BYTES = 64 * 1024 * 1024;
-/** RocksDB's cache of open files has so many shards. It rounds the capacity of each up, to one file at least. */
+/** The number of shards in RocksDB's cache of open files. Each shard's capacity is rounded up, to at least one file. */
 const SHARDS = 64;
-/** RocksDB subtracts so many from the option for its other files, and takes no option below twice as many. */
+/** RocksDB reserves this many of `maxOpenFiles` for files other than SST files. The option's minimum is twice this number. */
 const OTHER_FILES = 10;
 const FULL_FILTER_BITS = 10;
 const SMALL_FILTER_BITS = 5;
-/** Filters shrink only as compactions rewrite their files, so small filters begin at this share of the memory. */
+/**
+ * Small filters are used once full filters would need this share of `indexBytes`.
+ * The switch comes early, because a filter shrinks only when a compaction rewrites its file.
+ */
 const SMALL_FILTERS_FROM_SHARE = 0.8;
-/** A shrinking database gets its open files back below the first share of the memory, and its filters below the second. */
+/**
+ * Shares of `indexBytes` for a shrinking database. Below the first share, all files may be open again.
+ * Below the second, full filters return.
+ */
 const ALL_FILES_BELOW_SHARE = 0.8;
 const FULL_FILTERS_BELOW_SHARE = 0.6;
-/** A smaller cut in the number of open files is not worth the pause of reopening the database. */
+/**
+ * `maxOpenFiles` is lowered only if it falls below this share of its current value.
+ * A smaller cut is not worth the pause of reopening the database.
+ */
 const FEWER_FILES_SHARE = 0.75;
 const DISK_BYTES_PER_BUFFER_BYTE = 64;
 const LEAST_BUFFER_BYTES = 1024 * 1024;
@@ -75,7 +84,7 @@ export function allOpenFiles(tuning: RocksTuning): OpenFiles {
   return { maxOpenFiles: toOpenFilesOption(tuning, Infinity), filterBits: FULL_FILTER_BITS };
 }
 
-/** The settings for a database that is being opened. They take no more memory than `most`. */
+/** Returns the settings that fit a database which is being opened. They take no more memory than the settings in `most`. */
 export function fitOpenFiles(tuning: RocksTuning, totals: SstTotals, most: OpenFiles): OpenFiles {
   const presentBytes = totals.indexBytes + (most.filterBits > 0 ? totals.filterBytes : 0);
   const next = saveMemory(tuning, most, { presentBytes, fullBytes: fullBytesOf(totals), fileBytes: totals.fileBytes });
@@ -92,8 +101,9 @@ export function reviseOpenFiles(tuning: RocksTuning, present: OpenFiles, need: I
 }
 
 /**
- * Scales the totals from the opening to the present size of the files, because adding them up again would read every closed file.
- * @param now.openBytes the memory of the files that are open.
+ * Estimates the memory for indexes and filters. It scales `totals`, which were measured at the opening, to the current size of
+ * the files. Measuring again would read every closed file.
+ * `now.openBytes` is the memory of the files that are open.
  */
 export function estimateNeed(
   totals: SstTotals,
@@ -110,7 +120,7 @@ function fullBytesOf({ indexBytes, entryCount }: SstTotals): number {
   return indexBytes + (entryCount * FULL_FILTER_BITS) / 8;
 }
 
-/** The next step that saves memory, or undefined if none is needed or left. */
+/** Returns the next settings that use less memory, or undefined if no saving is needed or possible. */
 function saveMemory(tuning: RocksTuning, present: OpenFiles, need: IndexNeed): OpenFiles | undefined {
   if (need.presentBytes <= tuning.indexBytes) {
     const isNear = need.fullBytes > SMALL_FILTERS_FROM_SHARE * tuning.indexBytes;
@@ -122,13 +132,16 @@ function saveMemory(tuning: RocksTuning, present: OpenFiles, need: IndexNeed): O
   return maxOpenFiles < FEWER_FILES_SHARE * present.maxOpenFiles ? { ...present, maxOpenFiles } : undefined;
 }
 
-/** The value of `maxOpenFiles` that keeps at most `fileCount` files open, or one in each shard. */
+/** Returns the `maxOpenFiles` that keeps at most `fileCount` files open. The minimum is one file per shard. */
 function toOpenFilesOption({ descriptors }: RocksTuning, fileCount: number): number {
   const perShard = Math.floor(Math.min(fileCount, descriptors - OTHER_FILES) / SHARDS);
   return OTHER_FILES + Math.max(OTHER_FILES, SHARDS * (perShard - 1) + 1);
 }
 
-/** Each memtable has an uncompressed write-ahead log of its size, and recovery needs as much again. A small disk has no room for large ones. */
+/**
+ * Limits the memtable's size on a small disk. Each memtable has an uncompressed write-ahead log of the same size, and a recovery
+ * needs that much space again.
+ */
 export function fitWriteBuffer(wantedBytes: number, diskBytes: number): number {
   return Math.floor(Math.min(wantedBytes, Math.max(LEAST_BUFFER_BYTES, diskBytes / DISK_BYTES_PER_BUFFER_BYTE)));
 }
@@ -141,7 +154,7 @@ export function nativeOptions(tuning: RocksTuning, { maxOpenFiles, filterBits }:
     compression: tuning.compression ?? "lz4",
     writeBufferSize: tuning.writeBufferBytes,
     maxWriteBufferNumber: 2,
-    // Flushed memtables would be kept for validation. 0 means the maximum.
+    // Do not keep flushed memtables for the validation of transactions. The value is 1 because 0 would select the maximum.
     maxWriteBufferSizeToMaintain: 1,
     maxOpenFiles,
     bloomFilterBitsPerKey: filterBits,

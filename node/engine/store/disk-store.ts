@@ -1,4 +1,7 @@
-/** A Store in files: what a node needs from its storage engine beside reads and writes, and the errors that both engines share. */
+/**
+ * The interface of a Store on disk, which adds checks and statistics.
+ * This file also has the error handling that both storage engines share.
+ */
 
 import { OperatingError } from "../../base/errors.ts";
 import { explainLevelError } from "../../base/files/level-database.ts";
@@ -12,17 +15,20 @@ export interface CheckStep {
   /** Where the next step begins. It stays valid across restarts. Undefined after the last step. */
   readonly next: string | undefined;
   readonly sizeBytes: number;
-  /** About how much of the database that was, from 0 to 1. */
+  /** The approximate share of the database that this step has read, from 0 to 1. */
   readonly share: number;
 }
 
-/** How both engines report a file that the database needs and that is gone. LevelDB reads past the end of a short one. */
+/**
+ * Matches the errors of both engines for a missing database file. "Invalid argument" is LevelDB's error for reading past the end
+ * of a truncated file.
+ */
 const LOST_FILE = /(\.(sst|ldb|blob)|MANIFEST-\d+): No such file|\.ldb: Invalid argument/;
 
 export interface DiskStore extends Store {
-  /** A file of data that the last opening found missing or truncated. The rest of the database can be read. */
+  /** Set if the last `open` found a data file missing or truncated. The rest of the database can still be read. */
   readonly damageAtOpen: OperatingError | undefined;
-  /** About the bytes that the range takes in SST files. Blob files are not counted. */
+  /** Estimates the bytes that the range takes in SST files. Blob files are not counted. */
   approximateSize(range: StoreRange): Promise<number>;
   /**
    * Reads a few megabytes and verifies their checksums.
@@ -30,11 +36,14 @@ export interface DiskStore extends Store {
    * @throws OperatingError StoreCorrupt or StoreUnreadable.
    */
   check(from: string | undefined): Promise<CheckStep>;
-  /** Since this object was made, over all its openings. What happened between the last call and a `close` is left out. */
+  /**
+   * Returns the totals since this object was created, across reopenings.
+   * Activity between the last call and a `close` is not counted.
+   */
   statistics(): Promise<StoreStatistics>;
 }
 
-/** Converts whatever a storage library throws. */
+/** Converts an error of a storage library to an OperatingError. */
 export function storeError(thrown: unknown, doing: string, location: string): OperatingError {
   if (thrown instanceof OperatingError) return thrown;
   const { text, code } = explainLevelError(thrown);
@@ -70,7 +79,10 @@ export function damagedFileError(file: DamagedFile, doing: string, location: str
   return new OperatingError("StoreCorrupt", text, { data: { location, ...file } });
 }
 
-/** To be called before the database is opened, because opening it would drop the damaged records without an error. */
+/**
+ * Throws if the database's own log is damaged. Call it before opening the database, which would silently drop the damaged
+ * records.
+ */
 export async function refuseDamagedLog(location: string): Promise<void> {
   const damaged = await findDamagedLog(location);
   if (damaged !== undefined) throw damagedFileError(damaged, "checking its logs", location);

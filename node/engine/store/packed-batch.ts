@@ -12,10 +12,10 @@ import type { StoreBatch, StoreEntry } from "./store.ts";
 const HEADER_BYTES = 8;
 const DELETE = 0xffff_ffff;
 const FIRST_CHUNK_BYTES = 2 * 1024;
-/** Below the size from which the allocator maps each buffer, and the kernel has to clear its pages. */
+/** Chunks stay below the allocator's mmap threshold. Above it, the kernel would have to zero new pages for each chunk. */
 const MAX_CHUNK_BYTES = 30 * 1024;
 
-/** Each has an ArrayBuffer of its own. */
+/** The bytes of a packed batch. Each chunk has its own ArrayBuffer. */
 export type Chunks = readonly Uint8Array<ArrayBuffer>[];
 
 /** Where an entry is in its chunk. A delete has no `valueEnd`. The value begins at `keyEnd`. */
@@ -41,7 +41,7 @@ export class PackedBatch implements StoreBatch {
     freeChunks(this.take());
   }
 
-  /** Ends the batch. */
+  /** Ends the batch and returns its chunks. */
   take(): Chunks {
     const chunks = this.#endChunk();
     this.#full = undefined;
@@ -111,7 +111,7 @@ export function entriesOf(chunks: Chunks): StoreEntry[] {
   return entries;
 }
 
-/** Frees their memory now. A garbage collection may be far off. */
+/** Frees the chunks' memory now, without waiting for a garbage collection. */
 export function freeChunks(chunks: Chunks): void {
   for (const { buffer } of chunks) buffer.transfer(0);
 }

@@ -1,4 +1,4 @@
-/** The first entries of ranges of the database, packed: a slice has no object for each entry, and can move between threads. */
+/** Packs the results of range reads into buffers. A slice needs no object per entry, and can be transferred between threads. */
 
 import { copyRange } from "../../base/bytes/bytes.ts";
 import { bufferOf, type Chunks } from "./packed-batch.ts";
@@ -73,7 +73,10 @@ export function unpackSlices({ chunks, counts, areEnds }: PackedSlices): RangeSl
   });
 }
 
-/** @param entries the range's first ones, in the order of the read: all of them, or enough to reach one of its limits. */
+/**
+ * Packs entries into a slice. `entries` must be in the order of the read, and must either cover the whole range or reach a limit
+ * of `read`.
+ */
 export function sliceOf(entries: readonly StoreEntry[], read: RangeRead): RangeSlice {
   const packer = new SlicePacker();
   packer.endSlice(entries.every(({ key, value }) => packer.add(key, value, read)));

@@ -7,7 +7,7 @@ export interface StoreStatistics {
   /** Times that the engine delayed or stopped writes until a flush or a compaction had caught up. */
   readonly stallCount: number;
   readonly stallMs: number;
-  /** What compactions still have to rewrite, estimated. LevelDB does not say. */
+  /** The estimated bytes that compactions still have to rewrite. LevelDB does not report this, so it is 0 there. */
   readonly pendingCompactionBytes: number;
 }
 
@@ -19,13 +19,19 @@ export const NO_STATISTICS: StoreStatistics = {
   pendingCompactionBytes: 0,
 };
 
-/** An engine counts from 0 each time that its database is opened. This adds the openings up, so that no counter goes back. */
+/**
+ * Adds up statistics across reopenings of the database, so that no counter decreases.
+ * The storage engine restarts its counters at each opening.
+ */
 export class StatisticsSum {
   #earlier = NO_STATISTICS;
   #total = NO_STATISTICS;
   #opening: object | undefined;
 
-  /** @param opening any object that stands for the opening. Readings of an opening come before those of the next. */
+  /**
+   * Records a reading, and returns the totals. `opening` is any object that changes when the database is reopened.
+   * Readings from before a reopening must not arrive after newer readings.
+   */
   update(opening: object, reading: StoreStatistics): StoreStatistics {
     if (opening !== this.#opening) this.#earlier = this.#total;
     this.#opening = opening;

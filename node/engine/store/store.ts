@@ -21,8 +21,9 @@ export interface WriteOptions {
   /** The batch is durable when the write returns. */
   readonly sync: boolean;
   /**
-   * Readers may see only the first part of the batch, and a crash or a failure may leave only that. RocksDB is faster then.
-   * The batch must have no key twice.
+   * Allows a non-atomic write, which is faster in RocksDB. Readers may then see only a prefix of the batch, and a crash or
+   * failure may leave only a prefix.
+   * The batch must not contain a key twice.
    */
   readonly mayBeSplit?: boolean;
 }
@@ -33,7 +34,7 @@ export interface StoreRange {
   readonly lt: Buffer;
   /** Highest number of entries; all when absent. */
   readonly limit?: number;
-  /** An iterator may cut each value to so many bytes, if that saves it work. */
+  /** An iterator may truncate each value to this many bytes, if that saves work. */
   readonly valueBytes?: number;
 }
 
@@ -45,9 +46,9 @@ export interface StoreEntry {
 
 /** A read of the first or the last entries of a range. */
 export interface RangeRead extends StoreRange {
-  /** At least 1. */
+  /** The most entries to read. It must be at least 1. */
   readonly limit: number;
-  /** It ends with the entry at which keys and values reach this. */
+  /** The read ends after the entry that brings the size of keys and values to this limit. */
   readonly maxBytes: number;
   readonly isReverse: boolean;
 }
@@ -66,7 +67,10 @@ export interface StoreSnapshot {
   close(): Promise<void>;
 }
 
-/** A view that may be held for long. It keeps the memtables and tables of its moment, and takes one read at a time. Must be closed. */
+/**
+ * A read view of the database that may stay open for a long time. It retains the memtables and SST files of its moment.
+ * It allows one read at a time, and must be closed.
+ */
 export interface StorePin {
   getMany(keys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]>;
   close(): Promise<void>;
@@ -74,12 +78,12 @@ export interface StorePin {
 
 /** Reads a range in slices, as it was when the iterator was made. Must be closed. */
 export interface StoreIterator {
-  /** The `count` next entries; fewer only at the end, or where their values have `maxBytes` already. */
+  /** Returns the next `count` entries. It returns fewer only at the end of the range, or once their values reach `maxBytes`. */
   next(count: number, maxBytes?: number): Promise<readonly StoreEntry[]>;
   close(): Promise<void>;
 }
 
-/** Whether an error of the store means that what it has is damaged: it does not pass. */
+/** Whether an error of the store means corrupt or unreadable data, as opposed to a temporary failure. */
 export function isStoreDamage(error: unknown): boolean {
   return codeOf(error) === "StoreCorrupt" || codeOf(error) === "StoreUnreadable";
 }
@@ -91,10 +95,12 @@ export function ignoreDamage(error: unknown): undefined {
 }
 
 /**
- * All methods but `getSync` are asynchronous and work on the library's threads. There is no synchronous read of a range.
- * `close` and then `open` again is allowed, and is the way out of StoreFull.
- * Errors: OperatingError `StoreFull` (no space: closed and opened again once there is room),
- * `StoreCorrupt`, `StoreUnreadable` (the disk gives errors), `StoreFailed`.
+ * All methods except `getSync` do their I/O asynchronously, on the library's threads. A range cannot be read synchronously.
+ * A closed store can be opened again. Errors are OperatingErrors with these codes:
+ * - `StoreFull`: the disk is full. To recover, close and reopen the store once there is room.
+ * - `StoreCorrupt`: the data is damaged.
+ * - `StoreUnreadable`: the disk returns I/O errors.
+ * - `StoreFailed`: any other failure.
  */
 export interface Store {
   open(): Promise<void>;
@@ -107,12 +113,15 @@ export interface Store {
   /** Writes a batch, atomically unless it may be split. A batch can be written once. */
   write(batch: StoreBatch, options: WriteOptions): Promise<void>;
   snapshot(): StoreSnapshot;
-  /** Pins the moment of `snapshot`, or the present. The pin outlives the snapshot, and so does an iterator. */
+  /** Pins the state at `snapshot`, or the current state. Like an iterator, the pin stays valid after the snapshot is closed. */
   pin(snapshot?: StoreSnapshot): StorePin;
   iterate(range: StoreRange, snapshot?: StoreSnapshot): StoreIterator;
-  /** One slice for each read, with every write that had ended at the call. Many reads cost less together than one by one. */
+  /**
+   * Returns one slice per read. The slices include every write that finished before the call.
+   * One call with many reads is cheaper than many calls.
+   */
   readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[]>;
-  /** Gives the disk back what deleted keys of the range still take. */
+  /** Compacts a range, to free the disk space of its deleted keys. */
   compact(range: StoreRange): Promise<void>;
   /** Ends the current SST file, so that later writes go into another one. Only RocksDB offers this. */
   flushMemtable?(): Promise<void>;

@@ -1,6 +1,8 @@
 /**
- * The databases of a slot as an open transaction sees them: which one is selected, and the map with its flushes and swaps.
- * Invariant: the slot's own map changes at the commit only. Until then changes go to a copy, whose counts lack the overlay's records.
+ * An open transaction's view of a slot's numbered databases: the selected database, and the database map after any FLUSHDB or
+ * SWAPDB.
+ * Invariant: the slot's own map changes only at the commit. Until then, changes go to a copy.
+ * The copy's counts do not include the overlay's records.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -19,20 +21,21 @@ import type { Overlay } from "./overlay.ts";
 const NO_COUNTS = { keyCount: 0, expiringCount: 0 };
 
 export class DatabaseOverlay implements ReplacedDatabases {
-  /** The selected database, its key space, and the salt of that. */
+  /** The selected database, its key space, and that key space's salt. */
   database = 0;
   keyspace: Keyspace = 0;
   salt = 0;
   flushed = 0;
   swapped = 0;
-  /** The slot goes on under a new generation, and so without any of its records. */
+  /** Whether the transaction has emptied the whole slot. The commit then gives the slot a new generation. */
   isEmptied = false;
   map: DatabaseMap | undefined;
   #isCopy = false;
 
-  /** Selects database 0 of the slot as it is. */
+  /** Resets the state for a new transaction on the slot, and selects database 0. */
   begin(space: SlotSpace): void {
-    // Without a map and in database 0 the last transaction has left all as it was, unless it emptied its slot.
+    // Fast path: there is nothing to reset if no map is involved, and the last transaction stayed in database 0 and emptied
+    // nothing.
     if (space.databases === undefined && this.map === undefined && (this.database | this.flushed) === 0) return;
     this.map = space.databases;
     this.#isCopy = false;
@@ -49,7 +52,7 @@ export class DatabaseOverlay implements ReplacedDatabases {
     this.salt = saltOf(this.keyspace);
   }
 
-  /** Selects a key space, be it abandoned. */
+  /** Selects a key space directly, even an abandoned key space. */
   enter(keyspace: Keyspace): void {
     if (this.map !== undefined) this.database = this.map.databaseOf(keyspace);
     else this.database = keyspace === 0 ? 0 : NO_DATABASE;
@@ -57,12 +60,12 @@ export class DatabaseOverlay implements ReplacedDatabases {
     this.salt = saltOf(keyspace);
   }
 
-  /** A record is written in another database than 0. */
+  /** Creates the database map if the slot has none. Called when a record is written to a database other than 0. */
   requireMap(space: SlotSpace): void {
     if (this.map === undefined) this.#mapToChange(space);
   }
 
-  /** Gives the database a new key space. False, with nothing done, in a slot without a map. */
+  /** Empties a database by giving it a new key space. If the slot has no database map, does nothing and returns false. */
   flush(space: SlotSpace, database: number): boolean {
     assert(database < DATABASE_COUNT, "the internal database is never flushed");
     if (this.map === undefined) return false;
@@ -73,8 +76,9 @@ export class DatabaseOverlay implements ReplacedDatabases {
   }
 
   /**
-   * Flushes all other databases where the internal one has records. Else it answers false: a new generation is cheaper.
-   * Those records never expire, so their count is the same in every replay.
+   * If the internal database has records, empties all other databases and returns true.
+   * Otherwise it returns false, because a new generation is cheaper.
+   * Internal records never expire, so every replay makes the same choice.
    */
   flushBesideInternal(space: SlotSpace, overlay: Overlay): boolean {
     if (this.countsOf(space, overlay, INTERNAL_DATABASE).keyCount === 0) return false;
@@ -82,7 +86,7 @@ export class DatabaseOverlay implements ReplacedDatabases {
     return true;
   }
 
-  /** False where that changes nothing, whatever the slot holds. */
+  /** Swaps two databases. Returns false if the swap can have no effect, whatever records the slot holds. */
   swap(space: SlotSpace, one: number, other: number): boolean {
     assert(Math.max(one, other) < DATABASE_COUNT, "the internal database is never swapped");
     if (one === other || (this.map === undefined && one !== 0 && other !== 0)) return false;
@@ -99,7 +103,7 @@ export class DatabaseOverlay implements ReplacedDatabases {
     this.select(this.database);
   }
 
-  /** The counts of a database with the overlay's records. */
+  /** Returns a database's counts, including the overlay's changes. */
   countsOf(space: SlotSpace, overlay: Overlay, database: number): { keyCount: number; expiringCount: number } {
     const { map } = this;
     const whole = this.isEmptied || database !== 0 ? NO_COUNTS : space;
@@ -115,7 +119,7 @@ export class DatabaseOverlay implements ReplacedDatabases {
     return { keyCount, expiringCount };
   }
 
-  /** A slot that has no map gets its first. */
+  /** Returns the transaction's private copy of the database map. Creates the initial map if the slot has none. */
   #mapToChange(space: SlotSpace): DatabaseMap {
     if (this.map === undefined) this.map = DatabaseMap.first(this.isEmptied ? NO_COUNTS : space);
     else if (!this.#isCopy) this.map = new DatabaseMap(this.map.toRecord());

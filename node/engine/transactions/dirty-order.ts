@@ -17,7 +17,10 @@ import { View } from "../transaction.ts";
 /** Sorting this many takes about half a millisecond. */
 const BLOCK_ENTRIES = 8192;
 
-/** Positions of a list, from `start` on. It has positions and not refs, because the cache may move an entry at any time. */
+/**
+ * A sorted block of a dirty list's positions, starting at `start`. It stores positions instead of refs, because the cache may
+ * move an entry at any time.
+ */
 interface Block {
   readonly start: number;
   readonly positionCount: number;
@@ -35,7 +38,7 @@ interface BlockReader {
 const sortedLists = new WeakMap<DirtyList, { readonly salt: number; readonly blocks: Block[] }>();
 
 export class DirtyCursor {
-  /** The unsalted hash of the record that it stands at, or HASHES at the end. */
+  /** The unsalted hash of the current record, or HASHES at the end. */
   hash = HASHES;
   ref: Ref = 0;
   readonly #cache: RecordCache;
@@ -43,7 +46,7 @@ export class DirtyCursor {
   readonly #readers: BlockReader[] = [];
   readonly #key = new View();
 
-  /** It stands at the first record from `fromHash` on. It is valid until the cache changes. */
+  /** Positions the cursor at the first record whose hash is at least `fromHash`. The cursor is valid until the cache changes. */
   constructor(cache: RecordCache, { space, keyspace, fromHash }: ScanStart) {
     this.#cache = cache;
     this.#space = space;
@@ -84,7 +87,7 @@ export class DirtyCursor {
     const { slab } = this.#cache;
     slab.pin(slab.chunkOf(this.ref));
     if (this.#space.databases === undefined) return true;
-    // Removing the salt has left the key's hash only if the record belongs to this key space.
+    // The record belongs to this key space only if removing this key space's salt gave the key's real hash.
     const key = this.#key;
     this.#cache.viewKey(this.ref, key);
     return hash32(this.#space.hashKey, key.buf, key.start, key.end) === this.hash;

@@ -1,17 +1,21 @@
-/** Commits and flushes note the expiries of their records here: when the next one is due, and which entries of the index are of no more use. */
+/**
+ * Expiry bookkeeping for commits and flushes: when a slot's next record is due, and which entries of its expiry index are
+ * obsolete.
+ */
 
 import { expiryKey, expiryKeyTime } from "../format/key-codec.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "./overlay-entry.ts";
 
-/** @param dueMs 0 for never. */
+/** Records the expiry of a dirty record. A `dueMs` of 0 means no expiry. */
 export function noteExpiry(space: SlotSpace, dueMs: number): void {
   if (dueMs !== 0 && dueMs < space.dirtyExpiryMs) space.dirtyExpiryMs = dueMs;
 }
 
 /**
- * A flush has written index entries from `dueMs` on. The expirer's cursor is reset only if one may lie before it,
- * because a search from the start walks over the tombstones of all entries that were deleted since the last compaction.
+ * Records that a flush has written expiry entries, of which the earliest is due at `dueMs`.
+ * The expirer's cursor is reset only if a new entry may lie before it.
+ * A search from the start is slow, because it scans all tombstones since the last compaction.
  */
 export function noteIndexedExpiry(space: SlotSpace, dueMs: number): void {
   space.nextExpiryMs = Math.min(space.nextExpiryMs, dueMs);
@@ -19,8 +23,10 @@ export function noteIndexedExpiry(space: SlotSpace, dueMs: number): void {
 }
 
 /**
- * The expiry index must not keep an entry for each time that a record ever had: some are renewed all the time. Once dirty
- * the record does not know any more what is stored, so that goes now; the flush puts it again where it is still right.
+ * Schedules the deletion of a changed record's stored expiry entry.
+ * Otherwise a key whose TTL is refreshed often would accumulate entries.
+ * This must happen at the change, because the dirty record no longer shows its stored expiry.
+ * If the expiry is unchanged, the flush writes the entry again.
  */
 export function dropStoredExpiry(space: SlotSpace, entry: OverlayEntry): void {
   const { state, storedDueMs: expireAtMs, keyBuf: buf, keyStart: start, keyEnd: end } = entry;

@@ -1,6 +1,6 @@
 /**
- * What an attempt of a transaction wants that is not cached: whether it is read at once or ends the attempt with MISS,
- * and the load before the next attempt.
+ * Handles a transaction's cache misses. It decides whether uncached data is read at once, or the attempt ends with MISS.
+ * After a MISS, it loads the data for the next attempt.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -20,9 +20,9 @@ const FIRST_RANGE_ENTRIES = 128;
 const RANGE_GROWTH = 8;
 /** A lasting transaction has a time limit, and each read costs it some event-loop iterations. So it reads further ahead. */
 const LASTING_RANGE_ENTRIES = { first: 1024, later: 8192 };
-/** Longer pieces are not kept for the next scan. */
+/** A loaded range with more records than this is not kept for later scans. */
 const KEPT_RANGE_ENTRIES = 1024;
-/** Pages read ahead of a command at once: 8 MiB. */
+/** The most pages that one MISS can load, 8 MiB in total. */
 const MAX_ENTRIES = 2048;
 
 type Missed =
@@ -36,7 +36,7 @@ export class Misses {
   isForcedSync = false;
   readonly #reads: ReadPath;
   #missed: Missed | undefined;
-  /** Long pieces that the attempt has read to the end. */
+  /** The long loaded ranges that this attempt has finished scanning. */
   readonly #scanned: LoadedRange[] = [];
   #hasMissed = false;
   readonly #isLasting: boolean;
@@ -46,14 +46,14 @@ export class Misses {
     this.#isLasting = isLasting;
   }
 
-  /** Another attempt begins. */
+  /** Resets the state for a new attempt. */
   forget(): void {
     this.#missed = undefined;
     if (this.#scanned.length > 0) this.#dropScanned();
     this.#hasMissed = false;
   }
 
-  /** The attempt has what it wanted of the piece: unless it misses something else, a long one is of no more use. */
+  /** Records that the attempt is done with a loaded range. A long range is dropped later, unless another miss forces a retry. */
   noteScanned(range: LoadedRange): void {
     if (range.limit > KEPT_RANGE_ENTRIES && !this.#isLasting) this.#scanned.push(range);
   }
@@ -74,13 +74,13 @@ export class Misses {
     return Promise.all(missed.entries.map((entry) => this.#reads.load(entry))).then(() => undefined);
   }
 
-  /** Whether what is not cached is to be read on the thread pool rather than here. */
+  /** Counts a miss, and returns whether the key must be read on the thread pool instead of on this thread. */
   mustMiss(databaseKey: Buffer): boolean {
     this.count++;
     return this.#reads.shouldMiss(this.isForcedSync || this.#reads.isSuspect(databaseKey));
   }
 
-  /** Remembers what was missing and ends the attempt. */
+  /** Records the missing entry, and ends the attempt by throwing MISS. */
   missEntry(entry: MissedEntry): never {
     this.noteEntry(entry);
     throw MISS;
@@ -97,29 +97,36 @@ export class Misses {
     this.noteEntry(missedPage(space, tree, page));
   }
 
-  /** Has a page read together with what ended the attempt. */
+  /** Adds a page to the load for the current MISS. */
   addPage(space: SlotSpace, tree: TreeId, page: PageNumber): void {
     const missed = this.#missed;
     if (missed?.kind !== "entries" || missed.entries.length >= MAX_ENTRIES) return;
     missed.entries.push(missedPage(space.origin ?? space, tree, page));
   }
 
-  /** The database's records that a scan begins with, or undefined where the database has none. */
+  /**
+   * Returns the loaded range with which a scan starts, or undefined if the slot has no stored records.
+   * Throws MISS if the range must be read first.
+   */
   rangeFrom(start: ScanStart, expectedCount = 0): LoadedRange | undefined {
     const { space } = start;
     if (space.isComplete && space.settleCount === 0) return undefined;
     const { ranges } = this.#reads;
     const found = ranges.find(start);
     if (found !== undefined) return found;
-    // This much of a range that a flush has made stale is requested again. A long scan would never end if it started over.
+    // If a flush has made the range stale, request it again with the same length.
+    // A long scan might never finish if it fell back to the initial length.
     return this.#missRecords(start, ranges.lastFrom(start)?.limit ?? this.#firstRangeEntries(expectedCount));
   }
 
-  /** Ends the attempt of a scan that needs more records than were read. Throws the damage if those cannot be read. */
+  /**
+   * Throws MISS for a scan that needs more records than were loaded.
+   * If those records are damaged, throws the store's error instead.
+   */
   missRange(start: ScanStart): never {
     const tooShort = this.#reads.ranges.lastFrom(start);
     if (tooShort?.damage !== undefined && isFresh(tooShort)) {
-      // The next scan asks the disk again.
+      // Forget the damaged range, so that the next scan reads the disk again.
       this.#reads.ranges.drop(tooShort);
       if (tooShort.pack.count < tooShort.limit) throw tooShort.damage.error;
     }
@@ -127,11 +134,14 @@ export class Misses {
     if (tooShort === undefined) this.#missRecords(start, Math.max(KEPT_RANGE_ENTRIES, this.#firstRangeEntries()));
     const grown = tooShort.limit * RANGE_GROWTH;
     const whole = start.space.keyCount + FIRST_RANGE_ENTRIES;
-    // Each attempt reads from the start again, so a slot that is only a little larger is read whole.
+    // Each attempt rereads from the start. So if the slot has at most four times the next read's records, read all of it now.
     this.#missRecords(start, start.fromHash === 0 && whole > grown && whole <= 4 * grown ? whole : grown);
   }
 
-  /** The piece of the stored index that an ordered scan begins with. Ends the attempt if that has to be read, or is damaged. */
+  /**
+   * Returns the piece of the stored index with which an ordered scan starts.
+   * Throws MISS if it must be read first, or the store's error if it is damaged.
+   */
   indexPiece(request: PieceRequest): IndexPiece {
     const { pieces } = this.#reads;
     const found = pieces.find(request);
@@ -164,7 +174,7 @@ export function lostPage({ table, slot, generation }: SlotSpace, tree: TreeId, p
   );
 }
 
-/** @param hash salted, as the cache knows it. */
+/** Describes a missed record for the read path. `hash` is the salted hash. */
 export function missedRecord(space: SlotSpace, hash: number, databaseKey: Buffer): MissedEntry {
   return { space, pageFlag: 0, hash, key: databaseKey.subarray(recordKeyOffset(databaseKey)), databaseKey };
 }

@@ -1,4 +1,4 @@
-/** Brings what an overlay has written into the cache, and into the counts and notes of its slot. */
+/** Commits an overlay: applies its writes to the cache, and updates the slot's counts, ordered index and expiry state. */
 
 import { FLAG_DIRTY } from "../cache/cache-entry.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
@@ -20,7 +20,7 @@ export class OverlayCommit {
     this.#edits = edits;
   }
 
-  /** The slot must have the transaction's generation and map of databases already. */
+  /** Applies the overlay to the slot. The slot must already have the transaction's generation and database map. */
   writeTo(space: SlotSpace): void {
     const cache = this.#cache;
     const { count } = this.#overlay;
@@ -45,7 +45,7 @@ export class OverlayCommit {
         if (entry.ref === 0 && !entry.existed) space.unseenPages.add(rawPageKey(space.generation, entry.keyRange));
         else space.sizeBytes -= entry.oldBytes;
       } else {
-        // A page of a tree that was discarded later.
+        // Undo any in-place edit of a page whose tree the transaction discarded afterwards.
         this.#edits.undo(space, entry);
       }
     }

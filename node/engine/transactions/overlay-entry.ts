@@ -10,17 +10,17 @@ import { hasAnyExpiry, hasRecordExpiry, recordDueMs, recordEndMs, recordType } f
 import type { StoredValue } from "../long-records/point-reads.ts";
 import type { PageNumber, TreeId, View } from "../transaction.ts";
 
-/** In use for nothing: its tree was discarded, or it was made and deleted. */
+/** The entry has no effect: its tree was discarded, or it was created and then deleted. */
 export const OVERLAY_VOID = 0;
-/** As the database has it; enters the cache when the transaction ends. */
+/** The entry holds an unchanged value from the database. It is cached when the transaction ends. */
 export const OVERLAY_LOADED = 1;
 export const OVERLAY_WRITTEN = 2;
 export const OVERLAY_DELETED = 3;
-/** As the cache has it, without the value: about to be written or deleted, or known not to exist. */
+/** The entry has the cache's metadata, but no value. The record is about to be written or deleted, or is known not to exist. */
 export const OVERLAY_KNOWN = 4;
 
 const EMPTY = Buffer.alloc(0);
-/** The `bodyLimit` of a value that must not be edited where it lies. */
+/** The `bodyLimit` of a borrowed value, which must not be edited in place. */
 const LENT = -1;
 
 export class OverlayEntry {
@@ -37,19 +37,19 @@ export class OverlayEntry {
   keyBuf: Buffer = EMPTY;
   keyStart = 0;
   keyEnd = 0;
-  /** Its cache entry (a known-absent one included), or 0. */
+  /** The matching cache entry, which may be marked absent. It is 0 if nothing is cached. */
   ref: Ref = 0;
-  /** Whether it existed before the transaction, and its key and value bytes then. */
+  /** Whether the record or page existed before the transaction. `oldBytes` is the size that its key and value had then. */
   existed = false;
   oldBytes = 0;
   /** For a record: whether it had an expiry before the transaction. */
   hadExpiry = false;
-  /** For a record that the database has, or gets by a flush that has begun: the time of its expiry entry; else 0. */
+  /** The time of the record's entry in the stored expiry index, or 0 if it has none. An entry in a running flush counts as stored. */
   storedDueMs = 0;
-  /** For a record that existed: what the ordered index says of it. */
+  /** The record's type and expiry before the transaction, as the ordered index lists them. Valid only if `existed` is set. */
   oldType = 0;
   oldEndMs = 0;
-  /** For a record that this transaction has read from the database: what it found. */
+  /** The result of the read, if this transaction read the record from the database. */
   stored: StoredValue | undefined;
   /** The value is `head` and then `body[bodyStart, bodyEnd)`. */
   head: Buffer = EMPTY;
@@ -61,14 +61,15 @@ export class OverlayEntry {
   /** Whether the value lies in the entry's own memory in the cache (pages only). */
   isInPlace = false;
   /**
-   * What that memory held before the transaction, `undoLength` bytes, if it was edited, however the value goes on: of the
-   * header and of [undoFrom, undoTo), each where it lay.
+   * The original bytes of a page that was edited in place: its header and the range [undoFrom, undoTo), at their offsets in the
+   * page.
+   * `undoLength` is the page's original length. The bytes are kept even if the value is later replaced.
    */
   undo: Buffer | undefined;
   undoLength = 0;
   undoFrom = 0;
   undoTo = 0;
-  /** Whether it was dirty before. */
+  /** Whether the cache entry was dirty before the in-place edit. */
   wasDirty = false;
   #ownKey: Buffer | undefined;
 
@@ -84,7 +85,7 @@ export class OverlayEntry {
 
   startPage(tree: TreeId, page: PageNumber): void {
     this.#ownKey ??= Buffer.alloc(PAGE_KEY_BYTES);
-    // The commands of a pipeline mostly change the same pages in the same order, and so get the same entries.
+    // The pooled entry often has this key already, because pipelined commands tend to change the same pages in the same order.
     if (tree !== this.tree || page !== this.page) writePageKey(this.#ownKey, tree, page);
     this.pageFlag = FLAG_PAGE;
     this.storedDueMs = 0;
@@ -96,7 +97,7 @@ export class OverlayEntry {
     this.keyEnd = PAGE_KEY_BYTES;
   }
 
-  /** What the cache knows of it: its entry, or that there is none. */
+  /** Records the state before the transaction. `ref` is the cache entry, or 0 if there is none. */
   setPrevious(ref: Ref, existed: boolean, oldBytes: number): void {
     this.ref = ref;
     this.existed = existed;
@@ -104,8 +105,8 @@ export class OverlayEntry {
   }
 
   /**
-   * For a record that existed, and whose value lay at `buf[start]`.
-   * @param isStored whether the database has it, or gets it by a flush that has begun.
+   * Records the type and expiries of the record's previous value, which is at `buf[start]`.
+   * `isStored` says whether that value is in the database or in a running flush.
    */
   setPreviousExpiry(buf: Buffer, start: number, isStored: boolean): void {
     this.hadExpiry = hasRecordExpiry(buf, start);
@@ -123,7 +124,7 @@ export class OverlayEntry {
     this.isInPlace = false;
   }
 
-  /** Makes the value `buf[start, end)`, which is the cache's memory up to `limit`. */
+  /** Sets the value to `buf[start, end)` in the cache's own memory. It may grow up to `limit`. */
   setInPlace(buf: Buffer, start: number, end: number, limit: number): void {
     this.setValue(EMPTY, buf, start, end);
     this.bodyLimit = limit;
@@ -134,12 +135,12 @@ export class OverlayEntry {
     this.setValue(EMPTY, bytes, 0, bytes.length);
   }
 
-  /** The value belongs to somebody else, so an edit must copy it. */
+  /** Marks the value as borrowed, so that an edit copies it first. */
   markLent(): void {
     this.bodyLimit = LENT;
   }
 
-  /** Makes a page's value `length` bytes long at least, with zeros. False where its memory has no room, or is lent. */
+  /** Extends a page with zeros to at least `length` bytes. Returns false if its memory is too small or borrowed. */
   growTo(length: number): boolean {
     if (this.bodyLimit === LENT) return false;
     const end = this.bodyStart + length;
@@ -154,7 +155,7 @@ export class OverlayEntry {
     return { buf: this.keyBuf, start: this.keyStart, end: this.keyEnd };
   }
 
-  /** Whether it exists as of now. */
+  /** Whether the record or page exists in the transaction's current state. */
   get isPresent(): boolean {
     if (this.state === OVERLAY_LOADED || this.state === OVERLAY_KNOWN) return this.existed;
     return this.state === OVERLAY_WRITTEN;
@@ -180,12 +181,12 @@ export class OverlayEntry {
     return this.head.length > 0 ? recordEndMs(this.head, 0) : recordEndMs(this.body, this.bodyStart);
   }
 
-  /** By how much it changes the number of records: -1, 0 or 1. */
+  /** The entry's effect on the number of records: -1, 0 or 1. */
   get countDelta(): number {
     return this.pageFlag === 0 ? Number(this.isPresent) - Number(this.existed) : 0;
   }
 
-  /** By how much it changes the number of records with an expiry: -1, 0 or 1. */
+  /** The entry's effect on the number of records with an expiry: -1, 0 or 1. */
   get expiringDelta(): number {
     if (this.pageFlag !== 0) return 0;
     if (this.state === OVERLAY_WRITTEN) return (this.hasExpiry ? 1 : 0) - (this.hadExpiry ? 1 : 0);
@@ -202,14 +203,14 @@ export class OverlayEntry {
     out.end = this.bodyEnd;
   }
 
-  /** The same where it exists as of now. */
+  /** Points `out` at the value and returns true, or returns false if the record or page does not exist. */
   viewPresent(out: View): boolean {
     if (!this.isPresent) return false;
     this.view(out);
     return true;
   }
 
-  /** Lets go of buffers that belong to others. */
+  /** Resets the entry for reuse, and drops its references to other objects' buffers. */
   clear(): void {
     this.state = OVERLAY_VOID;
     this.ref = 0;

@@ -21,7 +21,7 @@ interface PageOwner {
   viewLastRecord(out: View): boolean;
 }
 
-/** What the pages share with the transaction's records. */
+/** The parts of the transaction that its record access and its page access share. */
 interface SharedParts {
   readonly overlay: Overlay;
   readonly databases: DatabaseOverlay;
@@ -155,7 +155,7 @@ export class OverlayPages {
     return ref !== 0 && this.#cache.view(ref, view) ? view.buf.subarray(view.start, view.end) : undefined;
   }
 
-  /** The overlay's entry of a page that is about to be written. Whether the database has it does not matter. */
+  /** Returns the overlay's entry for a page that is about to be written or deleted. It does not read the page from the database. */
   #pageToChange(tree: TreeId, page: PageNumber): OverlayEntry {
     this.#cache.readers.beforeChange(this.#owner.activeSpace().generation, tree, page);
     const known = this.#overlay.findPage(tree, page);
@@ -165,7 +165,7 @@ export class OverlayPages {
     return entry;
   }
 
-  /** Makes a page editable that is not, or whose memory lacks the room. */
+  /** Prepares a page for its first edit, or for an edit that needs more room than its memory has. */
   #startEdit(tree: TreeId, page: PageNumber, change: PageChange): OverlayEntry {
     this.#cache.readers.beforeChange(this.#owner.activeSpace().generation, tree, page);
     const view = this.#view;

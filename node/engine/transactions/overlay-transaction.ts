@@ -1,17 +1,21 @@
 /**
- * The Transaction over the record cache: reads go through the overlay, the cache and the database; writes stay in the
- * overlay until `commit`. One object serves all commands, one at a time: `begin`, the command, `commit` or `rollback`.
- * Further ones may be open beside it on other slots (side-transactions.ts). Pages are the job of overlay-pages.ts.
+ * The Transaction over the record cache. Reads try the overlay, the cache and then the database.
+ * Writes stay in the overlay until `commit`.
+ * One object serves all commands, one at a time: `begin`, the command, then `commit` or `rollback`.
+ * Additional transactions may be open on other slots (side-transactions.ts). Pages are handled in overlay-pages.ts.
  *
  * Invariants
- * - Cache entries that were looked up do not change between `begin` and the end, so that Views into them stay valid. Others
- *   may be evicted to make room (`RecordCache.shrink`). What was read from the database is held here meanwhile.
- * - Whoever writes a record knows whether it existed and whether it had an expiry, so that both counts are exact.
- * - A command on cached small records makes no garbage: overlay entries are pooled, the last lookup is remembered.
+ * - Cache entries that the transaction has looked up do not change until it ends, so Views into them stay valid.
+ *   Other entries may be evicted (`RecordCache.shrink`). Values from the database stay in the overlay until the end.
+ * - A write knows whether the record existed and whether it had an expiry, so the slot's counts are exact.
+ * - A command on small cached records allocates nothing. Overlay entries are pooled, and the last lookup is remembered.
  *
- * A lasting transaction is an object of its own that stays open over many event-loop iterations. Between two of its commands
- * the cache may evict, move and flush entries, and others may read the slot. Nobody may change the slot. So it copies what
- * it writes, edits no page in place, puts what it reads straight into the cache, and finds its cache entries again at the commit.
+ * A lasting transaction is a separate object that stays open over many event-loop iterations.
+ * Other transactions may read its slot, but not change it.
+ * Between two of its commands, the cache may evict, move and flush entries. So a lasting transaction:
+ * - copies the bytes that it writes, and edits no page in place;
+ * - caches values from the database at once;
+ * - looks up its cache entries again at the commit.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -58,7 +62,7 @@ export class OverlayTransaction implements Transaction {
   nowMs = 0;
   readonly random = new Prng(0);
   hashKey: HashKey = NO_HASH_KEY;
-  /** Reads that found what they wanted cached (or known to be absent). */
+  /** The number of cache hits, including keys that are known to be absent. */
   hitCount = 0;
   readonly #cache: RecordCache;
   readonly #reads: ReadPath;
@@ -74,18 +78,21 @@ export class OverlayTransaction implements Transaction {
   readonly #buffers = new RecordBuffers();
   readonly #view = new View();
   readonly #discarded: TreeId[] = [];
-  /** Records with trees that were read from the database, in a slot that estimates its dead bytes. */
+  /** The records with trees that were read from the database. They are collected only for the slot's `deadBytes` estimate. */
   #loadedValues: Buffer[] | undefined;
   #space: SlotSpace | undefined;
   #hasWrites = false;
-  /** The slot takes it over with a commit that writes, and only then: a replay finds the trees that the first run made. */
+  /** The next tree id. Only a commit with writes stores it in the slot, so a replay allocates the same ids as the first execution. */
   #nextTreeId = 1;
   /** Made by the first scan. */
   #scanOrder: ScanOrder | undefined;
   /** Made by the first ordered scan after a write. */
   #overlayKeys: OverlayKeys | undefined;
   #countDelta = 0;
-  /** A lasting transaction adds to the cache only what it reads from the database. */
+  /**
+   * The `syncReadCount` at the last trim. A lasting transaction grows the cache only by reads, so it need not trim without new
+   * reads.
+   */
   #trimmedAtReads = 0;
   /** The last record that was looked up in the cache, for the write that follows a read. */
   #lastBuf: Buffer = EMPTY;
@@ -113,12 +120,15 @@ export class OverlayTransaction implements Transaction {
     return this.#space?.slot;
   }
 
-  /** Reads that did not find what they wanted cached. */
+  /** The number of cache misses. */
   get missCount(): number {
     return this.#misses.count;
   }
 
-  /** Starts on a slot. `nowMs` as in the port; `seed` of the log entry. The one before must have ended. */
+  /**
+   * Starts a transaction on a slot. The previous transaction must have ended. See `Transaction.nowMs` for `nowMs`.
+   * `seed` comes from the log entry.
+   */
   begin(space: SlotSpace, nowMs: number, seed: number): void {
     assert(this.#space === undefined, "a transaction ends before the next begins");
     this.#space = space;
@@ -131,7 +141,7 @@ export class OverlayTransaction implements Transaction {
     if (this.#isLasting) space.lastingCount++;
   }
 
-  /** A lasting transaction calls this after each of its commands. Views into the cache end here. */
+  /** Must be called after each command of a lasting transaction. It invalidates all Views into the cache. */
   endCommand(): void {
     this.#cache.slab.unpinAll();
     if (this.#trimmedAtReads === this.#reads.syncReadCount) return;
@@ -139,7 +149,10 @@ export class OverlayTransaction implements Transaction {
     this.#cache.trim();
   }
 
-  /** From here to the end reads are made on this thread: for recovery, replication, and after many misses. */
+  /**
+   * Makes the rest of the transaction read on this thread. Recovery and replication use this, and so does a command that has
+   * missed many times.
+   */
   readSynchronously(): void {
     this.#misses.isForcedSync = true;
   }
@@ -161,7 +174,10 @@ export class OverlayTransaction implements Transaction {
     if (database !== this.#databases.database) this.#databases.select(database);
   }
 
-  /** For work in the background. `database` then says whose key space it is, and is NO_DATABASE for an abandoned one. */
+  /**
+   * Selects a key space for background work. `database` becomes the key space's database, or NO_DATABASE if the key space is
+   * abandoned.
+   */
   enterKeyspace(keyspace: Keyspace): void {
     this.#databases.enter(keyspace);
   }
@@ -174,7 +190,7 @@ export class OverlayTransaction implements Transaction {
     this.#overlay.forEachTouched(visit);
   }
 
-  /** Makes the overlay's writes the slot's state, as one. Returns whether there were any. */
+  /** Applies the overlay's writes to the slot atomically. Returns whether there were any writes. */
   commit(): boolean {
     try {
       return this.#keep();
@@ -212,7 +228,7 @@ export class OverlayTransaction implements Transaction {
     return hadWrites;
   }
 
-  /** The sizes of the discarded trees are in their records as these were before the transaction. */
+  /** Reports the discarded trees to `deadBytes`. Their sizes come from their records' values before the transaction. */
   #noteDropped(deadBytes: DeadBytes): void {
     const discarded = new Set(this.#discarded);
     const note = (tree: TreeId, sizeBytes: number) => discarded.has(tree) && deadBytes.noteDropped(tree, sizeBytes);
@@ -236,8 +252,8 @@ export class OverlayTransaction implements Transaction {
   }
 
   /**
-   * Resolves when what made the last attempt throw MISS has been read; call it right after `rollback`. Rejects with
-   * the database's OperatingError.
+   * Loads the data for which the last attempt threw MISS. Call it right after `rollback`.
+   * Rejects with the database's OperatingError.
    */
   loadMissed(): Promise<void> {
     return this.#misses.load();
@@ -304,7 +320,10 @@ export class OverlayTransaction implements Transaction {
     this.#hasWrites = true;
   }
 
-  /** Only the engine's main transaction keeps buffers, because there may be one of the others for each slot. */
+  /**
+   * Only the engine's main transaction lends buffers. There can be a side or lasting transaction for every slot, too many to keep
+   * buffers for.
+   */
   borrowBuffer(sizeBytes: number): Buffer | undefined {
     return this.#isBeside || this.#isLasting ? undefined : this.#buffers.take(sizeBytes);
   }
@@ -445,7 +464,10 @@ export class OverlayTransaction implements Transaction {
     if (!this.#isBeside) this.#cache.trim();
   }
 
-  /** Points `out` at the record that was read last, if that is known. A page nearly always belongs to it. */
+  /**
+   * Points `out` at the last record read, and returns false if that is unknown.
+   * A page that is read next nearly always belongs to this record.
+   */
   viewLastRecord(out: View): boolean {
     const loaded = this.#overlay.count === 1 ? this.#overlay.at(0) : undefined;
     if (loaded?.pageFlag === 0 && loaded.state === OVERLAY_LOADED) return loaded.viewPresent(out);
@@ -458,7 +480,7 @@ export class OverlayTransaction implements Transaction {
     return space;
   }
 
-  /** The overlay's entry of a record that is about to be written or deleted; its earlier state is known then. */
+  /** Returns the overlay's entry for a record that is about to be written or deleted, with the record's previous state filled in. */
   #recordToChange(buf: Buffer, start: number, end: number): OverlayEntry {
     const { salt, keyspace } = this.#databases;
     const isSameKey =
@@ -491,18 +513,18 @@ export class OverlayTransaction implements Transaction {
     const flags = this.#cache.describe(ref, entry);
     if (!entry.existed || entry.pageFlag !== 0) return;
     const isNew = (flags & FLAG_DIRTY) !== 0 && (flags & FLAG_PARITY) === this.activeSpace().parity;
-    // Before a lasting transaction commits, a flush may store the record.
+    // A lasting transaction always treats the record as stored, because a flush may store it before the commit.
     this.#cache.copyExpiry(ref, entry, !isNew || this.#isLasting);
   }
 
-  /** The cache may have moved or evicted any entry since a lasting transaction met it. */
+  /** Refreshes the refs of a lasting transaction's entries. The cache may have moved or evicted them since they were looked up. */
   #findEntriesAgain(space: SlotSpace): void {
     if (this.#databases.isEmptied) return;
     const { index, readers } = this.#cache;
     for (let i = 0; i < this.#overlay.count; i++) {
       const entry = this.#overlay.at(i);
       const { tree, page, hash, keyBuf, keyStart, keyEnd } = entry;
-      // A long read may have begun since the page was written.
+      // Notify the page readers again, because a long read may have begun since the page was written.
       if (entry.pageFlag !== 0) readers.beforeChange(space.generation, tree, page);
       entry.ref =
         entry.pageFlag === 0
@@ -529,7 +551,10 @@ export class OverlayTransaction implements Transaction {
     return entry;
   }
 
-  /** Adding an entry evicts and moves nothing, so the command's Views stay valid. */
+  /**
+   * Reads a record from the database into the cache. An insert neither evicts nor moves entries, so the command's Views stay
+   * valid.
+   */
   #cacheRecord(hash: number, buf: Buffer, start: number, end: number): Ref {
     const { generation } = this.activeSpace();
     const { value, head } = this.#readStored(hash, buf, start, end);

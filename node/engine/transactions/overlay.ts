@@ -1,6 +1,7 @@
 /**
- * The overlay of a transaction: its entries, pooled, found by key. Few entries are searched one by one, many by a
- * table of hashes. Invariant: at most one entry for each record and page; `clear` keeps the memory for the next.
+ * The overlay of a transaction: its entries, looked up by key. A small overlay is searched linearly, and a larger overlay uses a
+ * hash table. `clear` keeps the entry objects for the next transaction.
+ * Invariant: each record and each page has at most one entry.
  */
 
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
@@ -11,7 +12,10 @@ import { OVERLAY_DELETED, OVERLAY_LOADED, OVERLAY_VOID, OVERLAY_WRITTEN, Overlay
 /** Up to this many entries a search one by one is faster than the table. */
 const LINEAR_ENTRIES = 8;
 const FIRST_TABLE_PLACES = 64;
-/** A larger pool is let go after the transaction that needed it. Dozens of side transactions are kept, each with its pool. */
+/**
+ * A pool with more entries is released when its transaction ends. Side transactions have a lower limit, because dozens of them
+ * are kept.
+ */
 const MAX_POOLED_ENTRIES = { first: 4096, beside: 64 };
 const EMPTY = Buffer.alloc(0);
 
@@ -22,7 +26,7 @@ export class Overlay {
   /** Whether an entry was loaded from the database. */
   hasLoaded = false;
   #pool: OverlayEntry[] = [];
-  /** Entry number + 1 by hash, open addressing; used once there are more than LINEAR_ENTRIES. */
+  /** A hash table with open addressing that holds entry numbers + 1. It is used only above LINEAR_ENTRIES entries. */
   #table = new Int32Array(0);
   #isIndexed = false;
   /** Pages among the first `#groupedCount` entries, by tree; made once a tree is discarded. */
@@ -38,7 +42,7 @@ export class Overlay {
     return this.#pool[index] as OverlayEntry;
   }
 
-  /** Visits the user keys of the records that are written or deleted, but for internal ones. Nothing may be written meanwhile. */
+  /** Visits the keys of the written and deleted records, except in the internal database. The visitor must not write. */
   forEachTouched(visit: TouchedVisitor): void {
     for (let i = 0; i < this.count; i++) {
       const { state, pageFlag, database, keyBuf, keyStart, keyEnd } = this.at(i);
@@ -79,7 +83,7 @@ export class Overlay {
     return undefined;
   }
 
-  /** A new entry of a record that has none. */
+  /** Adds an entry for a record that is not in the overlay yet. */
   addRecord(hash: number, buf: Buffer, start: number, end: number): OverlayEntry {
     const entry = this.#take();
     entry.startRecord(hash, buf, start, end);
@@ -94,7 +98,7 @@ export class Overlay {
     return entry;
   }
 
-  /** Gives an entry the value that the database has for it, or none. */
+  /** Fills an entry with a value from the database. An undefined value means that the key does not exist. */
   setLoaded(entry: OverlayEntry, value: Buffer | undefined): void {
     this.hasLoaded = true;
     entry.state = OVERLAY_LOADED;
@@ -141,7 +145,7 @@ export class Overlay {
     return entry;
   }
 
-  /** Enters the last entry in the table, and all before it the first time or when the table grows. */
+  /** Adds the newest entry to the hash table. Rebuilds the table on its first use, and when it must grow. */
   #index(): void {
     let first = this.count - 1;
     if (!this.#isIndexed || 2 * this.count > this.#table.length) {

@@ -1,28 +1,30 @@
 /**
- * Buffers for the pages that a transaction edits. They are all given back at its end, when the cache has copied what
- * was written: a new buffer for each edited page took a third of the time of LPUSH.
+ * A pool of buffers for the pages that a transaction edits. All are returned when the transaction ends and the cache has copied
+ * its writes.
+ * Allocating a buffer for each edited page would take a third of the time of LPUSH.
  */
 
 import { LEAF_MAX_BYTES } from "../trees/page.ts";
 
-/** Pages that most commands stay below; the buffers are kept, usually 256 KiB. */
+/** The number of buffers that are kept permanently, usually 256 KiB in total. Most commands edit fewer pages. */
 const MAX_KEPT_BUFFERS = 64;
 /**
- * A write of a thousand members edits two thousand pages. So many more buffers, 16 MiB, are used again until the garbage
- * collector takes them. Further pages get buffers of their own.
+ * The number of additional buffers (16 MiB) that are held weakly, and reused until a GC frees them.
+ * A write of a thousand members edits two thousand pages.
+ * Beyond this number, each page gets a new buffer.
  */
 const MAX_SPARE_BUFFERS = 4096;
-/** The page of a write buffer is often longer than a leaf. */
+/** The size of the larger pooled buffers. The page of a tree's write buffer is often longer than a leaf. */
 const LONG_BYTES = 2 * LEAF_MAX_BYTES;
 
 export class PageBuffers {
   readonly #kept: Buffer[] = [];
-  /** Held only while a transaction uses them. */
+  /** A strong reference to the spare buffers, held only while a transaction uses them. */
   #spare: Buffer[] | undefined;
   #lastSpare: WeakRef<Buffer[]> | undefined;
   #taken = 0;
 
-  /** A buffer of at least `sizeBytes`, with anything in it. */
+  /** Returns an uninitialized buffer of at least `sizeBytes`. */
   take(sizeBytes: number): Buffer {
     if (sizeBytes > LONG_BYTES || this.#taken === MAX_KEPT_BUFFERS + MAX_SPARE_BUFFERS)
       return Buffer.allocUnsafeSlow(sizeBytes);

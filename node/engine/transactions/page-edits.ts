@@ -1,13 +1,13 @@
 /**
- * Edits of pages within a transaction: in the cache's own memory where that has the room, otherwise in a copy.
- * A page of 4 KiB that is copied out and in again for each element costs more than all else of a change.
+ * Edits pages within a transaction. A page is edited in the cache's own memory if that has room, and otherwise in a copy.
+ * Copying a 4 KiB page out and back for each element would cost more than the rest of the change.
  *
  * Invariants
- * - The bytes of a page that an edit in place will change are kept before it, its header and one range that grows from
- *   edit to edit, and `undo` brings them back: an attempt that ends in MISS or an error leaves no trace. A copy of all 4 KiB
- *   would read lines of memory that nothing else of a change looks at.
- * - The cache's books are opened (`beforeChange`) with the edit and closed by the commit or by `undo`, never by both.
- * - The cache says the old length until the commit.
+ * - Before an in-place edit, the affected bytes are saved. `undo` restores them, so an attempt that ends in MISS or an error
+ *   leaves no trace.
+ *   Only the header and one growing range are saved, because copying the whole page would touch otherwise unused CPU cache lines.
+ * - An in-place edit calls the dirty tracker's `beforeChange`. Either the commit or `undo` completes that change, never both.
+ * - The cache entry keeps its old length until the commit.
  */
 
 import { copyRange } from "../../base/bytes/bytes.ts";
@@ -37,8 +37,8 @@ export class PageEdits {
   }
 
   /**
-   * Makes the value of `entry` the bytes of its cache entry for `change`. False, with nothing done, where it has none or
-   * that has not the room.
+   * Points `entry` at its page's memory in the cache, so that `change` can be made there.
+   * Returns false and does nothing if the page is not cached or lacks room.
    */
   editInPlace(space: SlotSpace, entry: OverlayEntry, change: PageChange): boolean {
     const { ref } = entry;
@@ -67,7 +67,7 @@ export class PageEdits {
     return true;
   }
 
-  /** Keeps what `change` will change of a page that is edited in place, and what lies between that and what is kept. */
+  /** Extends the saved undo range of an in-place edit so that it covers `change`. The range stays contiguous. */
   keepMore(entry: OverlayEntry, change: PageChange): void {
     const { undo, body, bodyStart } = entry;
     if (undo === undefined || !entry.isInPlace) return;
@@ -100,7 +100,7 @@ export class PageEdits {
     entry.setValue(EMPTY, copy, 0, size);
   }
 
-  /** Brings back what the cache had before `editInPlace`, if that was called for the entry. */
+  /** Restores the cached page to its state before `editInPlace`. Does nothing if the entry was not edited in place. */
   undo(space: SlotSpace, entry: OverlayEntry): void {
     const { undo, ref } = entry;
     if (undo === undefined) return;
@@ -111,7 +111,7 @@ export class PageEdits {
     copyRange(undo, 0, Math.min(HEADER_BYTES, entry.undoLength), buf, start);
     undo.copy(buf, start + entry.undoFrom, entry.undoFrom, entry.undoTo);
     entry.undo = undefined;
-    // What was frozen is no more: without this, a flush that fails would forget the page.
+    // Mark the page dirty again. `beforeChange` removed it from any frozen set, so a failed flush would otherwise lose it.
     if (entry.wasDirty) dirty.afterChange(space, ref);
   }
 

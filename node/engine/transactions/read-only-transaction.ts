@@ -1,4 +1,4 @@
-/** What Transactions over a snapshot share: they read records and pages, and refuse all else by assertion. */
+/** The base of the Transactions over a snapshot. They can read records and pages, and every other method fails an assertion. */
 
 import { AssertionError } from "../../base/assert.ts";
 import type { HashKey } from "../../base/bytes/hash.ts";

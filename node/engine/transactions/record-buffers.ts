@@ -3,7 +3,7 @@
  * copied the records. Allocating 10 kB for each write would cost more than the rest of the command.
  */
 
-/** The longest inline collection can grow from the middle of a buffer to either side. */
+/** Large enough for an inline collection to start in the middle and grow to its maximum size in either direction. */
 const BUFFER_BYTES = 33 * 1024;
 const MAX_BUFFERS = 16;
 
@@ -13,7 +13,7 @@ export class RecordBuffers {
   readonly #buffers: Buffer[] = [];
   #takenCount = 0;
 
-  /** Undefined if all buffers are in use, or too short. */
+  /** Returns a free buffer, or undefined if all are in use or `sizeBytes` exceeds their size. */
   take(sizeBytes: number): Buffer | undefined {
     if (sizeBytes > BUFFER_BYTES || this.#takenCount === MAX_BUFFERS) return undefined;
     if (this.#takenCount === this.#buffers.length) this.#buffers.push(Buffer.allocUnsafeSlow(BUFFER_BYTES));

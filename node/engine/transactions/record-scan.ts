@@ -1,7 +1,7 @@
 /**
- * Visits the records of a slot's key space in the order of (hash, key) by merging three sources: the piece that was read from the
- * database, what is dirty in the cache, and the transaction's overlay; the later ones override the earlier.
- * Invariant: nothing between `fromHash` and the hash that is answered is left out or visited twice.
+ * Visits the records of a slot's key space in the order of (hash, key). It merges three sources, in rising precedence: a range
+ * read from the database, the dirty cache entries, and the transaction's overlay.
+ * Invariant: every record from `fromHash` up to the returned hash is visited exactly once.
  */
 
 import type { Keyspace } from "../../meta/tables/databases.ts";
@@ -15,12 +15,12 @@ import type { Misses } from "./misses.ts";
 import { OVERLAY_DELETED, type OverlayEntry } from "./overlay-entry.ts";
 import type { ScanOrder } from "./scan-order.ts";
 
-/** No hash is as large. */
+/** A sentinel that is larger than every hash. */
 const END = 2 ** 32;
 
 interface Candidate {
   readonly key: View;
-  /** Undefined: there is no such record. */
+  /** Undefined if the record was deleted. */
   readonly value: View | undefined;
 }
 
@@ -30,7 +30,7 @@ export interface ScanTarget {
   readonly space: SlotSpace;
   readonly keyspace: Keyspace;
   readonly order: ScanOrder;
-  /** The key space has no records but the overlay's. */
+  /** Whether the key space has records only in the overlay. */
   readonly isBlank: boolean;
   readonly expectedCount: number;
 }
@@ -40,7 +40,7 @@ interface ScanSources extends ScanTarget {
   readonly stored: StoredPiece;
 }
 
-/** `Transaction.scanRecords`. Throws MISS where it needs more of the database than was read. */
+/** Implements `Transaction.scanRecords`. Throws MISS if it needs stored records that are not loaded yet. */
 export function scanKeyspace(target: ScanTarget, fromHash: number, visit: (key: View, value: View) => boolean): number {
   const { misses, space, keyspace } = target;
   const start = { space, keyspace, fromHash };
@@ -56,7 +56,7 @@ export function scanKeyspace(target: ScanTarget, fromHash: number, visit: (key: 
   return next >= HASHES ? -1 : next;
 }
 
-/** Visits until `visit` answers false. Answers the hash to go on from (`endHash` at most), or END. */
+/** Visits records until `visit` returns false or `endHash` is reached. Returns the hash to resume at, or END. */
 function scanMerged(sources: ScanSources, fromHash: number, visit: (key: View, value: View) => boolean): number {
   const { space, keyspace, order, isBlank, cache } = sources;
   const { pack, endHash } = sources.stored;
@@ -72,7 +72,8 @@ function scanMerged(sources: ScanSources, fromHash: number, visit: (key: View, v
     const hash = Math.min(storedHash, changedHash);
     if (hash >= endHash) return endHash;
     if (hash !== changedHash && (storedAt + 1 === pack.count || pack.hashAt(storedAt + 1) !== hash)) {
-      // One record of the database alone, as most are: no garbage, which a scan of a large slot would make much of.
+      // Fast path for the usual case, a single stored record with this hash.
+      // It allocates nothing, which matters in a scan of a large slot.
       pack.viewKey(storedAt, key);
       pack.viewValue(storedAt++, value);
       if (!visit(key, value)) return nextHash(hash, endHash);
@@ -85,7 +86,7 @@ function scanMerged(sources: ScanSources, fromHash: number, visit: (key: View, v
       const isReplaced = storedHash === hash && pack.hasKey(storedAt, key);
       const restAt = isReplaced ? storedAt + 1 : storedAt;
       if (restAt === pack.count || pack.hashAt(restAt) !== hash) {
-        // The same for one dirty record, which is new or replaces the stored one.
+        // Fast path for a single dirty record with this hash, which is new or replaces the stored record.
         storedAt = restAt;
         if (cache.view(firstRef, value) && !visit(key, value)) return nextHash(hash, endHash);
         continue;

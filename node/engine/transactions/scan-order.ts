@@ -36,7 +36,7 @@ export class ScanOrder {
     this.#cache = cache;
   }
 
-  /** The records of the span that the overlay writes or deletes, by hash. */
+  /** Yields the span's records that the overlay writes or deletes, in hash order. */
   *changed({ keyspace, fromHash, endHash }: ScanSpan): Generator<ChangedRecord, undefined> {
     this.#fillBuckets();
     const width = HASHES / this.#buckets.length;

@@ -1,20 +1,21 @@
 /**
- * The transactions that are open beside the engine's first one, for commands that run as one on several slots.
- * Invariant: each has a slot of its own, and all end before the first one does. A commit changes only entries of its own slot,
- * so the Views of the others stay valid.
+ * A pool of side transactions. They are open alongside the engine's main transaction, for commands that run atomically on several
+ * slots.
+ * Invariant: each side transaction has its own slot, and ends before the main transaction.
+ * A commit changes only its own slot's entries, so the other transactions' Views stay valid.
  */
 
 import { OverlayTransaction } from "./overlay-transaction.ts";
 import type { TransactionDeps } from "./transaction-deps.ts";
 
-/** Each keeps up to 256 KiB of buffers. */
+/** The most transactions that are kept for reuse. Each holds up to 256 KiB of buffers. */
 const MAX_KEPT = 64;
 
 export class SideTransactions {
   readonly #deps: TransactionDeps;
   readonly #all: OverlayTransaction[] = [];
   #takenCount = 0;
-  /** Counted by transactions that were let go. */
+  /** The hits and misses of the transactions that were dropped from the pool. */
   readonly #former = { hits: 0, misses: 0 };
 
   constructor(deps: TransactionDeps) {
@@ -29,7 +30,7 @@ export class SideTransactions {
     return this.#all.reduce((sum, tx) => sum + tx.missCount, this.#former.misses);
   }
 
-  /** One that is not open. The caller begins it at once. */
+  /** Returns a transaction that is not open. The caller must begin it at once. */
   take(): OverlayTransaction {
     const all = this.#all;
     if (!all[0]?.isOpen) this.#takeBack();

@@ -8,7 +8,10 @@ import { descriptorsOffset, isRecordTree, recordPayloadStart, recordType } from 
 import type { PageNumber, TreeId, View } from "../transaction.ts";
 import { DESCRIPTOR_BYTES, treeLastPage, treeRoot } from "../trees/tree-pages.ts";
 
-/** A value with more page numbers is read page by page. A sorted set of 300 short members has about ten. */
+/**
+ * A value that has allocated more page numbers than this is read page by page.
+ * A sorted set of 300 short members has about ten pages.
+ */
 const SMALL_VALUE_PAGES = 12;
 
 export interface PageAddress {
@@ -17,8 +20,9 @@ export interface PageAddress {
 }
 
 /**
- * The other pages of `record`, if it is small and `missed` is one of its roots. A root is used by every command, so a value
- * whose root is missing is probably not cached at all. Some of the pages may have been deleted.
+ * Returns a record's other pages if the record is small and `missed` is one of its roots.
+ * Every command reads a root, so the rest of the value is probably not cached either.
+ * The result may include deleted pages.
  */
 export function findPagesToReadWith(missed: PageAddress, { buf, start, end }: View): PageAddress[] {
   if (!isRecordTree(buf, start)) return [];

@@ -1,15 +1,18 @@
-/** What an OverlayTransaction works with. */
+/** The dependencies of an OverlayTransaction. */
 
 import type { DirtyList } from "../cache/dirty-list.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import type { ReadPath } from "../reads/read-path.ts";
 import type { SlotSpace } from "../slot-space.ts";
 
-/** What a transaction does to its slot beyond single entries. */
+/** The operations of a transaction that affect its whole slot. */
 export interface SlotChanges {
-  /** The slot continues under a new, empty generation. Answers what was dirty in the old one, to be freed. */
+  /** Gives the slot a new, empty generation. Returns the old generation's dirty lists, whose entries the caller must free. */
   switchGeneration(space: SlotSpace): readonly DirtyList[];
-  /** A commit or rollback threw half way, and the cache is no state of the slot: ends the node without a flush. Throws it again. */
+  /**
+   * Called when a commit or rollback has thrown halfway, and left the cache inconsistent.
+   * Stops the node without a flush, and rethrows the error.
+   */
   fail(error: unknown): never;
 }
 
@@ -17,8 +20,8 @@ export interface TransactionDeps {
   readonly cache: RecordCache;
   readonly reads: ReadPath;
   readonly changes: SlotChanges;
-  /** It is open only while the engine's first transaction is, so it must evict nothing at its end. */
+  /** Set for a side transaction. It must evict nothing when it ends, because the engine's main transaction is still open. */
   readonly isBeside?: boolean;
-  /** It stays open while other work uses the cache (overlay-transaction.ts). */
+  /** Set for a lasting transaction, which stays open while other work uses the cache (overlay-transaction.ts). */
   readonly isLasting?: boolean;
 }

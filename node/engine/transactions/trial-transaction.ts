@@ -1,10 +1,10 @@
 /**
- * A Transaction over the open transactions of several slots, which it only reads. What a command writes stays in here, so
- * the caller learns the command's reply and the keys that it would change.
+ * A Transaction for a dry run of a command over several slots. It only reads from the slots' open transactions, and keeps all
+ * writes to itself. So the caller learns the command's reply and the keys that it would change.
  *
- * Tree ids are unique only within a slot. So every tree that is met gets an id of this transaction, and records in tree form
- * are handed out as copies that name these.
- * Refuses, by assertion, what concerns a slot as a whole.
+ * Tree ids are unique only within a slot, so the trial gives each tree an id of its own.
+ * A record with trees is returned as a copy with those ids.
+ * Operations on a whole slot, such as scans, fail an assertion.
  */
 
 import { AssertionError, present } from "../../base/assert.ts";
@@ -23,29 +23,32 @@ import { DESCRIPTOR_BYTES, treeLastPage, treeMayHaveBuffers } from "../trees/tre
 
 const TREE_ID_BYTES = 6;
 
-/** The transactions below, one a slot. */
+/** The underlying transactions of a trial, one per slot. */
 export interface SlotTransactions {
   slotOf(buf: Buffer, start: number, end: number): number;
-  /** Opens it where it is not open yet. */
+  /** Returns the slot's transaction, and begins it if necessary. */
   transactionOf(slot: number): Transaction;
 }
 
 interface TreeOrigin {
   readonly slot: number;
   readonly tree: TreeId;
-  /** The number that its next new page gets. */
+  /** The next page number that the stored tree would allocate. */
   readonly pageEnd: PageNumber;
-  /** For a tree with write buffers, which reuses lower numbers. It reads every page before it changes or deletes it. */
+  /**
+   * The stored pages that the trial has read. Set only for a tree with write buffers, which reuses numbers below `pageEnd`.
+   * Such a tree reads every existing page before it changes or deletes it.
+   */
   readonly readPages: Set<PageNumber> | undefined;
 }
 
-/** Whether the slot has a page that the trial writes or deletes. */
+/** Whether a page that the trial writes or deletes already exists in the slot. */
 export function isStoredPage(origin: TreeOrigin | undefined, page: PageNumber): boolean {
   return origin !== undefined && (origin.readPages?.has(page) ?? page < origin.pageEnd);
 }
 
 export interface TrialTree {
-  /** Absent for a tree that was made here. */
+  /** The slot's tree that this tree stands for. Absent if the trial created the tree. */
   readonly origin?: TreeOrigin;
   readonly written: Map<PageNumber, Buffer>;
   /** Pages of the origin that the command has deleted, and not written again. */
@@ -57,7 +60,7 @@ export interface TrialTree {
 export interface TrialChange {
   readonly database: number;
   readonly key: Buffer;
-  /** Undefined: deleted. */
+  /** The new record, or undefined if the key was deleted. */
   readonly value: Buffer | undefined;
 }
 
@@ -66,7 +69,7 @@ export class TrialTransaction implements Transaction {
   readonly random: Prng;
   readonly hashKey: HashKey;
   database = 0;
-  /** Set by an owner that only reads the values which the command has left. */
+  /** Set by a caller that only reads the command's resulting values, and never commits them. */
   mayShareTrees = false;
   /** The earliest time given to `noteDeadline`. */
   deadlineMs = Number.POSITIVE_INFINITY;
@@ -79,13 +82,13 @@ export class TrialTransaction implements Transaction {
   readonly flushAll = refuse;
   readonly swapDatabases = refuse;
   readonly #slots: SlotTransactions;
-  /** By `nameOfKey`, in the order of their first change. */
+  /** The changed keys by `nameOfKey`, in the order of their first change. */
   readonly #changes = new Map<string, TrialChange>();
-  /** The tree with the id n is at n − 1. */
+  /** The trial's trees. The tree with id n is at index n − 1. */
   readonly #trees: TrialTree[] = [];
   readonly #ids = new Map<string, TreeId>();
   readonly #edited = new View();
-  /** Undefined once the record that it was of has been replaced. */
+  /** Caches `firstExpiryMs`. It becomes undefined when the record with the earliest expiry is replaced. */
   #firstExpiryMs: number | undefined = Number.POSITIVE_INFINITY;
 
   constructor(slots: SlotTransactions, { nowMs, random, hashKey }: Pick<Transaction, "nowMs" | "random" | "hashKey">) {
@@ -99,7 +102,7 @@ export class TrialTransaction implements Transaction {
     return [...this.#changes.values()];
   }
 
-  /** When the first of the records expires that it has written, in ms since 1970. */
+  /** The earliest expiry among the records that the trial has written, in ms since 1970. */
   get firstExpiryMs(): number {
     this.#firstExpiryMs ??= this.#changes
       .values()
@@ -107,7 +110,7 @@ export class TrialTransaction implements Transaction {
     return this.#firstExpiryMs;
   }
 
-  /** The tree with the id n is at n − 1. */
+  /** The trial's trees. The tree with id n is at index n − 1. */
   get trees(): readonly TrialTree[] {
     return this.#trees;
   }

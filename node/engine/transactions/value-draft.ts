@@ -1,13 +1,14 @@
 /**
- * ValueDraft: a place beside a slot in which one key's next value is built by many small transactions. Its pages lie in the
- * cache under a generation of their own, which no command sees and which is never flushed. At the end they become the slot's
- * by a change of their keys, without a copy.
+ * ValueDraft: builds one key's next value outside its slot, in many small transactions.
+ * The draft's pages are cached under a separate generation, which no command sees and which is never flushed.
+ * At the end, the pages move to the slot by getting new cache keys, without being copied.
  *
  * Invariants
- * 1. Pages that the draft has not changed are read from the slot, so its owner gives it up once the key changes there.
- * 2. New trees get their ids from the transaction that commits the draft: the ids that the command would get in one go.
- * 3. The pages of a new value may change their keys over several turns behind the commit. Until then they are the slot's
- *    `arriving` pages, and whatever reads, changes, freezes or drops them has the rest moved first. So nobody sees a difference.
+ * 1. The draft reads its unchanged pages from the slot. So its owner must discard the draft if the key changes in the slot.
+ * 2. New trees get their ids from the transaction that commits the draft. The ids are the same as if the command ran in one step.
+ * 3. A new value's pages may move to the slot over several turns after the commit.
+ *    Meanwhile they are the slot's `arriving` pages.
+ *    Any read, change, freeze or drop of these pages first completes the move, so the delay is invisible.
  */
 
 import { readU32, readU48, writeU48 } from "../../base/bytes/bytes.ts";
@@ -20,9 +21,9 @@ import { type Transaction, type TreeId, View } from "../transaction.ts";
 import { DESCRIPTOR_BYTES } from "../trees/tree-pages.ts";
 import type { OverlayTransaction } from "./overlay-transaction.ts";
 
-/** Trees that a draft makes count from here, far above the ids of any slot. */
+/** The first temporary id for a draft's new trees. It is far above the tree ids of any slot. */
 export const FIRST_DRAFT_TREE = 2 ** 47;
-/** Pages that change their keys in one turn. Each takes about a microsecond, and a value of 100 MB has 25,000. */
+/** How many pages move to the slot per turn. Each takes about a microsecond, and a value of 100 MB has 25,000 pages. */
 const STEP_PAGES = 256;
 
 export interface ValueDraftDeps {
@@ -31,7 +32,7 @@ export interface ValueDraftDeps {
   readonly pace: Pace;
   /** Makes the draft's generation unknown to the cache. */
   readonly forget: () => void;
-  /** The slot has half of the draft: ends the node without a flush. */
+  /** Stops the node without a flush, after an error has left the slot with only part of the draft. */
   readonly fail: (error: unknown) => void;
 }
 
@@ -39,9 +40,9 @@ export class ValueDraft {
   readonly #space: SlotSpace;
   readonly #origin: SlotSpace;
   readonly #deps: ValueDraftDeps;
-  /** The slot's ids for the trees that were made here. */
+  /** The ids that the draft's new trees have in the slot. */
   #trees: TreeId[] = [];
-  /** Entries of the draft's dirty list that are the slot's by now. */
+  /** How many entries of the draft's dirty list have moved to the slot. */
   #movedCount = 0;
   #isArriving = false;
   readonly #view = new View();
@@ -52,20 +53,20 @@ export class ValueDraft {
     this.#origin = origin;
     this.#deps = deps;
     space.origin = origin;
-    // A space that counts as queued is never put into the flusher's queue.
+    // Pretend that the draft is already queued, so that it is never added to the flush queue.
     space.isQueued = true;
   }
 
-  /** Begins the engine's transaction on the draft. It has no records but those that are written to it. */
+  /** Begins the engine's transaction on the draft. It sees only the records that were written to the draft. */
   begin(nowMs: number): OverlayTransaction {
     this.#deps.tx.begin(this.#space, nowMs, 0);
     return this.#deps.tx;
   }
 
-  /** Takes ids for the new trees from the slot's transaction, and answers a copy of the descriptors with those ids. */
+  /** Allocates ids for the draft's new trees from the slot's transaction. Returns a copy of the descriptors with those ids. */
   adoptTrees(tx: Transaction, descriptors: Buffer): Buffer {
     this.#trees = Array.from({ length: this.#space.nextTreeId - FIRST_DRAFT_TREE }, () => tx.newTreeId());
-    // A hash gives up the tree of its expiries with the last of them.
+    // Pass on the trees that the draft has dropped. A hash drops its tree of field expiries when the last expiry is removed.
     for (const tree of this.#space.droppedTrees) tx.discardTree(this.inSlot(tree));
     const copy = Buffer.from(descriptors);
     for (let at = 0; at < copy.length; at += DESCRIPTOR_BYTES) writeU48(copy, at, this.inSlot(readU48(copy, at)));
@@ -73,9 +74,10 @@ export class ValueDraft {
   }
 
   /**
-   * Gives the pages to the slot, right before the transaction of `adoptTrees` commits. The draft's record must have been
-   * deleted, so that its size is that of its pages.
-   * @param isNewValue the draft has no pages of the slot's own trees, so the slot has no older form of any of them.
+   * Moves the draft's pages to the slot. Call it right before committing the transaction that was given to `adoptTrees`.
+   * The draft's record must already be deleted, so that the draft's size counts only pages.
+   * Pass `isNewValue` if all pages belong to new trees. The slot then has no older versions of them, so the move may take several
+   * turns.
    */
   moveToSlot(isNewValue: boolean): void {
     const origin = this.#origin;
@@ -84,11 +86,14 @@ export class ValueDraft {
     origin.arriving = { trees: this.#trees, finish: () => this.#moveSome(Number.POSITIVE_INFINITY) };
     this.#isArriving = true;
     this.#moveSome(isNewValue ? STEP_PAGES : Number.POSITIVE_INFINITY);
-    // A failure has ended the node already.
+    // An error can be ignored here, because `#moveSome` has already stopped the node.
     if (this.#isArriving) this.#moveInTurns().catch(() => undefined);
   }
 
-  /** Frees what was not given to the slot. A draft whose pages are arriving there closes itself behind the last of them. */
+  /**
+   * Frees the entries that were not moved to the slot. If a move is in progress, the draft instead closes itself after the last
+   * page.
+   */
   close(): void {
     if (this.#isArriving || this.#space.isDropped) return;
     const { cache, forget } = this.#deps;
@@ -102,7 +107,7 @@ export class ValueDraft {
     for (await pace.nextSlice(); this.#isArriving; await pace.nextSlice()) this.#moveSome(STEP_PAGES);
   }
 
-  /** The entries that wait stay in the draft's dirty list, where the cache neither evicts nor loses them. */
+  /** Moves up to `count` entries to the slot. The other entries stay in the draft's dirty list, which protects them from eviction. */
   #moveSome(count: number): void {
     const { cache, fail } = this.#deps;
     const list = this.#space.dirty;
@@ -139,7 +144,7 @@ export class ValueDraft {
     cache.movePage(ref, this.#origin, this.#key);
   }
 
-  /** After `adoptTrees`: the id that a tree of the draft has in the slot. */
+  /** Returns the slot's id for a tree of the draft. Valid only after `adoptTrees`. */
   inSlot(tree: TreeId): TreeId {
     return tree < FIRST_DRAFT_TREE ? tree : (this.#trees[tree - FIRST_DRAFT_TREE] as TreeId);
   }

@@ -1,11 +1,13 @@
 /**
- * ValueSnapshot: one key's record and pages as they were at one moment, for a read that takes many turns. Writes go on
- * meanwhile and never wait for it.
+ * ValueSnapshot: one key's record and pages as they were at one moment, for a read that takes many turns.
+ * Writes continue meanwhile, and never wait for the snapshot.
  *
  * Invariants
- * 1. A page that is not in `#kept` has not changed: the cache has it, or else the database, until the value is collected.
- * 2. Only a page that was dirty at that moment is ever copied. For others the database is pinned before it loses them.
- * 3. Nothing is read on this thread but a pin's seeks. What was loaded for a step is held here, so a small cache cannot make it miss for ever.
+ * 1. A page that is not in `#kept` is unchanged. It is in the cache or the database, until the value is garbage-collected.
+ * 2. Only pages that were dirty when the snapshot opened are ever copied.
+ *    For other pages, the database is pinned before it loses them.
+ * 3. The only disk reads on this thread are a pin's seeks.
+ *    The snapshot holds the pages that were loaded for a step, so a small cache cannot make the step miss forever.
  */
 
 import { OperatingError } from "../../base/errors.ts";
@@ -27,7 +29,7 @@ const MAX_LOADED_PAGES = 128;
 export interface ValueSnapshotDeps {
   readonly cache: RecordCache;
   readonly store: Store;
-  /** The loads that snapshots of this node have under way, by generation, tree and page. */
+  /** The page loads in flight for all of the node's snapshots, by generation, tree and page. */
   readonly loads: Map<string, Promise<void>>;
   readonly fatal: (error: unknown) => void;
 }
@@ -39,24 +41,33 @@ export interface RecordCopy {
   readonly nowMs: number;
 }
 
-/** A page's number times two, plus which of the value's trees it is in: a sorted set or a stream has two. */
+/**
+ * Identifies a page within a value: its number times two, plus the index of its tree.
+ * A value such as a sorted set or a stream has two trees.
+ */
 type PageName = number;
 
 export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
   readonly generation: Generation;
   readonly trees: readonly TreeId[];
-  /** Whether pages could not be read, as after the database was opened anew. The read must begin again. */
+  /**
+   * Set if the snapshot's pages can no longer be read, for example after the database was reopened.
+   * The command must then start over.
+   */
   isLost = false;
-  /** What a load has met. Reading again would not help, so the next missing page throws it. */
+  /** The error if a load has hit damaged data. A retry would not help, so the next miss throws this error. */
   #damage: unknown;
   readonly #deps: ValueSnapshotDeps;
   readonly #space: SlotSpace;
   readonly #value: Buffer | undefined;
-  /** The database when the value first changed, then after each flush that took pages of the value. Undefined while it was closed. */
+  /**
+   * The pins of the database. The first is taken when the value first changes, and another after each later flush of the value's
+   * pages. An element is undefined if the database was closed at that time.
+   */
   readonly #stored: (StorePin | undefined)[] = [];
   #settleCount = 0;
   #isCollected = false;
-  /** A page's bytes, or the position in `#stored` of the pin that has them. */
+  /** The preserved pages. Each is a copy of its bytes, or the index of the pin in `#stored` that has it. */
   readonly #kept = new Map<PageName, Buffer | number>();
   readonly #loaded = new Map<PageName, Buffer>();
   /** The pages that the current step has asked for, and those of them that it lacks. */
@@ -82,7 +93,7 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
     this.#missed = [];
   }
 
-  /** Gives the one record that it has, whichever key is asked for. */
+  /** Reads the snapshot's only record, regardless of the given key. */
   readRecord(_buf: Buffer, _start: number, _end: number, out: View): boolean {
     return this.show(this.#value, out);
   }
@@ -95,7 +106,7 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
     return !this.#find(this.#nameOf(tree, page), this.#view);
   }
 
-  /** Reads what the step has missed, or waits for another snapshot that is reading it into the cache. Never rejects. */
+  /** Loads the pages that the step has missed, or waits for another snapshot that is already loading them. Never rejects. */
   load(): Promise<void> {
     const { loads } = this.#deps;
     const ids = this.#missed.map((name) => `${this.generation}/${this.#treeOf(name)}/${pageOf(name)}`);
@@ -121,7 +132,7 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
     this.#deps.cache.readers.delete(this);
     this.#kept.clear();
     this.#loaded.clear();
-    // A database that was closed has let go of its pins itself.
+    // Ignore errors, because a closed database has already released its pins.
     for (const stored of this.#stored.splice(0)) stored?.close().catch(() => undefined);
   }
 
@@ -184,15 +195,15 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
         throw new OperatingError("StoreFailed", "the database was closed when the value changed");
       const keys = names.map((name) => pageKey(this.generation, this.#treeOf(name), pageOf(name)));
       const values = await stored.getMany(keys);
-      // Once closed it hears of no changes, so it cannot tell whether these pages may enter the cache.
+      // A closed snapshot is not notified of changes, so these pages may be stale and must not be cached.
       if (this.#isClosed) return;
-      // A page that has changed during the read is missed once more.
+      // Discard a page that has changed during the read. The next attempt misses it again.
       for (const [i, name] of names.entries()) if (this.#pinOf(name) === position) this.#takeIn(name, values[i]);
       cache.trim();
     }
   }
 
-  /** Where a page that is not in memory is: a position in `#stored`, or undefined for the database as it is now. */
+  /** Returns the index of the pin in `#stored` from which a page must be read, or undefined for the live database. */
   #pinOf(name: PageName): number | undefined {
     return (this.#kept.get(name) as number | undefined) ?? (this.#isCollected ? 0 : undefined);
   }

@@ -1,6 +1,6 @@
 /**
- * When an inner page gets a write buffer, and how the buffer is made and taken away. The numbers are constants of
- * WRITE_BUFFER_LEVEL, because every replica must make the same pages.
+ * Decides when an inner page gets a write buffer, and attaches and detaches buffers.
+ * The thresholds here are fixed for WRITE_BUFFER_LEVEL, because every replica must build the same pages.
  */
 
 import { MISS, type PageNumber, View } from "../transaction.ts";
@@ -22,14 +22,20 @@ import { type NewElement, prefixAt, viewKey, viewValue } from "./leaf-page.ts";
 import { slotCount } from "./page.ts";
 import type { TreePages } from "./tree-pages.ts";
 
-/** A buffer pays only over many leaves of small elements. A page keeps one longer than it would get one. */
+/**
+ * The minimums for an inner page to get a write buffer, and to keep it.
+ * A buffer pays off only over many leaves with small elements. The minimums for keeping a buffer are lower (hysteresis).
+ */
 const TO_GET = { leafCount: 16, elementsPerLeaf: 8 };
 const TO_KEEP = { leafCount: 12, elementsPerLeaf: 6 };
-/** A buffer takes so many average elements for each leaf, and at most this share of the leaves' size. */
+/** A buffer's size limit is `elementsPerLeaf` average elements per leaf, but at most `share` of the leaves' total size. */
 const LIMIT = { elementsPerLeaf: 10, share: 0.4 };
-/** New keys waste no space in a buffer. After a buffer that had only those, the limit is higher by this share. */
+/**
+ * If a buffer held only new keys, the next buffer's limit is higher by this share.
+ * Unlike overwrites, new keys waste no space in a buffer.
+ */
 const BONUS_FOR_NEW_KEYS = 0.5;
-/** Deletions end a buffer that has come to more than this share of its leaves. */
+/** A buffer is merged into its leaves if, after a deletion, it exceeds this share of their size. */
 const SHARE_AFTER_DELETIONS = 0.7;
 
 export function deservesBuffer(inner: View, hadOne: boolean): boolean {
@@ -53,7 +59,7 @@ export interface NewBuffer {
   readonly number: PageNumber;
   readonly firstPage: PageNumber;
   readonly hasFilter: boolean;
-  /** The share of the usual limit. */
+  /** The factor by which the buffer's usual size limit is multiplied. */
   readonly scale: number;
 }
 
@@ -80,14 +86,14 @@ export class DetachedBuffer {
   readonly count: number;
   readonly addedCount: number = 0;
   readonly writtenBytes: number;
-  /** Whether so many keys were new that the next buffer should have a filter. */
+  /** Whether the buffer had enough new keys that the next buffer should get a Bloom filter. */
   readonly wantsFilter: boolean;
   readonly #buffer: View;
-  /** The buffer, and then its spills. */
+  /** The pages that hold the elements: the buffer's own page, followed by its spill pages. */
   readonly #heaps: readonly View[];
   readonly #part = new View();
 
-  /** Deletes the buffer's pages, and gives its number back to the inner page. */
+  /** Copies the buffer's elements and deletes its pages. The inner page moves back to the buffer's page number. */
   constructor(tree: TreePages, number: PageNumber, page: View) {
     const { tx, id } = tree;
     const buffer = copyOf(page);
@@ -106,7 +112,7 @@ export class DetachedBuffer {
     tx.writePage(id, number, inner.buf);
   }
 
-  /** Of the next buffer's limit. */
+  /** The factor for the next buffer's size limit. It grows with this buffer's share of new keys. */
   get nextScale(): number {
     return 1 + (BONUS_FOR_NEW_KEYS * this.addedCount) / Math.max(1, this.count);
   }
@@ -115,7 +121,7 @@ export class DetachedBuffer {
     return hashAt(this.#buffer, index);
   }
 
-  /** Elements ascend by their keys. */
+  /** Points `out` at the element at `index`. The elements are in key order. */
   show(index: number, out: NewElement): void {
     const heap = this.#heaps[spillAt(this.#buffer, index)] as View;
     const at = offsetAt(this.#buffer, index);
@@ -131,7 +137,7 @@ function leavesOf(inner: View): PageNumber[] {
   return Array.from({ length: slotCount(inner) }, (_, i) => childPage(inner, i));
 }
 
-/** The command starts again at most once for all of these pages. */
+/** Reads several pages. After a MISS, all remaining pages are loaded together, so the command restarts at most once for them. */
 function readTogether({ tx, id }: TreePages, numbers: readonly PageNumber[]): View[] {
   const pages: View[] = [];
   try {

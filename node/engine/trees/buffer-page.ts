@@ -16,12 +16,12 @@ import { capacityFor, heapEnd, INNER_FLAG, KEYED, openSlot, setHeapEnd, setSlotC
 
 /** The first feature level whose writes make buffers. */
 export const WRITE_BUFFER_LEVEL = 5;
-/** The first bytes of the three kinds of pages. */
+/** The first byte of a spill page, a buffer page and a filter page. */
 const SPILL = 0x20;
 export const BUFFER: number = SPILL | INNER_FLAG | KEYED;
 const FILTER = 0x40;
 
-/** A buffer owns so many page numbers: its inner page, its filter, and then its spills. It uses them again after each merge. */
+/** The page numbers that a buffer reserves: for its inner page, its filter, and then its spills. They are reused after each merge. */
 export const BUFFER_NUMBERS = 64;
 export const MAX_SPILLS: number = BUFFER_NUMBERS - 2;
 export const BUFFER_SLOT_BYTES = 7;
@@ -57,7 +57,10 @@ export function spillCount(buffer: View): number {
   return buffer.buf[buffer.start + 1] as number;
 }
 
-/** What its elements would take in leaves, including those that were replaced or deleted since. */
+/**
+ * Returns the bytes that all elements written to the buffer would take in leaves.
+ * Elements that were replaced or deleted since still count.
+ */
 export function writtenBytes(buffer: View): number {
   return readU32(buffer.buf, buffer.start + 8);
 }
@@ -74,12 +77,12 @@ export function innerPageOf(buffer: View): PageNumber {
   return readU32(buffer.buf, buffer.start + 12);
 }
 
-/** 0 if it has none. */
+/** Returns the number of the buffer's filter page, or 0 if it has no filter. */
 export function filterPageOf(buffer: View): PageNumber {
   return buffer.buf[buffer.start + 20] === 0 ? 0 : innerPageOf(buffer) + 1;
 }
 
-/** @param spill from 1. */
+/** Returns the page number of a spill. Spills are numbered from 1. */
 export function spillPageOf(buffer: View, spill: number): PageNumber {
   return innerPageOf(buffer) + 1 + spill;
 }
@@ -88,7 +91,7 @@ export function spillPagesOf(buffer: View): PageNumber[] {
   return Array.from({ length: spillCount(buffer) }, (_, i) => spillPageOf(buffer, i + 1));
 }
 
-/** All pages that a buffer names. */
+/** Returns the pages that a buffer refers to: its inner page, its filter and its spills. */
 export function pagesOfBuffer(buffer: View): PageNumber[] {
   return [innerPageOf(buffer), filterPageOf(buffer), ...spillPagesOf(buffer)].filter((number) => number !== 0);
 }
@@ -103,7 +106,7 @@ export function hashAt(buffer: View, index: number): number {
   return readU32(buffer.buf, slotAt(buffer, index));
 }
 
-/** Whether no leaf has the element's key. Otherwise it replaces the leaf's element. */
+/** Whether the buffered element has a new key, which is in no leaf. If false, the element overrides an element in a leaf. */
 export function isAddedAt(buffer: View, index: number): boolean {
   return ((buffer.buf[slotAt(buffer, index) + 4] as number) & IS_ADDED) !== 0;
 }
@@ -118,7 +121,10 @@ export function offsetAt(buffer: View, index: number): number {
   return readU16(buffer.buf, slotAt(buffer, index) + 5);
 }
 
-/** The first slot with at least this hash, or the count. It walks from `guess`, so that it reads few lines of memory. */
+/**
+ * Returns the first slot with at least this hash, or the slot count.
+ * It searches linearly from `guess`, to touch few CPU cache lines.
+ */
 export function findSlot(buffer: View, hash: number, guess = 0): number {
   const count = slotCount(buffer);
   let index = Math.max(0, guess);
@@ -146,7 +152,7 @@ export function removeSlot(buffer: View, index: number): void {
   setSlotCount(buffer, count - 1);
 }
 
-/** Makes the next spill of the buffer's heap, and the buffer without that heap. */
+/** Moves the buffer's heap to a new spill page. Returns that page, and the buffer's page with an empty heap. */
 export function splitOffHeap(buffer: View): { readonly spill: Buffer; readonly rest: Buffer } {
   const { buf, start, end } = buffer;
   const spill = Buffer.from(buf.subarray(start, start + heapEnd(buffer))).fill(0, 0, BUFFER_HEAP_START);
@@ -169,7 +175,7 @@ export function splitOffHeap(buffer: View): { readonly spill: Buffer; readonly r
 
 // ---- filters
 
-/** An empty filter for so many keys. */
+/** Returns an empty Bloom filter that is sized for `count` keys. */
 export function makeFilter(count: number): View {
   const filter = new View();
   filter.end = BLOCK_BYTES * (1 + Math.ceil(count / KEYS_PER_BLOCK));
@@ -189,7 +195,10 @@ export function mayBeInFilter(filter: View, hash: number): boolean {
   return ((bitsOf(hash, 0) & ~readU32(filter.buf, at)) | (bitsOf(hash, 1) & ~readU32(filter.buf, at + 4))) === 0;
 }
 
-/** The hashes of one buffer share their high bits, so each is multiplied first. */
+/**
+ * Returns the offset of a hash's block in the filter. The hash is mixed first, because the hashes in one buffer share their high
+ * bits.
+ */
 function blockAt({ start, end }: View, hash: number): number {
   const blockCount = (end - start) / BLOCK_BYTES - 1;
   return start + BLOCK_BYTES * (1 + (((Math.imul(hash, 0x9e3779b1) >>> 16) * blockCount) >>> 16));

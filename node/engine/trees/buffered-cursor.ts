@@ -1,6 +1,7 @@
 /**
- * BufferedCursor: walks a BufferedTree forwards. It merges each write buffer with the leaves below it, by hashes alone: an
- * element of both with the same hash has the same key. It is void once the tree is changed or the transaction ends.
+ * BufferedCursor: walks a BufferedTree forwards, and merges each write buffer with the leaves below it.
+ * It compares only hashes, because a buffered element and a leaf's element with the same hash always have the same key.
+ * The cursor becomes invalid when the tree changes or the transaction ends.
  */
 
 import { MISS, type PageNumber, View } from "../transaction.ts";
@@ -13,23 +14,29 @@ import { prefixAt, viewKey, viewValue } from "./leaf-page.ts";
 import { slotCount } from "./page.ts";
 
 const NO_HASH = 2 ** 32;
-/** Buffered elements whose spills are read ahead, for each element that the walk has passed. */
+/**
+ * On a miss, the spill pages of upcoming buffered elements are read ahead.
+ * This many elements are covered per element visited so far.
+ */
 const READ_AHEAD = 2;
 
 export class BufferedCursor extends TreeCursor {
   #isMerging = false;
-  /** The buffer above the current leaf, its number of slots (0 if there is no buffer), and its first slot that was not passed. */
+  /**
+   * The write buffer above the current leaf. `#slotCount` is its number of slots, or 0 without a buffer.
+   * `#slot` is its next slot to visit.
+   */
   readonly #buffer = new View();
   #slotCount = 0;
   #slot = 0;
-  /** Its spills that were read, by their numbers. */
+  /** The current buffer's spill pages that have been read, by spill number. */
   readonly #spills: (View | undefined)[] = [];
-  /** Which of the two have the current element's key. */
+  /** Whether the current key is in the leaf, and whether it is in the write buffer. Both can be true. */
   #isInLeaf = false;
   #isInBuffer = false;
   #passedCount = 0;
 
-  /** The key must be a hash alone. */
+  /** Seeks to a hash. `buf[start, end)` must hold only the hash, without the rest of a key. */
   override seekKey(tree: ElementTree, buf: Buffer, start: number, end: number): boolean {
     if (!this.#begin(tree)) return super.seekKey(tree, buf, start, end);
     this.descendToKey(tree, buf, start, end);
@@ -73,7 +80,10 @@ export class BufferedCursor extends TreeCursor {
     return this.#isMerging;
   }
 
-  /** Goes to the start of the leaf whose range has this rank below the page of level 1. Returns the rank within that range. */
+  /**
+   * Moves to the start of the leaf that covers `rank`, which is relative to the current level-1 page.
+   * Returns the remaining rank within that leaf and its buffered elements.
+   */
   #enterLeafOf(rank: number): number {
     const inner = this.page(1);
     const buffer = this.#buffer;

@@ -1,13 +1,14 @@
 /**
- * BufferedTree: a KeyedTree whose keys begin with a hash of four bytes, so that nearly every write meets another leaf. In a large
- * tree, each inner page of level 1 therefore gets a write buffer (buffer-page.ts). It collects the writes to that page's leaves, and
- * is merged into them when it is full. buffered-cursor.ts walks such a tree.
+ * BufferedTree: a KeyedTree whose keys begin with a four-byte hash, so consecutive writes nearly always hit different leaves.
+ * In a large tree, each inner page of level 1 therefore gets a write buffer (buffer-page.ts). The buffer collects the writes to
+ * that page's leaves, and is merged into them when it is full. buffered-cursor.ts walks such a tree.
  *
  * Invariants (checked by test/support/storage/tree-invariants.ts)
- * 1. Elements, their order and their ranks are those of a tree without buffers.
- * 2. Within a buffer and its leaves, no other key has the hash of a buffered element. A write that would break this merges the buffer.
- * 3. The leaves below a buffer get no new keys, so its filter stays right. Deletions change them directly.
- * 4. The pages above a buffer count its added elements and its written bytes. Its inner page counts only the leaves.
+ * 1. The elements, their order and their ranks are the same as in a tree without buffers.
+ * 2. Within a buffer and its leaves, no other key has the hash of a buffered element. A colliding write first merges the buffer.
+ * 3. The leaves below a buffer get no new keys, so the buffer's filter stays valid. Deletions change the leaves directly.
+ * 4. The totals in the pages above a buffer include its new keys and its written bytes.
+ *    The buffer's inner page counts only the leaves.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -23,28 +24,31 @@ import { WriteBuffer } from "./write-buffer.ts";
 const HASH_BYTES = 4;
 
 /**
- * Constants of WRITE_BUFFER_LEVEL. The leaves of a small tree are mostly cached and dirty anyway, and writing to them is then
- * cheaper than a buffer.
+ * The tree sizes from which write buffers are used. They are fixed for WRITE_BUFFER_LEVEL.
+ * A small tree's leaves are mostly cached and dirty anyway, so writing to them directly is cheaper.
  */
 export interface BufferThresholds {
-  /** From this size on, a tree has buffers while it gets new keys. */
+  /** From this size on, a tree buffers inserts of new keys. */
   readonly insertBytes: number;
-  /** From this size on, it has them for all writes. */
+  /** From this size on, a tree buffers all writes. */
   readonly overwriteBytes: number;
 }
 
 const THRESHOLDS: BufferThresholds = { insertBytes: 4 * 2 ** 20, overwriteBytes: 16 * 2 ** 20 };
-/** Between the thresholds, an overwrite ends a buffer with fewer elements. Merging fuller ones early could stall a command. */
+/**
+ * In a tree below `overwriteBytes`, an overwrite merges and removes a buffer with fewer elements than this.
+ * Merging fuller buffers early could stall a command.
+ */
 const FEW_ELEMENTS = 8;
 
 export class BufferedTree extends KeyedTree {
-  /** Whether writes may make buffers. Those that exist are always used. */
+  /** Whether writes may create write buffers. Existing buffers are always used. */
   mayBuffer = false;
   readonly #thresholds: BufferThresholds;
   readonly #buffer = new WriteBuffer(this);
-  /** Set between the descent that took a buffer away and the merge of its elements. */
+  /** A buffer that was removed from the tree, and whose elements have yet to be merged into the leaves. */
   #detached: DetachedBuffer | undefined;
-  /** By the last `get`. */
+  /** Whether the last `get` passed through a write buffer. */
   #hasMetBuffer = false;
   readonly #view = new View();
 
@@ -73,7 +77,7 @@ export class BufferedTree extends KeyedTree {
     this.#hasMetBuffer = true;
     const buffer = this.#openBuffer(page);
     if (!buffer.hasHash) {
-      // A reader mostly asks for keys that exist, so the filter would only be one more page for it.
+      // Only writes check the filter. Reads mostly ask for existing keys, so the filter would just cost them one more page.
       return (!this.mayBuffer || buffer.mayLeavesHave(search.prefix)) && this.getBelow(this.#readInner(), 1, out);
     }
     if (!buffer.readsKey(search)) return false;
@@ -83,7 +87,10 @@ export class BufferedTree extends KeyedTree {
     return true;
   }
 
-  /** The value must have the length of the old one, and the key that `get` was given must still lie where it did. */
+  /**
+   * Replaces the value that `get` has just found. The new value must have the same length, and the key's bytes that were passed
+   * to `get` must be unchanged.
+   */
   override replaceFound(value: Buffer, start: number, end: number): boolean {
     if (!this.#hasMetBuffer && !this.#buffersOverwrites) return super.replaceFound(value, start, end);
     return !this.put(this.search.buf, this.search.start, this.search.end, value, start, end);
@@ -102,7 +109,7 @@ export class BufferedTree extends KeyedTree {
   }
 
   protected override write(mayReplace: boolean): boolean {
-    // A run skips the descent, which is where a page gets its buffer.
+    // Force a descent from the root, because buffers are attached during a descent. A run of inserts (`beginRun`) would skip it.
     if (this.#buffersInserts) this.leaveLeaf();
     const isNew = super.write(mayReplace);
     return this.#detached === undefined ? isNew : this.#writeAfterMerge(this.#detached);
@@ -149,7 +156,7 @@ export class BufferedTree extends KeyedTree {
     return this.mayBuffer && this.sizeBytes >= this.#thresholds.overwriteBytes;
   }
 
-  /** The buffer or inner page above the leaf of the key that is searched. */
+  /** Returns the level-1 page on the path to the search key. It is a write buffer or an inner page. */
   #readLevelOne(): View {
     let page = this.read(this.root, this.height);
     for (let level = this.height; level > 1; level--) {
@@ -158,7 +165,7 @@ export class BufferedTree extends KeyedTree {
     return page;
   }
 
-  /** Opens the page that was just read, at the hash that is searched. */
+  /** Opens the write buffer that was just read, and looks up the search key's hash in it. */
   #openBuffer(page: View): WriteBuffer {
     this.#buffer.open(this.numberOf(1), page);
     this.#buffer.find(this.search);
@@ -198,7 +205,10 @@ export class BufferedTree extends KeyedTree {
     else this.#append(!isThere);
   }
 
-  /** After `getBelow`: whether a leaf may have another key with the hash. Only a longer separator than a hash can part two such keys. */
+  /**
+   * Whether a leaf may hold a different key with the search key's hash. Call it after `getBelow`.
+   * Two keys with the same hash can be in different leaves only if the separator between them is longer than a hash.
+   */
   #mayShareHash(inner: View, isThere: boolean): boolean {
     const { leaf, search, foundIndex } = this;
     const next = foundIndex + Number(isThere);
@@ -223,7 +233,7 @@ export class BufferedTree extends KeyedTree {
     this.deltaSize = contentBytes;
   }
 
-  /** Takes the open buffer out of the tree. Its elements come back once the pages above have absorbed that. */
+  /** Removes the open buffer from the tree. Its elements are reinserted after the pages above have updated their totals. */
   #detach(): void {
     this.#detached = new DetachedBuffer(this, this.#buffer.number, this.#buffer.page);
     this.deltaCount -= this.#detached.addedCount;
@@ -241,7 +251,10 @@ export class BufferedTree extends KeyedTree {
     this.isInRun = isInRun;
   }
 
-  /** Writes the element that the buffer could not take. The inner page may be split meanwhile, and each part gets a new buffer. */
+  /**
+   * Merges a detached buffer into the leaves, and then writes the element that the buffer could not take.
+   * If that splits the inner page, each part can get a new buffer.
+   */
   #writeAfterMerge(detached: DetachedBuffer): boolean {
     const element = Object.assign(new NewElement(), this.element);
     this.#merge(detached);
@@ -267,11 +280,11 @@ export class BufferedTree extends KeyedTree {
     if (!isBuffer(page) && deservesBuffer(page, true)) this.#attach(page, last, ownPages);
   }
 
-  /** @param ownPages the page numbers of the buffer that this one follows. */
+  /** Gives an inner page a write buffer. `ownPages` is the first of the previous buffer's page numbers, if they are to be reused. */
   #attach(inner: View, last?: DetachedBuffer, ownPages?: PageNumber): void {
     const firstPage = ownPages ?? this.reservePageNumbers(BUFFER_NUMBERS);
     if (firstPage === undefined) return;
-    // All buffers of a tree fill at the same rate. Their first limits differ, or they would all be merged at once.
+    // Stagger the initial limits. All buffers of a tree fill at the same rate, so equal limits would make them all merge at once.
     const scale = ownPages === undefined ? ((this.search.prefix % 56) + 9) / 64 : (last?.nextScale ?? 1);
     const hasFilter = last?.wantsFilter ?? false;
     attachBuffer(this, inner, { number: this.numberOf(1), firstPage, hasFilter, scale });

@@ -1,6 +1,6 @@
 /**
- * BytePieces: reads a tree of bytes (byte-tree.ts) as the chunks and holes that it consists of. Listing them reads inner
- * pages only, so a reader can pass over holes and knows how much is stored before it reads any of that.
+ * BytePieces: reads a byte tree (byte-tree.ts) as a list of chunks and holes.
+ * Listing them reads only inner pages. So a reader can skip holes, and knows the stored size before it loads any chunk.
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
@@ -17,11 +17,11 @@ export interface BytePiece {
   readonly page: PageNumber;
   /** Undefined for a hole, and until the piece is loaded. */
   buf: Buffer | undefined;
-  /** Where byte `from` lies in `buf`. Until the piece is loaded, where it lies in its chunk. */
+  /** The offset of byte `from` in `buf`. Until the piece is loaded, it is the offset within the chunk. */
   start: number;
 }
 
-/** The bytes [from, to) of a string, as far as `maxCount` pieces reach. */
+/** A request for the bytes [from, to) of a string, limited to the first `maxCount` pieces. */
 export interface PieceRange {
   readonly from: number;
   readonly to: number;
@@ -37,7 +37,7 @@ export class BytePieces extends TreePages {
     super(BYTES);
   }
 
-  /** The pieces of a range that is not empty, in order and without gaps. None of them is loaded. */
+  /** Lists the pieces of a non-empty range, in order and without gaps. It does not load them. */
   list({ from, to, maxCount }: PieceRange): BytePiece[] {
     const listing: Listing = { from, to, maxCount, pieces: [] };
     if (this.height === 0) addPiece(listing, this.root, 0, this.count);
@@ -45,7 +45,7 @@ export class BytePieces extends TreePages {
     return listing.pieces;
   }
 
-  /** Reads the chunks among the pieces. Where one is missed, those behind it are read together with it. */
+  /** Loads the pieces that are not holes. After a MISS, all remaining chunks are loaded together. */
   *load(pieces: readonly BytePiece[]): Steps {
     const chunks = pieces.filter(({ isHole }) => !isHole);
     let loadedCount = 0;
@@ -82,7 +82,7 @@ export class BytePieces extends TreePages {
   }
 }
 
-/** Adds what the listing wants of the chunk or hole that holds the bytes [from, to). */
+/** Adds the chunk or hole with the bytes [from, to) to the listing, clipped to the listing's range. */
 function addPiece(listing: Listing, page: PageNumber, from: number, to: number): void {
   const first = Math.max(from, listing.from);
   const end = Math.min(to, listing.to);

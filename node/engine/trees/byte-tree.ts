@@ -1,7 +1,8 @@
 /**
- * ByteTree: a long string in chunks of up to CHUNK_MAX_BYTES (kind 3); `count` is its length in bytes.
- * Reading or overwriting a part touches that part's chunks only; appending, the last one. See page-tree.ts for the rules.
- * What `extend` adds beyond a chunk is a hole: it has no pages until it is written to, whatever its length.
+ * ByteTree: a long string, stored in chunks of up to CHUNK_MAX_BYTES (tree kind 3). `count` is its length in bytes.
+ * Reading or overwriting a range touches only that range's chunks, and appending touches only the last chunk.
+ * See page-tree.ts for the rules.
+ * If `extend` adds more than a chunk, it creates a hole: a range of zeros that has no pages until it is written to.
  *
  *   tree.append(buf, start, end); tree.overwrite(offset, buf, start, end); tree.extend(length); tree.truncate(length)
  *   tree.visit(from, to, (buf, start, end) => …); tree.readAt(position, view); tree.editAt(position, size, view)
@@ -28,34 +29,34 @@ const ZEROS = Buffer.alloc(CHUNK_MAX_BYTES);
 const IN_HOLE = -1;
 
 export class ByteTree extends PageTree {
-  /** What is being appended. */
+  /** The bytes that are being appended. */
   #source: Buffer = ZEROS;
   #sourceStart = 0;
   #sourceEnd = 0;
-  /** Length of the hole that is being appended; 0: it is the source. */
+  /** The length of the hole that is being appended, or 0 while `#source` is being appended. */
   #holeBytes = 0;
   /** The chunk that `#find` found last. */
   #leafNumber: PageNumber = 0;
   #leaf = new View();
   readonly #place: BytePlace = { offset: 0, sizeBytes: 0 };
-  /** The bytes below the inner page that `#find` has read last, if that lies right above the chunks. */
+  /** The byte range of the last level-1 page that `#find` read. A following `readAt` within this range skips the descent. */
   readonly #parent = { start: 0, sizeBytes: 0 };
 
   constructor() {
     super(BYTES);
   }
 
-  /** Puts `buf[start, end)` behind what is there. */
+  /** Appends `buf[start, end)` to the string. */
   append(buf: Buffer, start: number, end: number): void {
     for (let from = start; from < end; ) from = this.#appendSome(buf, from, end);
-    // A handle is kept for the next command: it must not keep a huge one's input alive.
+    // Drop the reference to the input, which may be huge. This object outlives the command.
     this.#source = ZEROS;
   }
 
-  /** Makes the string `length` bytes long by zero bytes at its end; a longer one stays as it is. */
+  /** Pads the string with zeros to `length` bytes. A longer string is unchanged. */
   extend(length: number): void {
     if (length - this.count > CHUNK_MAX_BYTES) {
-      // Fills the last chunk up, an empty string's too: no tree begins with a hole.
+      // Fill the last chunk first. This also applies to an empty string, because a tree never begins with a hole.
       this.#appendSome(ZEROS, 0, CHUNK_MAX_BYTES);
       this.#holeBytes = length - this.count;
       this.#appendIn(this.root, this.height);
@@ -68,7 +69,7 @@ export class ByteTree extends PageTree {
     if (length < this.count) this.removeRange(length, this.count);
   }
 
-  /** Makes the bytes from `offset` on those of `buf[start, end)`; the string gets longer where they go beyond its end. */
+  /** Writes `buf[start, end)` at `offset`, and extends the string if necessary. */
   overwrite(offset: number, buf: Buffer, start: number, end: number): void {
     assert(offset >= 0 && offset <= this.count, "an overwritten part starts within the string or at its end");
     let position = offset;
@@ -98,8 +99,9 @@ export class ByteTree extends PageTree {
   }
 
   /**
-   * Points `out` at the bytes from `position` to the end of their chunk. False, with `out` untouched, in a hole.
-   * @param isNext the last thing that was done with the tree was a `readAt`, and no pause has come since. Its pages are used again.
+   * Points `out` at the bytes from `position` to the end of their chunk. In a hole, returns false and leaves `out` unchanged.
+   * `isNext` reuses the pages of the previous call. Pass it only if the tree's last operation was a `readAt`, with no pause
+   * since.
    */
   readAt(position: number, out: View, isNext = false): boolean {
     const at = this.#find(position, isNext);
@@ -114,7 +116,7 @@ export class ByteTree extends PageTree {
     this.#showLeaf(at, out);
   }
 
-  /** After a MISS: has the pages of the bytes [from, to) read together with the missed one. */
+  /** After a MISS, adds the pages of the bytes [from, to) to the pending load. */
   missAlso(from: number, to: number): void {
     this.#missAlso(this.root, this.height, from, to);
   }
@@ -124,7 +126,7 @@ export class ByteTree extends PageTree {
     this.deltaSize = from - to;
     const dataEnd = heapEnd(page) - HEADER_BYTES;
     if (to - from === dataEnd && this.height > 0) return;
-    // What stays goes into a buffer of its own length.
+    // Copy the remaining bytes into a new page that is sized for them.
     const kept = dataEnd - (to - from);
     const data = page.start + HEADER_BYTES;
     const fresh = this.fresh;
@@ -135,7 +137,7 @@ export class ByteTree extends PageTree {
     this.writePage(number, fresh);
   }
 
-  /** Appends as much of `buf[from, end)` as goes into one chunk; returns where to go on. */
+  /** Appends as much of `buf[from, end)` as fits in one chunk. Returns the offset of the first byte that was not appended. */
   #appendSome(buf: Buffer, from: number, end: number): number {
     this.#holeBytes = 0;
     this.#source = buf;
@@ -171,7 +173,7 @@ export class ByteTree extends PageTree {
     setHeapEnd(page, heapEnd(page) + size);
   }
 
-  /** Adds a chunk, or the hole, behind the last child, which takes no more. */
+  /** Adds a new chunk or hole after the last child, which cannot grow. */
   #appendBehind(last: PageNumber, lastBytes: number): void {
     this.#addChild(last, lastBytes);
     const size = this.#holeBytes || Math.min(this.#sourceEnd - this.#sourceStart, CHUNK_MAX_BYTES);
@@ -188,7 +190,7 @@ export class ByteTree extends PageTree {
     return part.page;
   }
 
-  /** Adds a new chunk of zeros; answers its page's buffer, to be filled. */
+  /** Adds a new chunk of zeros, and returns its page's buffer for the caller to fill. */
   #addChunk(sizeBytes: number): Buffer {
     const number = this.newPageNumber();
     const page = this.#addChild(number, sizeBytes);
@@ -198,7 +200,7 @@ export class ByteTree extends PageTree {
     return page.buf;
   }
 
-  /** Makes the part of a hole around byte `position` of a page a chunk. */
+  /** Replaces the part of a hole around byte `position` with a real chunk. `position` is relative to the page. */
   #fillHole(number: PageNumber, level: number, position: number): void {
     const page = this.read(number, level);
     this.noteEdges(level, 0);
@@ -224,12 +226,12 @@ export class ByteTree extends PageTree {
     if (at !== IN_HOLE) return at;
     this.#fillHole(this.root, this.height, position);
     this.finish();
-    // Its totals are the same, but it has given out a page's number.
+    // The descriptor must be rewritten although the totals are unchanged, because a page number was allocated.
     this.isChanged = true;
     return this.#find(position);
   }
 
-  /** Makes the chunk of byte `position` the `#leaf`. Returns the byte's offset in it, or IN_HOLE. */
+  /** Sets `#leaf` to the chunk with byte `position`. Returns the byte's offset in that chunk, or IN_HOLE. */
   #find(position: number, isNext = false): number {
     assert(position >= 0 && position < this.count, "a byte that is looked for lies within the string");
     const place = this.#place;
@@ -262,7 +264,7 @@ export class ByteTree extends PageTree {
     out.end = leaf.start + heapEnd(leaf);
   }
 
-  /** One of the pages that hold [from, to) was missed: has all of them read together, below those that are cached. */
+  /** Adds the uncached pages of the bytes [from, to) to the pending load. It can descend only through cached pages. */
   #missAlso(number: PageNumber, level: number, from: number, to: number): void {
     if (number === HOLE || this.tx.missAlso?.(this.id, number) !== false || level === 0) return;
     const page = this.read(number, level);

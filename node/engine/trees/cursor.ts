@@ -1,6 +1,6 @@
 /**
- * TreeCursor: a place in a keyed tree or a list, moved forwards and backwards over its elements, O(1) a step.
- * It is void once the tree is changed or the transaction ends. One object can be moved to other trees.
+ * TreeCursor: iterates forwards or backwards over the elements of a keyed tree or a list, in O(1) per step.
+ * It becomes invalid when the tree changes or the transaction ends. The object can be reused for other trees.
  */
 
 import { present } from "../../base/assert.ts";
@@ -12,10 +12,10 @@ import { KeySearch } from "./key-search.ts";
 import { elementAt, findElement, viewKey, viewValue } from "./leaf-page.ts";
 import { KEYED, leafSlotBytes, slotCount } from "./page.ts";
 
-/** Pages that a walk reads ahead for each leaf that it has come through, where one is not cached. */
+/** On a miss, a cursor reads ahead this many pages for each leaf that it has already passed. */
 const READ_AHEAD = 4;
 
-/** Which children of a page of `level` are read ahead: from this one on, so many pages at most. */
+/** A read-ahead over the children of a page at `level`. It starts at child `from`, and covers at most `left` pages. */
 interface Ahead {
   readonly level: number;
   readonly from: number;
@@ -32,7 +32,7 @@ export class TreeCursor {
   readonly #search = new KeySearch();
   readonly #pages: View[] = [];
   protected readonly indexes: number[] = [];
-  /** Leaves that were left for the next one since the cursor was sent somewhere. */
+  /** How many leaves the cursor has passed since its last seek. */
   #turnCount = 0;
 
   /** Goes to the first element whose key is not below `buf[start, end)`. False where there is none. */
@@ -46,23 +46,23 @@ export class TreeCursor {
     return rank >= 0 && rank < tree.count && this.show(this.descendToRank(tree, rank, 0));
   }
 
-  /** Goes to the element behind. False, and the cursor void, at the end. */
+  /** Moves to the next element. At the end, returns false and leaves the cursor invalid. */
   next(): boolean {
     const index = this.index(0) + 1;
     return index < slotCount(this.page(0)) ? this.show(index) : this.#turn(1);
   }
 
-  /** The leaf of the element. */
+  /** The leaf of the current element. */
   get leaf(): View {
     return this.page(0);
   }
 
-  /** Goes to the first element of the next leaf. False, and the cursor void, at the end. */
+  /** Moves to the first element of the next leaf. At the end, returns false and leaves the cursor invalid. */
   nextLeaf(): boolean {
     return this.#turn(1);
   }
 
-  /** Goes to the element before. False, and the cursor void, at the start. */
+  /** Moves to the previous element. At the start, returns false and leaves the cursor invalid. */
   previous(): boolean {
     const index = this.index(0) - 1;
     return index >= 0 ? this.show(index) : this.#turn(-1);
@@ -72,7 +72,7 @@ export class TreeCursor {
     return present(this.#tree, "a cursor's tree");
   }
 
-  /** Reads the pages down to the key's leaf. The index there may be the leaf's count. */
+  /** Descends to the key's leaf. The resulting index may be one past the leaf's last element. */
   protected descendToKey(tree: ElementTree, buf: Buffer, start: number, end: number): void {
     this.#tree = tree;
     this.#turnCount = 0;
@@ -88,7 +88,7 @@ export class TreeCursor {
     this.indexes[0] = findElement(this.read(number, 0), search);
   }
 
-  /** Reads the pages down to that of `lastLevel` which has this rank. Returns the rank below that page. */
+  /** Descends to the page at `lastLevel` that contains `rank`. Returns the rank relative to that page. */
   protected descendToRank(tree: ElementTree, rank: number, lastLevel: number): number {
     this.#tree = tree;
     this.#turnCount = 0;
@@ -109,7 +109,7 @@ export class TreeCursor {
     return rest;
   }
 
-  /** Goes to the nearest element of the leaf behind (1) or before (-1). */
+  /** Moves to the first element of the next leaf (1), or to the last element of the previous leaf (-1). */
   #turn(step: 1 | -1): boolean {
     const { height } = this.tree;
     let level = 1;
@@ -130,7 +130,7 @@ export class TreeCursor {
     return this.show(this.index(0));
   }
 
-  /** Reads the child that the cursor goes to. Who has come far goes on: where it is missed, more are read with it. */
+  /** Reads the child page that the cursor moves to. On a miss it also reads ahead, because a long walk is likely to continue. */
   #readNext(level: number, step: 1 | -1): View {
     try {
       return this.read(childPage(this.page(level), this.index(level)), level - 1);
@@ -140,7 +140,7 @@ export class TreeCursor {
     }
   }
 
-  /** Has the pages behind the one that was missed read with it: its siblings, then those of its parent with their children. */
+  /** Adds the pages after a missed page to the pending load: first its siblings, then its parent's siblings and their children. */
   protected missAhead(level: number, step: 1 | -1): void {
     const { height } = this.tree;
     let left = READ_AHEAD * this.#turnCount;
@@ -149,7 +149,10 @@ export class TreeCursor {
     }
   }
 
-  /** How many pages may still be read ahead then. Of those that are not cached nobody knows the children yet. */
+  /**
+   * Adds a page's descendants to the pending load, and returns the remaining read-ahead budget.
+   * It can descend only through cached pages.
+   */
   #missChildren(page: View, ahead: Ahead): number {
     const { tx, id } = this.tree;
     const { level, step } = ahead;
@@ -167,7 +170,7 @@ export class TreeCursor {
     return left;
   }
 
-  /** Has a write buffer's pages read ahead. Points `page` at its inner page, if that is cached. */
+  /** Adds a write buffer's pages to the pending load. If its inner page is cached, points `page` at that page and returns true. */
   #passBuffer(page: View): boolean {
     const { tx, id } = this.tree;
     if (tx.missAlso?.(id, innerPageOf(page)) !== false) return false;

@@ -1,7 +1,8 @@
 /**
- * ElementTree: what keyed trees and lists share: elements put into, replaced in and removed from leaves, and leaves
- * that are split. A leaf is cut in its middle, at an end of the tree behind (before) all it has, so that ascending and
- * descending inserts leave full pages, and around an element that is too large for either half.
+ * ElementTree: the base of keyed trees and lists. It inserts, replaces and removes elements in leaves, and splits full leaves.
+ * A leaf is normally split in the middle. There are two exceptions:
+ * - At either end of the tree, the new element gets a new leaf. So ascending or descending inserts leave full pages.
+ * - If the new element is too large for its half, the leaf is split at that element.
  */
 
 import { assert, present } from "../../base/assert.ts";
@@ -34,16 +35,19 @@ import {
 } from "./page.ts";
 import { PageTree } from "./page-tree.ts";
 
-/** A leaf whose buffer is longer than this and twice its content is written anew, shorter. */
+/** A leaf is rewritten into a smaller buffer if its buffer exceeds both this size and twice its content. */
 const LOOSE_BYTES = 1024;
 
 /**
- * A leaf that has garbage and is longer than this is split rather than packed: the room that packing gives it would
- * be used up after a few changes.
+ * A full leaf with garbage is split instead of compacted if its content exceeds this size.
+ * Compacting would free room for only a few more changes.
  */
 const PACKED_MAX_BYTES = (7 * LEAF_MAX_BYTES) / 8;
 
-/** Which elements of the page that is split go into a part, and where among them the new one; -1: not in it. */
+/**
+ * The elements [from, to) of a split leaf that go into one part. `newIndex` is the new element's index in that part, or -1 if it
+ * goes elsewhere.
+ */
 interface PartRange {
   readonly from: number;
   readonly to: number;
@@ -78,7 +82,7 @@ export abstract class ElementTree extends PageTree {
     return sizeBytes;
   }
 
-  /** Puts a leaf behind all others; its buffer then belongs to the transaction. For tree-appender.ts. */
+  /** Appends a whole leaf to the tree, for tree-appender.ts. The leaf's buffer then belongs to the transaction. */
   appendLeaf(leaf: View): void {
     this.deltaCount = slotCount(leaf);
     this.deltaSize = contentBytes(leaf);
@@ -97,7 +101,7 @@ export abstract class ElementTree extends PageTree {
       this.absorb(level, last);
       return;
     }
-    // To the pages above, the last leaf has been split into itself and the new one.
+    // Present the append to the parent pages as a split of the last leaf into itself and the new leaf.
     const kept = this.addPart(number);
     kept.count = slotCount(page);
     kept.sizeBytes = contentBytes(page);
@@ -108,7 +112,7 @@ export abstract class ElementTree extends PageTree {
     this.writePage(added.number, leaf);
   }
 
-  /** Puts `element` at `index` of the leaf in `page`; if it does not fit, the leaf becomes parts. */
+  /** Inserts `element` at `index` of the leaf in `page`. If it does not fit, the leaf is split into `parts`. */
   protected insertIntoLeaf(page: View, index: number): void {
     const number = this.numberOf(0);
     const added = elementContentBytes(this.kind, this.element.heapBytes(this.kind));
@@ -121,21 +125,24 @@ export abstract class ElementTree extends PageTree {
     } else this.#splitLeaf(page, index);
   }
 
-  /** Whether `insertIntoLeaf` would leave the leaf in `page` one page, and `page` pointing at it. */
+  /** Whether `insertIntoLeaf` can insert `element` without splitting or replacing the leaf, so that `page` stays valid. */
   protected fitsInto(page: View): boolean {
     return (
       slotCount(page) > 0 && this.#hasRoom(page, elementContentBytes(this.kind, this.element.heapBytes(this.kind)))
     );
   }
 
-  /** Whether `addedBytes` more go into a leaf; a page that would soon be packed again and again has none. */
+  /**
+   * Whether a leaf has room for `addedBytes`. A leaf that would first need compacting has a lower limit, to avoid compacting it
+   * repeatedly.
+   */
   #hasRoom(page: View, addedBytes: number): boolean {
     const length = HEADER_BYTES + contentBytes(page) + addedBytes;
     const isPacked = garbageBytes(page) > 0 && freeBytes(page) < addedBytes;
     return length <= (isPacked ? PACKED_MAX_BYTES : LEAF_MAX_BYTES);
   }
 
-  /** Makes element `index` of the leaf in `page` the new `element`. */
+  /** Replaces element `index` of the leaf in `page` with `element`. */
   protected replaceInLeaf(page: View, index: number): void {
     const number = this.numberOf(0);
     const at = elementAt(page, index);
@@ -167,7 +174,7 @@ export abstract class ElementTree extends PageTree {
     if (length > LOOSE_BYTES && length > 2 * (HEADER_BYTES + contentBytes(page))) this.rewrite(number, page, 0);
   }
 
-  /** Lists: goes to the leaf of position `position`, which becomes `leaf`; returns the element's index there. */
+  /** For lists: reads the leaf that holds `position` into `leaf`, and returns the element's index in it. */
   protected goToPosition(position: number): number {
     let number = this.root;
     let rest = position;
@@ -186,7 +193,7 @@ export abstract class ElementTree extends PageTree {
     return present(this.views[0], "the leaf that was read");
   }
 
-  /** Makes a leaf of the new element alone. */
+  /** Writes a leaf that holds only the new element. */
   #writeSingle(number: PageNumber, addedBytes: number): void {
     makeLeafPage(this.fresh, this.kind, capacityFor(HEADER_BYTES + addedBytes, LEAF_MAX_BYTES));
     insertElement(this.fresh, 0, this.element);
@@ -214,7 +221,10 @@ export abstract class ElementTree extends PageTree {
     }
   }
 
-  /** Two halves with the new element in one of them, or undefined where it is too large for that. */
+  /**
+   * Plans a split into two halves, one of which gets the new element.
+   * Returns undefined if the element does not fit into its half.
+   */
   #cutInMiddle(page: View, index: number): readonly PartRange[] | undefined {
     const count = slotCount(page);
     const half = contentBytes(page) / 2;
@@ -233,7 +243,10 @@ export abstract class ElementTree extends PageTree {
     ];
   }
 
-  /** What is before the new element, the element, and what is behind it: it joins a side where it fits. */
+  /**
+   * Plans a split at the new element. In the middle of a leaf, the element joins a side that has room.
+   * Otherwise it gets a leaf of its own.
+   */
   #cutAtElement(page: View, index: number): readonly PartRange[] {
     const count = slotCount(page);
     const room = LEAF_MAX_BYTES - HEADER_BYTES - this.deltaSize;
@@ -280,7 +293,7 @@ export abstract class ElementTree extends PageTree {
   }
 }
 
-/** Makes `out` the shortest prefix of `first` that comes behind `last`, in memory of its own. */
+/** Sets `out` to a copy of the shortest prefix of `first` that sorts after `last`. */
 function makeSeparator(last: View, first: View, out: View): void {
   const longest = Math.min(last.end - last.start, first.end - first.start);
   let shared = 0;

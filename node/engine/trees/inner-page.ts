@@ -1,6 +1,7 @@
 /**
- * Inner pages (layout in page.ts): children with their totals and, in keyed trees, separators.
- * A page that is changed has room for it (`freeBytes`) and a buffer that is the transaction's own.
+ * Reads and edits inner pages (layout in page.ts). An inner page lists its children with their totals and, in keyed trees, their
+ * separators.
+ * Before a change, the caller must make the page editable and ensure that it has room (`freeBytes`).
  */
 
 import { assert } from "../../base/assert.ts";
@@ -23,9 +24,9 @@ import {
   type TreeKind,
 } from "./page.ts";
 
-/** Where in the slot of a keyed inner page the prefix of the separator lies. */
+/** The offset of the separator's prefix within a slot of a keyed inner page. */
 const PREFIX_OFFSET = 20;
-/** Children hold between half a page and a whole one: a guess by position is off by one or two. */
+/** The first step away from a guessed child. Children are at least about half full, so a guess by position is off by one or two. */
 const FIRST_POSITION_STEP = 2;
 
 function innerSlotAt(page: View, index: number): number {
@@ -41,18 +42,21 @@ function isKeyed(page: View): boolean {
   return page.buf[page.start] === (KEYED | INNER_FLAG);
 }
 
-/** The count in a slot: in keyed pages of the children up to `index`, in others of child `index`. */
+/**
+ * Returns the count in slot `index`. In a keyed page, it is the running total up to and including that child.
+ * In other pages, it is the child's own count.
+ */
 function storedCount(page: View, index: number): number {
   return readU48(page.buf, innerSlotAt(page, index) + 4);
 }
 
-/** Elements (bytes, for kind 3) below child `index`. */
+/** Returns the number of elements below child `index`, or of bytes in a byte tree. */
 export function childCount(page: View, index: number): number {
   const count = storedCount(page, index);
   return index > 0 && isKeyed(page) ? count - storedCount(page, index - 1) : count;
 }
 
-/** Counts of the children before `index`, together. */
+/** Returns the total count of the children before `index`. */
 export function countBefore(page: View, index: number): number {
   if (isKeyed(page)) return index === 0 ? 0 : storedCount(page, index - 1);
   const { buf, end } = page;
@@ -61,10 +65,10 @@ export function countBefore(page: View, index: number): number {
   return total;
 }
 
-/** The child that holds the element at `position` of the `total` below the page. */
+/** Returns the index of the child that holds the element at `position`. `total` is the number of elements below the page. */
 export function childAtPosition(page: View, position: number, total: number): number {
   if (!isKeyed(page)) return childHolding(page, position);
-  // Looked for where it is if all children are alike.
+  // Start the search at the child that would hold the position if all children had the same count.
   let low = 0;
   let high = slotCount(page) - 1;
   let guess = Math.floor((position / total) * (high + 1));
@@ -82,7 +86,7 @@ export function childAtPosition(page: View, position: number, total: number): nu
   return low;
 }
 
-/** The same for pages that are not keyed: counted down to it. */
+/** Returns the index of the child that holds `position`, in a page that is not keyed. It adds up the children's counts. */
 export function childHolding(page: View, position: number): number {
   const { buf, end } = page;
   let rest = position;
@@ -101,8 +105,9 @@ export interface BytePlace {
 }
 
 /**
- * The child of a page of kind 3 that holds a byte. `place` is relative to the page, and then to the child. It counts from
- * the nearer end. A string is shorter than 2 GiB, so the low 32 bits of a count are all of it.
+ * Returns the child page that holds a byte of a byte tree. It changes `place` from being relative to `page` to being relative to
+ * that child.
+ * The search starts at the nearer end. It reads only the low 32 bits of each count, because a string is shorter than 2 GiB.
  */
 export function enterByteChild(page: View, place: BytePlace): number {
   const { buf, end } = page;
@@ -144,12 +149,15 @@ export function setChild(page: View, index: number, child: number): void {
   writeU32(page.buf, innerSlotAt(page, index), child);
 }
 
-/** Where the bytes begin, from the page's start, that `setChildCount` and `setChildSize` change. Keyed pages sum their counts. */
+/**
+ * Returns the page offset of the first byte that `setChildCount` and `setChildSize` may change.
+ * Keyed pages store running totals, so the slots of all later children change too.
+ */
 export function totalsStart(page: View, index: number): number {
   return innerSlotAt(page, isKeyed(page) ? slotCount(page) - 1 : index) - page.start;
 }
 
-/** Where they end. */
+/** Returns the end of the byte range that starts at `totalsStart`. */
 export function totalsEnd(page: View, index: number): number {
   return innerSlotAt(page, index - 1) - page.start;
 }
@@ -178,12 +186,15 @@ export function viewSeparator(page: View, index: number, out: View): void {
   out.end = out.start + length;
 }
 
-/** The prefix of that separator. */
+/** Returns the four-byte prefix of the separator of child `index`. */
 export function separatorPrefix(page: View, index: number): number {
   return readU32(page.buf, page.end - KEYED_INNER_SLOT_BYTES * (index + 1) + PREFIX_OFFSET);
 }
 
-/** Index of the child of a keyed inner page that the key of `search` belongs to; gives `search` the bounds below it. */
+/**
+ * Returns the index of the child that covers the search key, in a keyed inner page.
+ * It also narrows the bounds in `search` to that child.
+ */
 export function findChild(page: View, search: KeySearch): number {
   assert(isKeyed(page), "a key is searched in a keyed inner page");
   const { buf, end } = page;
@@ -222,7 +233,10 @@ export function entryContentBytes(kind: TreeKind, separatorLength: number): numb
   return kind === KEYED ? KEYED_INNER_SLOT_BYTES + varintSize(separatorLength) + separatorLength : INNER_SLOT_BYTES;
 }
 
-/** Opens a place for a child, with empty totals, at `index` of an editable inner page that has room. `separator`: keyed ones only. */
+/**
+ * Inserts an entry with zero totals at `index` of an inner page. The page must be editable and have room.
+ * Only keyed pages use `separator`.
+ */
 export function insertEntry(page: View, index: number, separator: View): void {
   const kind = kindOf(page);
   const at = heapEnd(page);
@@ -249,7 +263,8 @@ export function removeEntries(page: View, index: number, count: number): void {
   for (let i = index; i < index + count; i++) addGarbage(page, separatorBytes(page, i));
   closeSlots(page, index, count);
   if (index === 0 && slotCount(page) > 0) {
-    // An empty separator of its own, in the room of the slots that went: the heap's bytes stay as they are.
+    // Append an empty separator for the new first child, so that no existing heap byte changes.
+    // The removed slots have freed the room for it.
     const slot = innerSlotAt(page, 0);
     const at = heapEnd(page);
     addGarbage(page, separatorBytes(page, 0));
@@ -266,8 +281,8 @@ function separatorBytes(page: View, index: number): number {
 }
 
 /**
- * Adds children [from, to) of another inner page behind those of an editable one that has room.
- * `firstSeparator` becomes the separator of the first of them.
+ * Appends the children [from, to) of `source` to `page`, which must be editable and have room.
+ * The first appended child gets `firstSeparator`.
  */
 export function appendEntries(
   page: View,

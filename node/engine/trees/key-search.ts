@@ -1,19 +1,24 @@
 /**
- * The search for a key, from the root of a keyed tree to an element of a leaf, and the prefixes that it goes by (page.ts).
- * Hashes and, mostly, scores are evenly spread, so that a search can begin where the key should be between the bounds
- * that the pages above gave: each slot that it looks at in a large collection is a wait for memory. Prefixes that are
- * not spread cost it a few looks more than halving.
+ * The state of a search for a key, from the root of a keyed tree down to a leaf.
+ * The search compares four-byte key prefixes (page.ts).
+ * In a large collection, each probed slot is a CPU cache miss. So the first probe in a page is interpolated between the bounds
+ * from the pages above.
+ * This works because hashes, and most scores, are evenly distributed.
+ * With other prefixes, it costs a few more probes than a binary search.
  */
 
 import { readU32 } from "../../base/bytes/bytes.ts";
 
 const EMPTY = Buffer.alloc(0);
 const TWO_32 = 0x1_0000_0000;
-/** How far from a guess the next look is; a guess that is off by more than the second was none, and halving goes on. */
+/** The distances of the probes that follow a guess. If the guess is off by more than LAST_STEP, a binary search takes over. */
 export const FIRST_STEP = 4;
 export const LAST_STEP = 16;
 
-/** The first four bytes of a key as a number, with zeros behind a shorter one: ordered as the keys are, but for ties. */
+/**
+ * Returns the first four bytes of a key as a number. A shorter key is padded with zeros.
+ * Prefixes sort like their keys, except for ties.
+ */
 export function prefixOf(buf: Buffer, start: number, end: number): number {
   if (end - start >= 4) return readU32(buf, start);
   let prefix = 0;
@@ -27,11 +32,11 @@ export class KeySearch {
   start = 0;
   end = 0;
   prefix = 0;
-  /** The prefixes of all keys below the page at hand lie in [low, high]. */
+  /** The prefixes of all keys below the current page lie in [low, high]. */
   low = 0;
   high = TWO_32;
 
-  /** Begins at the root. */
+  /** Starts a search for the key `buf[start, end)` at the root. */
   begin(buf: Buffer, start: number, end: number): void {
     this.buf = buf;
     this.start = start;
@@ -41,7 +46,7 @@ export class KeySearch {
     this.high = TWO_32;
   }
 
-  /** How many of `count` keys come before this one if they are evenly spread, below `count`; -1: no guess. */
+  /** Estimates the search key's index among `count` evenly distributed keys. Returns -1 if the bounds allow no estimate. */
   guessAmong(count: number): number {
     const span = this.high - this.low;
     if (span <= 0) return -1;

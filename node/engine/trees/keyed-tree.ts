@@ -30,12 +30,12 @@ export class KeyedTree extends ElementTree {
   protected mayReplace = false;
   /** See `beginRun`. */
   protected isInRun = false;
-  /** In a run: keys whose prefixes lie between these two belong to `leaf`. */
+  /** During a run of inserts, a key belongs to `leaf` if its prefix lies strictly between these two bounds. */
   #runLow = 0;
   #runHigh = 0;
   /** The child that the last `put` or `add` has gone to, by level. */
   readonly #path: number[] = [];
-  /** What `leaf` has got, and the pages above it do not count yet. */
+  /** The elements and bytes that a run has added to `leaf`, and that the parent pages' totals do not include yet. */
   #uncounted = 0;
   #uncountedBytes = 0;
 
@@ -53,7 +53,7 @@ export class KeyedTree extends ElementTree {
     super.open(tx, buf, at);
   }
 
-  /** Ends a run, too. */
+  /** Ends any run of inserts (`beginRun`), and writes the descriptor. */
   override writeDescriptor(buf: Buffer, at: number): void {
     this.leaveLeaf();
     this.isInRun = false;
@@ -61,15 +61,16 @@ export class KeyedTree extends ElementTree {
   }
 
   /**
-   * From here to `writeDescriptor`, only `put` and `add` are called, with no pause between them. A key that belongs to the
-   * same leaf as the one before then costs no descent, and the pages above are changed once for the leaf. The pages end up
-   * as they would without a run.
+   * Starts a run of inserts, which lasts until `writeDescriptor`. Meanwhile the caller may use only `put` and `add`, and must not
+   * pause.
+   * Consecutive keys in the same leaf then need no descent, and the parent pages are updated once per leaf.
+   * The resulting pages are the same as without a run.
    */
   beginRun(): void {
     this.isInRun = true;
   }
 
-  /** Points `out` at the value of the key `buf[start, end)`. False, with `out` untouched, where there is none. */
+  /** Points `out` at the value of the key `buf[start, end)`. If the key is missing, returns false and leaves `out` unchanged. */
   get(buf: Buffer, start: number, end: number, out: View): boolean {
     assert(!this.isInRun, "a run only adds keys");
     this.search.begin(buf, start, end);
@@ -77,8 +78,9 @@ export class KeyedTree extends ElementTree {
   }
 
   /**
-   * Makes `value[start, end)` the value that `get` has just found, where it is as long. False, with nothing done, where it
-   * is not. Nothing of the tree may have been changed since: one descent reads a value and replaces it.
+   * Replaces the value that `get` has just found with `value[start, end)`, without a second descent.
+   * The tree must not have changed since that `get`.
+   * Returns false and does nothing if the lengths differ.
    */
   replaceFound(value: Buffer, start: number, end: number): boolean {
     const { leaf } = this;
@@ -102,14 +104,14 @@ export class KeyedTree extends ElementTree {
     return this.write(true);
   }
 
-  /** Adds the key `buf[start, end)` with an empty value. False, with no page written, where the key is there already. */
+  /** Adds the key `buf[start, end)` with an empty value. If the key exists, returns false and writes nothing. */
   add(buf: Buffer, start: number, end: number): boolean {
     this.element.setKey(buf, start, end);
     this.element.setValue(buf, start, start);
     return this.write(false);
   }
 
-  /** Removes a key. False where there is none. */
+  /** Removes a key. Returns false if it does not exist. */
   delete(buf: Buffer, start: number, end: number): boolean {
     assert(!this.isInRun, "a run only adds keys");
     this.search.begin(buf, start, end);
@@ -121,7 +123,7 @@ export class KeyedTree extends ElementTree {
     return true;
   }
 
-  /** How many keys come before `buf[start, end)`: its rank, where it is a key. */
+  /** Returns how many keys sort before `buf[start, end)`. For an existing key, that is its rank. */
   countBelow(buf: Buffer, start: number, end: number): number {
     const { search } = this;
     search.begin(buf, start, end);
@@ -136,7 +138,10 @@ export class KeyedTree extends ElementTree {
     return below + findElement(this.read(number, 0), search);
   }
 
-  /** After a MISS: has the first uncached page on the way to this key read with it. False if all are cached. */
+  /**
+   * After a MISS, adds the first uncached page on the path to this key to the pending load.
+   * Returns false if the whole path is cached.
+   */
   missAlso(buf: Buffer, start: number, end: number): boolean {
     this.search.begin(buf, start, end);
     return (
@@ -153,7 +158,7 @@ export class KeyedTree extends ElementTree {
     return this.isMissed(child) || (level > 1 && this.missBelow(this.read(child, level - 1), level - 1));
   }
 
-  /** As `get`, from the page that was read last at `topLevel`. */
+  /** Like `get`, but starts at the page `top`, which must be the last page read at `topLevel`. */
   protected getBelow(top: View, topLevel: number, out: View): boolean {
     let page = top;
     for (let level = topLevel; level > 0; level--)
@@ -166,7 +171,7 @@ export class KeyedTree extends ElementTree {
     return true;
   }
 
-  /** Writes `element`. True where its key is new. */
+  /** Writes `element`, and returns whether its key is new. */
   protected write(mayReplace: boolean): boolean {
     const { keyBuf, keyStart, keyEnd } = this.element;
     this.search.begin(keyBuf, keyStart, keyEnd);
@@ -180,7 +185,7 @@ export class KeyedTree extends ElementTree {
     return isNew;
   }
 
-  /** The child of an inner page that the search goes on in. */
+  /** Returns the index of the child in which the search continues. */
   #descend(page: View, level: number): number {
     const index = findChild(page, this.search);
     if (level === 1) this.expectLook(placeBeforeEnd(this.search, childCount(page, index)));
@@ -208,7 +213,10 @@ export class KeyedTree extends ElementTree {
     this.insertIntoLeaf(page, index);
   }
 
-  /** Inserts `element` if it is new and fits into the leaf that got the one before. Otherwise it leaves that leaf. */
+  /**
+   * Inserts `element` into the leaf of the previous insert, if its key is new, belongs there and fits.
+   * Otherwise calls `leaveLeaf` and returns false.
+   */
   #insertInRun(): boolean {
     const { search } = this;
     if (search.prefix > this.#runLow && search.prefix < this.#runHigh && this.fitsInto(this.leaf)) {

@@ -1,6 +1,6 @@
 /**
- * Leaves with elements (kinds keyed and list; layout in page.ts): found, read and changed in place.
- * "Editable" is a page whose buffer the transaction gave by `editPage` or that is about to be written whole.
+ * Searches, reads and edits the leaves of keyed trees and lists in place (layout in page.ts).
+ * A page is "editable" if it came from the transaction's `editPage`, or is a new buffer that will be written whole.
  */
 
 import { compareRanges, copyRange, readU16, readU32, writeU16, writeU32 } from "../../base/bytes/bytes.ts";
@@ -47,7 +47,7 @@ export class NewElement {
     this.valueEnd = end;
   }
 
-  /** Bytes in the heap of a leaf. */
+  /** Returns the bytes that the element takes in a leaf's heap. */
   heapBytes(kind: TreeKind): number {
     const value = this.valueEnd - this.valueStart;
     if (kind === LIST) return varintSize(value) + value;
@@ -55,7 +55,7 @@ export class NewElement {
     return varintSize(key) + varintSize(value) + key + value;
   }
 
-  /** Writes it as it lies in the heap; returns the position behind it. */
+  /** Encodes the element at `buf[at]` in the heap's format. Returns the offset after it. */
   write(kind: TreeKind, buf: Buffer, at: number): number {
     let next = at;
     if (kind === KEYED) next = writeVarint(buf, next, this.keyEnd - this.keyStart);
@@ -112,7 +112,10 @@ export function viewValue(page: View, at: number, out: View): void {
   out.end = out.start + valueLength;
 }
 
-/** Index of the first element of a keyed leaf whose key is not below the key of `search`; the count where none is. */
+/**
+ * Returns the index of the first element in a keyed leaf whose key is at least the search key.
+ * Returns the element count if there is none.
+ */
 export function findElement(page: View, search: KeySearch): number {
   const { buf, end } = page;
   const { prefix } = search;
@@ -138,19 +141,22 @@ export function findElement(page: View, search: KeySearch): number {
   return low;
 }
 
-/** The same where the key often comes behind all others. The leaf is not empty. */
+/** Like `findElement`, but faster if the key sorts after all others. The leaf must not be empty. */
 export function findElementFromEnd(page: View, search: KeySearch): number {
   const count = slotCount(page);
   return prefixAt(page, count - 1) < search.prefix ? count : findElement(page, search);
 }
 
-/** Whether the key of element `index`, which may be the count, is that of `search`. */
+/** Whether element `index` has the search key. `index` may be one past the last element. */
 export function isKeyAt(page: View, index: number, search: KeySearch): boolean {
   if (index === slotCount(page)) return false;
   return compareKeyAt(page, elementAt(page, index), search.buf, search.start, search.end) === 0;
 }
 
-/** How far before the end of a keyed leaf of `count` elements a search will look first. */
+/**
+ * Returns a prefetch hint: the distance from the end of a keyed leaf with `count` elements to the first slot that the search will
+ * probe.
+ */
 export function placeBeforeEnd(search: KeySearch, count: number): number {
   return KEYED_LEAF_SLOT_BYTES * (search.guessAmong(count) + 1);
 }
@@ -173,8 +179,8 @@ export interface WantedValue {
 }
 
 /**
- * The first index from `from` on, in the direction of the search, at which a list's leaf has the wanted bytes. Where there is
- * none, the index at which the search left the leaf: -1 or the count.
+ * Searches a list's leaf for the wanted bytes, starting at index `from`. Returns the index of the first match.
+ * Without a match, it returns -1 for a backward search, and the element count for a forward search.
  */
 export function findValue(page: View, wanted: WantedValue, from: number): number {
   const step = wanted.isFromEnd ? -1 : 1;
@@ -183,7 +189,8 @@ export function findValue(page: View, wanted: WantedValue, from: number): number
   const length = wanted.end - wanted.start;
   const lengthBytes = varintSize(length);
   const firstByte = length < 0x80 ? length : (length & 0x7f) | 0x80;
-  // Elements of one list often begin alike, so the last byte is compared first. That of an empty element is its length.
+  // Compare the last byte first, because a list's elements often share a prefix.
+  // An empty element's last byte is its length byte, 0.
   const lastOffset = lengthBytes + length - 1;
   const lastByte = length === 0 ? 0 : wanted.buf[wanted.end - 1];
   let index = from;
@@ -217,7 +224,7 @@ export function removeElements(page: View, index: number, count: number): void {
   addGarbage(page, freed);
 }
 
-/** Writes `element` over element `index` where it takes at most as many bytes. False, and nothing done, otherwise. */
+/** Overwrites element `index` with `element`. Returns false and does nothing if the new element is larger. */
 export function overwriteElement(page: View, index: number, element: NewElement): boolean {
   const at = elementAt(page, index);
   const oldBytes = elementBytes(page, at);
@@ -228,12 +235,13 @@ export function overwriteElement(page: View, index: number, element: NewElement)
   return true;
 }
 
-/** Adds elements [from, to) of another leaf behind those of an editable one that has room. */
+/** Appends the elements [from, to) of the leaf `source` to `page`, which must be editable and have room. */
 export function appendElements(page: View, source: View, from: number, to: number): void {
   const slotBytes = slotBytesOf(page);
   let at = heapEnd(page);
   let slot = page.end - slotBytes * slotCount(page);
-  // Elements that lie one behind the other are copied together. These are still to be copied, and end at `at`.
+  // Adjacent elements are copied in one call. [pendingStart, pendingEnd) is the source range that is not copied yet, and its copy
+  // will end at `at`.
   let pendingStart = 0;
   let pendingEnd = 0;
   for (let i = from; i < to; i++) {

@@ -1,6 +1,6 @@
 /**
  * ListTree: a sequence of byte strings of any length, in pages (kind 2): positions count from 0.
- * Ends and middle are equal: every operation is O(log n). See page-tree.ts for the rules, and cursor.ts to walk.
+ * Every operation is O(log n), at any position. See page-tree.ts for the rules, and cursor.ts to walk.
  *
  *   tree.insert(tree.count, bytes…)   // push at the end; insert(0, …) at the start
  *   tree.get(position, out), tree.set(position, bytes…), tree.remove(position), tree.removeRange(from, to)
@@ -16,12 +16,12 @@ import { elementAt, findValue, viewValue, type WantedValue } from "./leaf-page.t
 import { LEAF_MAX_BYTES, LIST, slotCount } from "./page.ts";
 
 export interface RemoveMatching extends WantedValue {
-  /** At most so many are removed. */
+  /** The most elements to remove. */
   readonly limit: number;
 }
 
 export interface ListSearch extends WantedValue {
-  /** At most so many elements are compared. */
+  /** The most elements to compare. */
   readonly maxCompared: number;
 }
 
@@ -29,7 +29,7 @@ type ListChange = "insert" | "set" | "remove";
 
 export class ListTree extends ElementTree {
   readonly #value = new View();
-  // The change that is under way, and where below the page at hand.
+  // The change in progress, and its position relative to the current page.
   #change: ListChange = "set";
   #position = 0;
   #isAtEnd = false;
@@ -45,7 +45,7 @@ export class ListTree extends ElementTree {
     viewValue(this.leaf, elementAt(this.leaf, index), out);
   }
 
-  /** Puts `buf[start, end)` before the element at `position`, or behind all where it is the count. */
+  /** Inserts `buf[start, end)` before the element at `position`. A position equal to `count` appends. */
   insert(position: number, buf: Buffer, start: number, end: number): void {
     assert(position >= 0 && position <= this.count, "a position to insert at lies within the list or at its end");
     this.element.setValue(buf, start, end);
@@ -53,7 +53,7 @@ export class ListTree extends ElementTree {
     this.finish();
   }
 
-  /** Makes the element at `position` the bytes `buf[start, end)`. */
+  /** Replaces the element at `position` with `buf[start, end)`. */
   set(position: number, buf: Buffer, start: number, end: number): void {
     assert(position >= 0 && position < this.count, "a position that is set lies within the list");
     this.element.setValue(buf, start, end);
@@ -68,7 +68,7 @@ export class ListTree extends ElementTree {
     this.finish();
   }
 
-  /** Calls `visit` with the position of each element that the search finds, while that answers true. */
+  /** Calls `visit` with the position of each matching element, until `visit` returns false. */
   *findMatching(search: ListSearch, visit: (position: number) => boolean): Steps {
     const step = search.isFromEnd ? -1 : 1;
     const first = search.isFromEnd ? this.count - 1 : 0;
@@ -86,7 +86,10 @@ export class ListTree extends ElementTree {
     }
   }
 
-  /** Removes elements that are equal to the given bytes. Returns how many. O(n), O(log n) more for each run of them. */
+  /**
+   * Removes the elements that equal the given bytes, and returns their number.
+   * It takes O(n), plus O(log n) per group of adjacent matches.
+   */
   *removeMatching(what: RemoveMatching): Steps<number> {
     let removed = 0;
     let position = what.isFromEnd ? this.count - 1 : 0;
@@ -105,7 +108,10 @@ export class ListTree extends ElementTree {
     return removed;
   }
 
-  /** The first run of equal elements from `index` of the leaf on; an empty one at the leaf's end if there is none. */
+  /**
+   * Returns the first group of adjacent matches at or after `index` in the leaf.
+   * Without a match, returns an empty range at the leaf's end.
+   */
   #runForward(what: RemoveMatching, index: number, limit: number): { from: number; count: number } {
     const elements = slotCount(this.leaf);
     const from = findValue(this.leaf, what, index);
@@ -114,7 +120,10 @@ export class ListTree extends ElementTree {
     return { from, count };
   }
 
-  /** The last run of equal elements up to `index` of the leaf; an empty one at the leaf's start if there is none. */
+  /**
+   * Returns the last group of adjacent matches at or before `index` in the leaf.
+   * Without a match, returns an empty range at the leaf's start.
+   */
   #runBackward(what: RemoveMatching, index: number, limit: number): { from: number; count: number } {
     const last = findValue(this.leaf, what, index);
     let count = 0;
@@ -138,7 +147,7 @@ export class ListTree extends ElementTree {
     this.#changeIn(this.root, this.height, ListTree.allEdges);
   }
 
-  /** Changes what is at `#position` below a page. An insert between two children goes to the end of the first. */
+  /** Applies `#change` at `#position` within a page's subtree. An insert between two children goes to the end of the left child. */
   #changeIn(number: PageNumber, level: number, edges: number): void {
     const page = this.read(number, level);
     this.noteEdges(level, edges);

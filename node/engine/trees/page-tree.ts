@@ -1,20 +1,20 @@
 /**
- * PageTree: what all B+trees of pages share: the descriptor, how a change below a page is absorbed by the pages
- * above it (totals, splits, merges), and how whole ranges and whole trees go. The variants are
+ * PageTree: the base of all B+trees of pages. It propagates a change from a leaf up to the descriptor (totals, splits and
+ * merges), and removes ranges. The variants are:
  *   keyed-tree.ts  ordered by the bytes of keys      list-tree.ts  by position      byte-tree.ts  chunks of a string
- * and cursor.ts walks through the first two.
+ * cursor.ts iterates over keyed trees and lists.
  *
- * A tree object is only a handle on a descriptor (32 bytes within a record): `create` or `open` it for a transaction,
- * work, and if `isChanged`, write the descriptor back into the record. It can be opened again for another tree.
- * It caches nothing of the pages, so a MISS in the middle needs no care: drop it and open again.
- * Byte ranges that are given must not lie in pages of the same tree; Views that are given out are valid until the
- * tree is changed.
+ * A tree object is only a reusable handle on a descriptor, which is 32 bytes within a record.
+ * Call `create` or `open`, and use the tree.
+ * If `isChanged` is then set, write the descriptor back into the record.
+ * The handle caches no pages. After a MISS, it only has to be opened again.
+ * Byte ranges in arguments must not point into the same tree's pages. Returned Views are valid until the tree changes.
  *
  * Invariants (checked by test/support/storage/tree-invariants.ts)
- * - Descriptor and inner pages have the exact counts and sizes of what is below them.
- * - No page but an empty tree's root is empty; two neighbours under one parent that fit into one page of
- *   MERGE_LEAF_BYTES (MERGE_INNER_BYTES) have been merged, unless a write buffer was in the way.
- * - The root of a tree with height has two children at least.
+ * - The descriptor and the inner pages have the exact counts and sizes of their subtrees.
+ * - Only the root of an empty tree can be an empty page.
+ * - Two adjacent siblings are merged if they fit into MERGE_LEAF_BYTES or MERGE_INNER_BYTES, unless a write buffer prevented it.
+ * - A root that is an inner page has at least two children.
  * - A page that is no longer part of the tree has been deleted.
  */
 
@@ -56,11 +56,17 @@ import {
 } from "./page.ts";
 import { NO_SEPARATOR, TreePages } from "./tree-pages.ts";
 
-/** Neighbours that fit into this much are merged: less than a whole page, so that it is not split again at once. */
+/**
+ * Adjacent pages are merged if they fit into this size. It is less than a full page, so that the merged page is not split again
+ * at once.
+ */
 const MERGE_LEAF_BYTES = (3 * LEAF_MAX_BYTES) / 4;
 const MERGE_INNER_BYTES = (3 * INNER_MAX_BYTES) / 4;
 
-/** Which edges of the tree a page lies on: bits. Pages on an edge are split so that ascending inserts fill them. */
+/**
+ * Bit flags for a page on the left or right edge of the tree. Such pages are split unevenly, so that sequential inserts leave
+ * full pages.
+ */
 const LEFT_EDGE = 1;
 const RIGHT_EDGE = 2;
 const BOTH_EDGES = LEFT_EDGE | RIGHT_EDGE;
@@ -71,23 +77,23 @@ class Part {
   count = 0;
   sizeBytes = 0;
   readonly page = new View();
-  /** Keyed trees: what distinguishes it from the part before; of the first part, unused. */
+  /** In a keyed tree, the separator between the previous part and this part. Unused for the first part. */
   readonly separator = new View();
 }
 
-/** A page is split into at most this many: what is before the new element, the element, and what is behind it. */
+/** A split makes at most three pages: the elements before the new element, the new element, and the elements after it. */
 const MAX_PARTS = 3;
 
 export abstract class PageTree extends TreePages {
-  // What became of the level below, for `absorb`.
+  // The changes of count and size at the level below, which `absorb` applies to the parent.
   protected deltaCount = 0;
   protected deltaSize = 0;
-  /** Above 0: the page was split into `parts`. */
+  /** The number of `parts` into which the page was split, or 0 without a split. */
   protected partCount = 0;
   protected readonly parts: readonly Part[] = Array.from({ length: MAX_PARTS }, () => new Part());
   /** Whether the inner page below has lost a child. */
   #hasLostEntry = false;
-  /** The edges of the pages on the path of a change, by level. */
+  /** The edge flags (LEFT_EDGE, RIGHT_EDGE) of the pages on the current change's path, by level. */
   readonly #edges: number[] = [];
   readonly #left = new View();
   readonly #right = new View();
@@ -98,7 +104,7 @@ export abstract class PageTree extends TreePages {
     super.create(tx);
   }
 
-  /** Forgets, too, what a MISS left of an unfinished change. */
+  /** Opens a tree, and clears the state of any change that a MISS has interrupted. */
   override open(tx: Transaction, buf: Buffer, at: number): void {
     this.#forgetChange();
     super.open(tx, buf, at);
@@ -109,7 +115,7 @@ export abstract class PageTree extends TreePages {
     this.#hasLostEntry = false;
   }
 
-  /** Removes what lies at positions [from, to), pages that are covered without reading them: O(pages + log n). */
+  /** Removes the positions [from, to) in O(pages + log n). Leaves that lie wholly in the range are deleted without being read. */
   removeRange(from: number, to: number): void {
     assert(from >= 0 && from <= to && to <= this.count, "a range that is removed lies within the tree");
     if (from === to) return;
@@ -117,24 +123,27 @@ export abstract class PageTree extends TreePages {
     this.finish();
   }
 
-  /** Removes [from, to) of the leaf in `page`, and says by how much it shrank in the deltas. */
+  /** Removes [from, to) from the leaf in `page`, and sets `deltaCount` and `deltaSize` accordingly. */
   protected abstract removeFromLeaf(number: PageNumber, page: View, from: number, to: number): void;
 
   // ---- changes, from the leaf upwards
 
-  /** The edges that child `index` of a page lies on. */
+  /** Returns the edge flags of child `index`, given its parent's flags in `edges`. */
   protected edgesOf(page: View, index: number, edges: number): number {
     return edges & ((index === 0 ? LEFT_EDGE : 0) | (index === slotCount(page) - 1 ? RIGHT_EDGE : 0));
   }
 
   protected static readonly allEdges = BOTH_EDGES;
 
-  /** Notes the edges that the page read last at `level` lies on. */
+  /** Records the edge flags of the current page at `level`. */
   protected noteEdges(level: number, edges: number): void {
     this.#edges[level] = edges;
   }
 
-  /** Whether what is new at `index` of the page of `level`, which has `count`, lies at an end of the whole tree. */
+  /**
+   * Whether an insert at `index` is at either end of the whole tree.
+   * `count` is the number of slots in the current page at `level`.
+   */
   protected isAtTreeEnd(level: number, index: number, count: number): boolean {
     const edges = this.#edges[level] as number;
     return (index === count && (edges & RIGHT_EDGE) !== 0) || (index === 0 && (edges & LEFT_EDGE) !== 0);
@@ -152,7 +161,7 @@ export abstract class PageTree extends TreePages {
     if (this.deltaCount === 0 && this.deltaSize === 0 && !hasChildShrunk) return;
     const count = childCount(page, index) + this.deltaCount;
     const mayMerge = this.deltaSize < 0 || hasChildShrunk;
-    // What is made editable is copied for a rollback, and most inserts change a single slot.
+    // Declare as few bytes editable as possible, because they are copied for a rollback. Most inserts change a single slot.
     if (count === 0 || mayMerge) this.edit(this.numberOf(level), page, 0);
     else this.editBytes(this.numberOf(level), page, totalsStart(page, index), totalsEnd(page, index));
     if (count === 0) {
@@ -169,7 +178,7 @@ export abstract class PageTree extends TreePages {
     }
   }
 
-  /** Ends a change: the descriptor's totals, and a root that grew or shrank. */
+  /** Ends a change: updates the descriptor's totals, and adds or removes a root level if needed. */
   protected finish(): void {
     this.count += this.deltaCount;
     this.sizeBytes += this.deltaSize;
@@ -198,7 +207,7 @@ export abstract class PageTree extends TreePages {
     }
     const behind = index + this.partCount;
     this.partCount = 0;
-    // A part can be small enough for a neighbour that the whole page did not fit into.
+    // Try to merge, because a part may now be small enough to share a page with its neighbour.
     this.#mergeAround(page, level, { from: index - 1, to: behind, areInnerChecked: true });
     const count = slotCount(page);
     if (HEADER_BYTES + contentBytes(page) <= INNER_MAX_BYTES || count <= INNER_MIN_CHILDREN) return;
@@ -239,7 +248,7 @@ export abstract class PageTree extends TreePages {
     this.writePage(right.number, right.page);
   }
 
-  /** The next of the parts that the page at hand becomes. */
+  /** Adds a part to the split of the current page, and returns it. */
   protected addPart(number: PageNumber): Part {
     const part = this.#part(this.partCount++);
     part.number = number;
@@ -252,7 +261,7 @@ export abstract class PageTree extends TreePages {
     return present(this.parts[index], "a part of a split page");
   }
 
-  /** Makes a part child `index` of an editable inner page. */
+  /** Stores a part's page number and totals as child `index` of an editable inner page. */
   #setPart(page: View, index: number, { number, count, sizeBytes }: Part): void {
     setChild(page, index, number);
     setChildCount(page, index, count);
@@ -299,8 +308,9 @@ export abstract class PageTree extends TreePages {
   // ---- merges
 
   /**
-   * Merges neighbours among the children [from, to] of an editable inner page while they fit into one page.
-   * Children that are inner pages themselves are read for it, so only where they may have shrunk.
+   * Merges adjacent children in [from, to] of an editable inner page, as long as they fit into one page.
+   * Children that are inner pages would have to be read. So they are checked only if `areInnerChecked` says that they may have
+   * shrunk.
    */
   #mergeAround(page: View, level: number, range: { from: number; to: number; areInnerChecked: boolean }): void {
     if (this.kind === BYTES || (level > 1 && !range.areInnerChecked)) return;
@@ -332,14 +342,14 @@ export abstract class PageTree extends TreePages {
     if (this.kind === KEYED) viewSeparator(page, index + 1, separator);
     const joint = this.kind === KEYED ? separator.end - separator.start : 0;
     const content = contentBytes(this.#left) + contentBytes(this.#right) + joint;
-    // The joint's own length may take more bytes as a varint than the empty separator's.
+    // Allow 8 extra bytes. The parent's separator replaces the right page's empty separator, and its length varint may be longer.
     const length = HEADER_BYTES + content + 8;
     if (length > MERGE_INNER_BYTES) return false;
     const merged = new View();
     makeInnerPage(merged, this.kind, capacityFor(length, INNER_MAX_BYTES));
     appendEntries(merged, this.#left, { from: 0, to: slotCount(this.#left), firstSeparator: NO_SEPARATOR });
     appendEntries(merged, this.#right, { from: 0, to: slotCount(this.#right), firstSeparator: separator });
-    // Children that met under one parent only now may fit into one page, too.
+    // The two children at the seam have just become siblings, so they may be mergeable too.
     const joined = slotCount(this.#left);
     this.#mergeAround(merged, level - 1, { from: joined - 1, to: joined, areInnerChecked: true });
     this.#putMerged(page, index, merged);
@@ -363,7 +373,7 @@ export abstract class PageTree extends TreePages {
 
   // ---- ranges and whole trees
 
-  /** Removes positions [from, to) of the `total` below a page; leaves what it removed in the deltas. */
+  /** Removes the positions [from, to) from a subtree with `total` elements, and sets `deltaCount` and `deltaSize` accordingly. */
   #removeIn(number: PageNumber, level: number, { from, to, total }: { from: number; to: number; total: number }): void {
     if (number === HOLE) {
       this.deltaCount = from - to;

@@ -1,4 +1,4 @@
-/** Visits the pages of a tree as they are stored. It holds no View between two pages, so the cache may evict there. */
+/** Visits the raw pages of a tree. The walk holds no View from one page to the next, so the cache may evict between pages. */
 
 import { readU48 } from "../../base/bytes/bytes.ts";
 import { type PageNumber, type Transaction, View } from "../transaction.ts";
@@ -22,7 +22,7 @@ export function* walkPages(
   }
 }
 
-/** Deletes a small tree page by page, which spares the collector an iterator. @throws MISS */
+/** Deletes a small tree page by page, so that the garbage collector need not open an iterator for it. @throws MISS */
 export function deletePages(tx: Transaction, buf: Buffer, at: number): void {
   for (const number of [...walkPages(tx, { buf, at }, new View())]) tx.deletePage(readU48(buf, at), number);
 }

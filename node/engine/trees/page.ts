@@ -15,17 +15,18 @@
  *                 (kind 3: child page 0 is a hole, `count` zero bytes that no page holds; never a tree's first child)
  *
  * Invariants
- * - A prefix is the first four bytes of the key or separator, with zeros behind a shorter one: a search looks at the slots,
- *   which lie together, and at an element or separator only where its prefix is that of the key. These lie anywhere, and
- *   each one looked at in a large collection is a wait for memory.
- * - Keys of a keyed leaf ascend by their bytes. A separator is a key with: all keys left of it are smaller, all keys
- *   in its child and to the right are not. The first child of an inner page has the empty one.
- * - count: the elements (bytes, for kind 3) below the child. through: those below the page's children up to this one, it
- *   included. Ranks and random elements of keyed trees are asked for, and adding up reads the whole page; lists are
- *   mostly changed at their ends, where a running count would change in all slots. size: the *content* of the
- *   leaves below it, which is heap without garbage, plus slots.
+ * - A prefix is the first four bytes of a key or separator, padded with zeros. A search compares the prefixes in the slots,
+ *   which are adjacent. It reads the heap only for an equal prefix, because that is a CPU cache miss in a large collection.
+ * - Keys of a keyed leaf ascend by their bytes.
+ * - All keys left of a separator are smaller than it. All keys in its child and further right are equal or greater.
+ *   The first child of an inner page has the empty separator.
+ * - `count` is the number of elements below the child, or of bytes for kind 3.
+ * - `through` is the running total of elements, up to and including this child. Keyed trees store it because ranks and
+ *   random elements would otherwise need a sum over the whole page. Lists do not, because they mostly change at their ends,
+ *   where running totals could change in every slot.
+ * - `size` is the *content* of the leaves below the child: their slots, and their heaps without garbage.
  * - A leaf of more than LEAF_MAX_BYTES has one element (offset 12). An inner page has at least one child.
- * - The page's length is its capacity, which follows its content in steps; slack has no meaning.
+ * - The page's length is its capacity, which grows with its content in steps. Slack is unused space.
  * All integers are big-endian.
  *
  * Example: a keyed leaf of 32 bytes with a → 1 and b → nothing
@@ -51,14 +52,15 @@ export const INNER_SLOT_BYTES = 16;
 /** A leaf with more than one element is split rather than made longer than this. */
 export const LEAF_MAX_BYTES = 4096;
 /**
- * An inner page is split above this, and only with more than INNER_MIN_CHILDREN children. Smaller than leaves: an
- * update edits one inner page a level and a rank is found by adding up counts, both of which cost by its length.
+ * An inner page is split if it exceeds this size and has more than INNER_MIN_CHILDREN children.
+ * Inner pages are smaller than leaves, because two costs grow with their length: an update edits one inner page per level, and
+ * finding a rank adds up counts.
  */
 export const INNER_MAX_BYTES = 2048;
 export const INNER_MIN_CHILDREN = 8;
-/** The child page of a hole in a tree of kind 3. */
+/** The child page number that marks a hole in a byte tree. */
 export const HOLE = 0;
-/** The bytes of a chunk of kind 3. */
+/** The most data bytes in a leaf of a byte tree. */
 export const CHUNK_MAX_BYTES = LEAF_MAX_BYTES - HEADER_BYTES;
 /** Buffers of pages grow in steps of this. */
 const CAPACITY_STEP_BYTES = 512;
@@ -99,7 +101,7 @@ export function addGarbage(page: View, sizeBytes: number): void {
   writeU32(page.buf, page.start + 8, garbageBytes(page) + sizeBytes);
 }
 
-/** Bytes of a slot of a leaf with elements. */
+/** Returns the size of a slot in a keyed leaf or a list's leaf. */
 export function leafSlotBytes(kind: TreeKind): number {
   return kind === KEYED ? KEYED_LEAF_SLOT_BYTES : LIST_LEAF_SLOT_BYTES;
 }
@@ -110,7 +112,7 @@ function slotBytes(page: View): number {
   return first === BYTES ? 0 : leafSlotBytes(first as TreeKind);
 }
 
-/** Heap without garbage, plus slots: what the page holds, whatever its buffer's length. */
+/** Returns the size of a page's content: its slots, and its heap without garbage. The header and free space do not count. */
 export function contentBytes(page: View): number {
   return heapEnd(page) - HEADER_BYTES - garbageBytes(page) + slotBytes(page) * slotCount(page);
 }
@@ -121,18 +123,18 @@ export function capacityFor(lengthBytes: number, maxBytes: number): number {
   return Math.max(lengthBytes, Math.min(stepped, maxBytes));
 }
 
-/** A new leaf without slots, of `capacity` bytes, in `page`. */
+/** Points `page` at a new, empty leaf of `capacity` bytes. */
 export function makeLeafPage(page: View, kind: TreeKind, capacity: number): void {
   makePage(page, kind, capacity);
 }
 
-/** A new inner page without slots, of `capacity` bytes, in `page`. */
+/** Points `page` at a new, empty inner page of `capacity` bytes. */
 export function makeInnerPage(page: View, kind: TreeKind, capacity: number): void {
   makePage(page, kind | INNER_FLAG, capacity);
 }
 
 function makePage(page: View, firstByte: number, capacity: number): void {
-  // This takes from Node's pool of buffers. Memory of its own for each page costs more than filling the page.
+  // `allocUnsafe` uses Node's buffer pool. A separate allocation for each page would cost more than filling the page.
   const buf = Buffer.allocUnsafe(capacity).fill(0);
   buf[0] = firstByte;
   page.buf = buf;
@@ -171,7 +173,7 @@ export function freeBytes(page: View): number {
   return slotsStart(page) - heapEnd(page);
 }
 
-/** Moves the slots of an editable page whose buffer grew from `oldLength` to the new end, and clears the slack. */
+/** After an editable page has grown from `oldLength`, moves its slots to the new end and zeroes the free space. */
 export function moveSlotsToEnd(page: View, oldLength: number): void {
   const slots = slotBytes(page) * slotCount(page);
   const from = page.start + oldLength - slots;

@@ -1,11 +1,11 @@
 /**
- * TreeAppender: fills an empty keyed tree or list from the left. It collects elements in a leaf of its own, and gives the tree
- * each leaf whole, so an element costs a copy and no descent.
+ * TreeAppender: bulk-loads an empty keyed tree or list in order. It collects elements in a private leaf and appends whole leaves,
+ * so an element costs one copy and no descent.
  *
  * Invariants
- * 1. The tree gets exactly the pages, with the same numbers, that inserting the elements one by one at its end would give.
- *    So replicas are equal whichever way they took.
- * 2. Keys ascend. The tree lacks the last elements until `finish`, and nothing else may change it before that.
+ * 1. The tree gets the same pages and page numbers as if the elements were appended one by one.
+ *    So replicas are equal with either method.
+ * 2. Keys must ascend. The tree lacks the last elements until `finish`, and must not be changed in any other way before then.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -27,17 +27,17 @@ import {
 } from "./page.ts";
 
 export class TreeAppender {
-  /** What `add` appends. Its bytes are copied at once. */
+  /** The element that the next `add` appends. `add` copies its bytes. */
   readonly element: NewElement = new NewElement();
-  /** The next leaf, without its header. */
+  /** The leaf that is being filled. Its header is not written here. */
   readonly #buf = Buffer.allocUnsafe(LEAF_MAX_BYTES);
-  /** Where the element that `begin` has made room for is written. */
+  /** The buffer into which the caller writes an element after `begin`. */
   target: Buffer = this.#buf;
   readonly #tree: ElementTree;
   readonly #slotBytes: number;
   #heapEnd = HEADER_BYTES;
   #slotsStart = LEAF_MAX_BYTES;
-  /** The key of that element, and of the one before it in the leaf. */
+  /** The offsets of the current element's key, and of the previous key in the leaf. */
   #keyStart = 0;
   #keyEnd = 0;
   #lastKeyStart = 0;
@@ -58,7 +58,10 @@ export class TreeAppender {
     this.end();
   }
 
-  /** Makes room for an element. The caller writes its key and its value at the answered position of `target`, and calls `end`. */
+  /**
+   * Reserves room for an element, and returns an offset in `target`.
+   * The caller writes the key and the value there, and then calls `end`.
+   */
   begin(keyBytes: number, valueBytes: number): number {
     const { kind } = this.#tree;
     const heapBytes = (kind === KEYED ? varintSize(keyBytes) : 0) + varintSize(valueBytes) + keyBytes + valueBytes;
@@ -88,7 +91,7 @@ export class TreeAppender {
     this.#giveLeaf(1);
   }
 
-  /** Gives the tree the elements that it lacks. */
+  /** Appends the pending elements to the tree as one leaf. */
   finish(): void {
     const slotsBytes = LEAF_MAX_BYTES - this.#slotsStart;
     if (slotsBytes === 0) return;

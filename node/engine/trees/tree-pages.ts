@@ -1,6 +1,6 @@
 /**
- * TreePages: a handle on one tree: its descriptor and its pages, read and written through a transaction.
- * page-tree.ts builds on it what keeps the pages a tree.
+ * TreePages: a handle on one tree's descriptor and pages, which it reads and writes through a transaction.
+ * page-tree.ts adds the B+tree logic.
  */
 
 import { assert, present } from "../../base/assert.ts";
@@ -31,18 +31,18 @@ import {
 
 /** Bytes of a tree's descriptor (docs/formats/keys.md). */
 export const DESCRIPTOR_BYTES = 32;
-/** The separator of a first child. */
+/** The empty separator, which the first child of an inner page has. */
 export const NO_SEPARATOR = new View();
 
-/** A page that is packed gets a share of its content as room, so that it is not packed again at once: 1/8. */
+/** A compacted page gets 1/SLACK_SHARE of its content as free space, so that it need not be compacted again at once. */
 const SLACK_SHARE = 8;
 
 /** No page has this number or a larger one. */
 const PAGE_NUMBER_END = 0xffff_ffff;
-/** `keepNumbersFree` leaves a command so many new pages, at least 32 MiB of them. */
+/** `keepNumbersFree` leaves a command this many free page numbers, enough for at least 32 MiB of pages. */
 export const FREE_PAGE_NUMBERS = 16_384;
 
-/** The content of all leaves of the tree whose descriptor lies at `buf[at]`. */
+/** Returns the content bytes of all leaves, from the tree descriptor at `buf[at]`. */
 export function treeSizeBytes(buf: Buffer, at: number): number {
   return readU48(buf, at + 26);
 }
@@ -62,17 +62,20 @@ export function treeRoot(buf: Buffer, at: number): PageNumber {
   return readU32(buf, at + 8);
 }
 
-/** The page number that this tree gave out last. */
+/** Returns the last allocated page number, from the tree descriptor at `buf[at]`. */
 export function treeLastPage(buf: Buffer, at: number): PageNumber {
   return readU32(buf, at + 12) - 1;
 }
 
-/** Whether that tree may have write buffers (buffered-tree.ts). It then reserves page numbers, and uses them again. */
+/**
+ * Whether the tree with the descriptor at `buf[at]` may have write buffers (buffered-tree.ts).
+ * Such a tree reserves and reuses page numbers.
+ */
 export function treeMayHaveBuffers(buf: Buffer, at: number): boolean {
   return buf[at + 16] === 1;
 }
 
-/** The pages that a page names, from left to right. */
+/** Returns the pages that a page refers to, from left to right. */
 export function pagesBelow(page: View): PageNumber[] {
   if (isBuffer(page)) return pagesOfBuffer(page);
   if (!isInner(page)) return [];
@@ -81,7 +84,7 @@ export function pagesBelow(page: View): PageNumber[] {
 
 export class TreePages {
   readonly kind: TreeKind;
-  /** Elements, or bytes for kind 3. */
+  /** The number of elements, or of bytes in a byte tree. */
   count = 0;
   /** Content of all leaves: about the bytes of the elements. */
   sizeBytes = 0;
@@ -92,7 +95,10 @@ export class TreePages {
   mayHaveBuffers = false;
   /** Whether the descriptor must be written back. */
   isChanged = false;
-  /** The numbers from the next page's up to this one are free. Who calls `keepNumbersFree` stores it, and sets it after `open`. */
+  /**
+   * The end of the free page numbers that start at `#nextPage`. A caller of `keepNumbersFree` must store this value, and restore
+   * it after `open`.
+   */
   pageLimit: PageNumber = PAGE_NUMBER_END;
 
   #tx: Transaction | undefined;
@@ -173,8 +179,9 @@ export class TreePages {
   }
 
   /**
-   * For a tree that pages pass through for ever, as a capped stream's: where few page numbers are left, it goes on in the
-   * longest run of numbers that no page has. That reads all inner pages, once in about 2^32 new pages.
+   * Recycles page numbers, for a tree that keeps adding and deleting pages, such as a capped stream.
+   * If few numbers are left, allocation moves to the longest unused range of numbers.
+   * Finding that range reads all inner pages, about once per 2^32 new pages.
    */
   keepNumbersFree(): void {
     if (this.pageLimit - this.#nextPage >= FREE_PAGE_NUMBERS) return;
@@ -216,15 +223,15 @@ export class TreePages {
     return this.#numbers[level] as PageNumber;
   }
 
-  /** The leaf that is read next will be looked at first so many bytes before its end. */
+  /** Sets the prefetch hint for the next leaf: its first access will be `bytesBeforeEnd` before its end. */
   protected expectLook(bytesBeforeEnd: number): void {
     const leaf = this.views[0];
     if (leaf !== undefined) leaf.lookBeforeEnd = bytesBeforeEnd;
   }
 
   /**
-   * Makes header, slots and slack of the page in `page` editable, with room for `needBytes` more between heap and slots.
-   * What the heap holds already stays as it is.
+   * Makes a page's header, slots and free space editable, and ensures `needBytes` of free space.
+   * The caller must not change the existing heap.
    */
   protected edit(number: PageNumber, page: View, needBytes: number): void {
     const oldLength = page.end - page.start;
@@ -260,7 +267,7 @@ export class TreePages {
     page.end = edited.end;
   }
 
-  /** Writes the page anew without garbage, in a buffer with room for `needBytes` more. */
+  /** Rewrites the page without garbage, into a buffer with `needBytes` of free space. */
   protected rewrite(number: PageNumber, page: View, needBytes: number): void {
     const fresh = this.fresh;
     this.packPage(fresh, page, 0, slotCount(page), Math.ceil(needBytes));
@@ -279,14 +286,17 @@ export class TreePages {
     return this.#nextPage++;
   }
 
-  /** The first of so many consecutive numbers. Undefined once half of all numbers are used, since splits need the rest. */
+  /**
+   * Reserves `count` consecutive page numbers, and returns the first.
+   * Returns undefined once half of all numbers are used, because splits need the rest.
+   */
   protected reservePageNumbers(count: number): PageNumber | undefined {
     if (this.#nextPage > PAGE_NUMBER_END / 2) return undefined;
     this.#nextPage += count;
     return this.#nextPage - count;
   }
 
-  /** Makes `fresh` a page with slots [from, to) of another. */
+  /** Points `fresh` at a new page with the slots [from, to) of `source`. */
   protected packPage(fresh: View, source: View, from: number, to: number, needBytes: number): void {
     if (isInner(source)) {
       const content = entriesContentBytes(source, from, to) + needBytes;

@@ -26,18 +26,21 @@ import { elementContentBytes, type NewElement, viewKey, viewValue } from "./leaf
 import { capacityFor, heapEnd, KEYED, setHeapEnd, slotCount } from "./page.ts";
 import type { TreePages } from "./tree-pages.ts";
 
-/** A heap of this size becomes a spill. RocksDB keeps values from this size on in blob files, which most compactions leave alone. */
+/**
+ * When the buffer's heap reaches this size, it moves to a spill page.
+ * RocksDB keeps values of this size in blob files, which most compactions do not rewrite.
+ */
 const SPILL_BYTES = 2048;
 const MAX_SLOTS = 1024;
 
 export class WriteBuffer {
   readonly page = new View();
   number: PageNumber = 0;
-  /** The slot that `find` has found, or where it would be. */
+  /** The slot at which `find` has found the hash, or at which the hash would be inserted. */
   index = 0;
-  /** Whether that slot has the hash. */
+  /** Whether the last `find` has found its hash. */
   hasHash = false;
-  /** Of the element that `readsKey` has read. */
+  /** The value of the element that `readsKey` has read. */
   readonly value = new View();
   readonly #tree: TreePages;
   readonly #key = new View();
@@ -60,13 +63,13 @@ export class WriteBuffer {
     this.hasHash = this.index < count && hashAt(page, this.index) === search.prefix;
   }
 
-  /** The page that has the element which was found. */
+  /** The page that holds the element which `find` has found. */
   get foundPage(): PageNumber {
     const spill = spillAt(this.page, this.index);
     return spill === 0 ? this.number : spillPageOf(this.page, spill);
   }
 
-  /** Reads the element that was found. False if it has another key with the same hash. */
+  /** Reads the element that `find` has found into `value`. Returns false if it has a different key with the same hash. */
   readsKey({ buf, start, end }: KeySearch): boolean {
     const { tx, id } = this.#tree;
     const page = this.#other;
@@ -96,14 +99,14 @@ export class WriteBuffer {
     copyRange(valueBuf, valueStart, valueEnd, page.buf, page.start + change.from);
   }
 
-  /** @param contentBytes what the element would take in a leaf. */
+  /** Whether the buffer can take another element. `contentBytes` is the size that the element would have in a leaf. */
   hasRoom(contentBytes: number): boolean {
     const { page } = this;
     if (writtenBytes(page) + contentBytes > limitBytes(page)) return false;
     return slotCount(page) < MAX_SLOTS && spillCount(page) < MAX_SPILLS;
   }
 
-  /** Makes this the element of the hash that `find` was given. The buffer must be opened again afterwards. */
+  /** Stores `element` in the slot that `find` has chosen for its hash. The buffer must be opened again afterwards. */
   append(element: NewElement, hash: number, isAdded: boolean): void {
     const { page, index } = this;
     const heapBytes = element.heapBytes(KEYED);
@@ -119,7 +122,7 @@ export class WriteBuffer {
     tx.writePage(id, this.number, rest);
   }
 
-  /** Forgets the element that was found. Its bytes stay until the next merge. */
+  /** Removes the slot of the element that `find` has found. The element's bytes stay until the next merge. */
   remove(): void {
     this.#edit(0);
     removeSlot(this.page, this.index);
