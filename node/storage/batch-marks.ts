@@ -9,8 +9,8 @@
  *   some in between    an old mark is left beside the newest
  *   the first ones     the origin, which only the first batch writes, is missing
  *
- * The file is never synced, and so may be behind but never ahead. Without it nothing is checked. Earlier releases leave
- * both marks and file alone.
+ * LAST-BATCH is never synced, so it may lag behind the database, but is never ahead. If it is missing, nothing is checked.
+ * Earlier releases change neither the marks nor the file.
  *
  *   LAST-BATCH: the number in 16 digits, a space, and the CRC-32 of these digits in 8 hex digits
  */
@@ -24,7 +24,7 @@ import { damagedFileError } from "../engine/store/disk-store.ts";
 import type { Store, StoreBatch } from "../engine/store/store.ts";
 
 export const LAST_BATCH_FILE = "LAST-BATCH";
-/** There are no more keys for marks. */
+/** The number of distinct keys that batch marks can have. */
 const MAX_MARKS = 2 ** 16;
 
 export class BatchMarks {
@@ -56,7 +56,10 @@ export class BatchMarks {
     throw damagedFileError({ path, reason }, "opening it", location);
   }
 
-  /** Marks a batch that is written atomically and synced. Batches must be written in the order of these calls. */
+  /**
+   * Adds a mark to `batch`, and calls `write`, which must write it atomically and sync it.
+   * Batches must be written in the order of these calls.
+   */
   async write(batch: StoreBatch, write: () => Promise<void>): Promise<void> {
     const replaced = [...this.#numbers];
     const number = ++this.#last;
@@ -70,10 +73,10 @@ export class BatchMarks {
     for (const old of replaced) this.#numbers.delete(old);
     this.#hasOrigin = true;
     try {
-      // In place, so that it needs no room, and a kill cannot leave it empty.
+      // Overwrite the file in place, so that the write needs no free space and a kill cannot leave the file empty.
       writeFileSync(this.#path, encodeLastBatch(number), { flag: existsSync(this.#path) ? "r+" : "w" });
     } catch {
-      // The disk is full. The file stays behind, which only proves less.
+      // The disk is full. The file keeps an older number, which only weakens the check.
     }
   }
 }
@@ -83,7 +86,7 @@ function encodeLastBatch(number: number): string {
   return `${digits} ${crc32(digits).toString(16).padStart(8, "0")}\n`;
 }
 
-/** Undefined if the file is missing or damaged. */
+/** Returns the batch number in the LAST-BATCH file, or undefined if the file is missing or damaged. */
 function readLastBatch(path: string): number | undefined {
   try {
     const text = readFileSync(path, "latin1");

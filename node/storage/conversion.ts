@@ -1,6 +1,6 @@
 /**
- * Copies a node's database into one of the other engine, while the node does not use it.
- * Invariant: the source is not changed, and stays the directory's database until the copy is complete and durable.
+ * Converts a node's database to the other storage engine by copying it, while the node is not using it.
+ * Invariant: the source is not changed, and remains the active database until the copy is complete and durable.
  */
 
 import { readdir, stat } from "node:fs/promises";
@@ -15,11 +15,14 @@ import type { StorageEngine } from "../meta/storage-engine.ts";
 import { BatchMarks } from "./batch-marks.ts";
 
 const MIB = 1024 * 1024;
-/** Every key begins with a generation, which is far below 2^56. */
+/** A range that covers all keys. Every key begins with a 64-bit generation far below 2^56, so its first byte is 0. */
 export const ALL_KEYS: StoreRange = { gte: Buffer.of(0), lt: Buffer.of(0xff) };
 const SLICE_ENTRIES = 8192;
 const SLICE_BYTES = 2 * MIB;
-/** The engines compress differently, and the copy has a write-ahead log. */
+/**
+ * A conversion needs more free space than the database's size, because the engines compress differently and the copy has a
+ * write-ahead log.
+ */
 const ROOM_FACTOR = 1.25;
 const ROOM_MARGIN_BYTES = 128 * MIB;
 
@@ -31,7 +34,7 @@ export interface ConversionDeps {
   readonly onProgress?: (share: number) => void;
 }
 
-/** Why the disk has no room for a copy of the database, with the remedy. Undefined if it has. */
+/** Returns a message with a remedy if the disk has no room for a copy of the database. Otherwise returns undefined. */
 export async function refuseForRoom({ databasePath }: DataDirectory): Promise<string | undefined> {
   const neededBytes = ROOM_FACTOR * (await sizeOfFiles(databasePath)) + ROOM_MARGIN_BYTES;
   const { availableBytes } = measureFileSystem(databasePath);
@@ -40,7 +43,10 @@ export async function refuseForRoom({ databasePath }: DataDirectory): Promise<st
   return `the conversion needs ${needed} of free disk space, and ${free} are free: enlarge the volume, then restart the node`;
 }
 
-/** @throws what the stores throw, and OperatingError `Stopping`. The directory then has its former database. */
+/**
+ * Converts the database to `engine`. If the copy fails, the directory keeps its old database.
+ * @throws the stores' errors, and OperatingError `Stopping`.
+ */
 export async function convertDatabase(engine: StorageEngine, deps: ConversionDeps): Promise<void> {
   const { directory, createStore } = deps;
   const source = createStore(directory.identity.engine, directory.databasePath);
@@ -49,7 +55,7 @@ export async function convertDatabase(engine: StorageEngine, deps: ConversionDep
     await source.open();
     await BatchMarks.verify(source, directory.databasePath);
     await target.open();
-    // LevelDB does not verify what it reads, and the copy would give damaged data a valid checksum.
+    // Check a LevelDB source first. It does not verify its reads, so the copy would give damaged data a valid checksum.
     if (directory.identity.engine === "LevelDB") await checkAll(source, deps);
     await copyAll(source, target, deps);
     await target.close();
@@ -68,7 +74,7 @@ async function checkAll(source: DiskStore, deps: ConversionDeps): Promise<void> 
   }
 }
 
-/** Reads the next slice while the last one is written. */
+/** Copies all entries. It reads the next slice while the previous slice is being written. */
 async function copyAll(source: DiskStore, target: DiskStore, deps: ConversionDeps): Promise<void> {
   const iterator = source.iterate(ALL_KEYS);
   const totalBytes = Math.max(1, await source.approximateSize(ALL_KEYS));

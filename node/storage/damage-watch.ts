@@ -1,6 +1,7 @@
 /**
- * What a running node does about damage in its database or binlog. If other replicas can replace all that it holds, it stops in
- * order, which hands its slots over; program/run-node.ts then has it refilled. Otherwise it keeps serving what can be read.
+ * Handles damage that a running node finds in its database or binlog.
+ * If other replicas can replace all its data, the node shuts down cleanly and hands over its slots.
+ * program/run-node.ts then has it refilled. Otherwise the node keeps serving the readable data.
  */
 
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";

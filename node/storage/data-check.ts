@@ -24,9 +24,12 @@ import type { StorageEngine } from "../meta/storage-engine.ts";
 const DATA_CHECK_FILE = "data-check.json";
 /** 32 MiB a second, which is 19 TB a week. */
 const MAX_BYTES_PER_MS = (32 * 1024 * 1024) / 1000;
-/** A pass aims to end after this share of the period, because the database may grow meanwhile. */
+/** A pass is paced to take this share of the period, which leaves time for the database to grow meanwhile. */
 const PACE = 0.5;
-/** A longer pause would read only a few blocks at each wake-up, and leave a small database half checked for days. */
+/**
+ * The longest pause between two steps. With longer pauses, a small database would be read a few blocks at a time, and stay half
+ * checked for days.
+ */
 const MAX_PAUSE_MS = 1000;
 const SAVE_EVERY_MS = 60_000;
 
@@ -37,23 +40,26 @@ export interface DataCheckDeps {
   readonly store: Pick<DiskStore, "check">;
   readonly engine: () => StorageEngine;
   readonly segments: () => readonly Segment[];
-  /** Is asked only if there are segments. The database checks itself on other threads. */
+  /**
+   * Returns the time account for checking binlog segments, and is called only if there are any.
+   * The database is checked on other threads.
+   */
   readonly account: () => TimeAccount;
   readonly onDamage: (error: unknown) => void;
 }
 
 interface Progress {
-  /** A position means something to one engine only. */
+  /** The engine that `position` belongs to. The other engine cannot use that position. */
   readonly engine?: StorageEngine;
   /** When the last pass began and when the last complete one ended, in ms since 1970. */
   readonly startedMs: number;
   readonly finishedMs: number;
-  /** Present during a pass over the database. */
+  /** Where the check of the database resumes. Set only during a pass. */
   readonly position?: string | undefined;
 }
 
 export class DataCheck implements Service {
-  /** 0 switches the check off. A change applies within a second. */
+  /** The time between the starts of two passes, or 0 to switch the check off. A change applies within a second. */
   periodMs: number;
   checkedBytes = 0;
   readonly #deps: DataCheckDeps;
@@ -88,13 +94,13 @@ export class DataCheck implements Service {
     while (!this.#stopping.signal.aborted) {
       try {
         await this.#pause(MAX_PAUSE_MS);
-        // The clock may have been set back.
+        // Use the absolute difference, because the clock may have been set back.
         const isDue = Math.abs(clock.wallMs() - this.#progress.startedMs) >= this.periodMs;
         if (this.periodMs > 0 && (isDue || this.#progress.position !== undefined)) await this.#pass();
       } catch (error) {
         if (isStoreDamage(error) || codeOf(error) === "BinlogCorrupt" || codeOf(error) === "EIO")
           return onDamage(error);
-        // A database that is being reopened fails too.
+        // Other errors are retried. For example, reads fail while the database is being reopened.
         if (!this.#stopping.signal.aborted) log.warn({ error }, "the data check was interrupted, and will continue");
       }
     }
@@ -134,12 +140,12 @@ export class DataCheck implements Service {
       const isValid = Number.isFinite(startedMs) && Number.isFinite(finishedMs) && /^[0-9a-f]*$/.test(position ?? "");
       if (isValid && engine === this.#deps.engine()) return { engine, startedMs, finishedMs, position };
     } catch {
-      // It is missing, or a crash has cut it short.
+      // The file is missing, or a crash has truncated it.
     }
     return this.#progress;
   }
 
-  /** On a full disk, the progress is only not remembered. */
+  /** Saves the progress. Errors such as a full disk are ignored, because they lose only the progress. */
   async #save(): Promise<void> {
     this.#savedMs = this.#deps.clock.monotonicMs();
     await writeFile(this.#path, `${JSON.stringify(this.#progress)}\n`).catch(() => undefined);

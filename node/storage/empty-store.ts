@@ -1,4 +1,4 @@
-/** A Store without keys, which takes no writes. Refuses reads too while it is closed. */
+/** A Store without keys that refuses all writes. While it is closed, it refuses reads too. */
 
 import { OperatingError } from "../base/errors.ts";
 import { sliceOf } from "../engine/store/range-slice.ts";

@@ -1,4 +1,4 @@
-/** Which engine a node's database is to have, and the conversion to it. */
+/** Chooses the storage engine for a node's database, and converts the database if necessary. */
 
 import { codeOf, messageOf } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
@@ -25,9 +25,9 @@ export interface EngineChoiceDeps extends Omit<ConversionDeps, "onProgress"> {
 }
 
 export class EngineChoice {
-  /** See StorageReport. */
+  /** Why the node does not use the wanted engine (see StorageReport). */
   blocker: string | undefined;
-  /** What the node waits for, while it converts. */
+  /** During a conversion, the status text that says what the node is waiting for. */
   progress: string | undefined;
   readonly #named: StorageEngine | undefined;
   readonly #deps: EngineChoiceDeps;
@@ -58,7 +58,7 @@ export class EngineChoice {
     else this.#blockForLevel();
   }
 
-  /** Replaces the empty LevelDB database if the cluster has reached the level since the start. */
+  /** Replaces the empty LevelDB database with RocksDB, if the cluster has reached ROCKSDB_LEVEL since the node started. */
   async beforeFirstWrite(): Promise<void> {
     const { directory, log } = this.#deps;
     this.blocker = undefined;
@@ -78,7 +78,7 @@ export class EngineChoice {
   #chooseForNew(): StorageEngine {
     if (this.#named === "LevelDB") return "LevelDB";
     try {
-      // Also below the level, so that the first write need not wait for it.
+      // Load the addon even below ROCKSDB_LEVEL, so that the first write need not wait for the load.
       this.#loadRocksDb();
     } catch (error) {
       if (this.#hasLevel) this.#block(messageOf(error));

@@ -1,7 +1,9 @@
 /**
- * Keeps the indexes and filters of RocksDB's open files, which lie outside every cache, within the node's memory.
- * The record cache shrinks for them, and the admission of large commands measures the whole process. Near their limit
- * (limits/index-limit.ts), the database is reopened with settings that save memory (engine/rocksdb/tuning.ts).
+ * Keeps the indexes and filters of RocksDB's open files within the node's memory. They are not part of any cache.
+ * The record cache shrinks to make room for them. The admission of large commands counts them too, because it measures the whole
+ * process.
+ * When they near their limit (limits/index-limit.ts), the database is reopened with settings that save memory
+ * (engine/rocksdb/tuning.ts).
  */
 
 import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
@@ -13,7 +15,10 @@ import type { NodeLimits } from "../limits/node-limits.ts";
 import { type IndexReport, isIndexMemoryLow } from "../meta/reports/index-report.ts";
 
 const MEASURE_EVERY_MS = 2000;
-/** Each read of a closed file holds one more index, and takes CPU time rather than the disk's. */
+/**
+ * The limit on concurrent reads while not all SST files can stay open.
+ * Each read of a closed file loads that file's index into memory, and is bound by the CPU and not the disk.
+ */
 const READS_OF_CLOSED_FILES = 4;
 
 const WARNINGS = {
@@ -64,7 +69,7 @@ export class IndexMemory implements Service {
   }
 
   async #measure(): Promise<void> {
-    // The database is closed for a while after a full disk.
+    // Skip this measurement after an error. The database is closed for a while after a full disk.
     const use = await this.#deps.indexUse()?.catch(() => undefined);
     if (use === undefined) return;
     const { memory, chosenCacheBytes, ioThreads } = this.#options;

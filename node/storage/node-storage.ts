@@ -81,7 +81,7 @@ export class NodeStorage {
     });
   }
 
-  /** What `prepare` waits for. */
+  /** The status text that says what `prepare` is waiting for. */
   get progress(): string {
     return this.#choice.progress ?? "its database";
   }
@@ -90,7 +90,7 @@ export class NodeStorage {
     return this.#choice.progress !== undefined;
   }
 
-  /** To be used after `prepare`. */
+  /** The node's store. Use it only after `prepare`. */
   get store(): NodeStore {
     const { directory } = this.#deps;
     const mayChange = this.#options.isMember && this.#choice.mayChange;
@@ -120,15 +120,15 @@ export class NodeStorage {
     return this.#space?.reclaimer.isCompacting ?? false;
   }
 
-  /** COMPACT: undefined if it will run, or the error. To be used after `keepers`. */
+  /** Handles the COMPACT command. Returns an error reply, or undefined if the compaction will run. Call it only after `keepers`. */
   compact(): string | undefined {
     return present(this.#space, "the keeper of a started node's disk space").compact();
   }
 
   async prepare(): Promise<void> {
     await this.#choice.atStart();
-    // On a nearly full disk, the size of the data decides whether the first write is accepted. With more free space,
-    // the start does not wait for a walk over all files.
+    // Measure the data's size now only if the disk is nearly full, because that size then decides whether the first write is
+    // accepted. Otherwise the startup need not wait for a walk over all files.
     const { availableBytes, sizeBytes } = measureFileSystem(this.#deps.directory.path);
     if (availableBytes < 2 * WATERMARK_SHARE * sizeBytes) await this.#disk.measure();
   }

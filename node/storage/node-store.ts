@@ -1,11 +1,11 @@
 /**
- * The Store that a node works with: the one that its data directory has. It adds three things to that store.
+ * Wraps the store of the node's storage engine, and adds three things:
  *
- * - It reports every damage that any reader meets, so that none of them has to.
+ * - It reports all damage that a read finds, so that callers need not.
  * - It refuses a database that has lost synced batches (batch-marks.ts).
- * - It can put off the choice of the engine until the first write. A new cluster's nodes create their directories before the
- *   cluster has its feature level, and RocksDB needs level 3. Until that write, an empty LevelDB database stands in the
- *   directory, which earlier releases can open.
+ * - It can postpone the choice of the engine until the first write.
+ *   RocksDB needs feature level 3, but a new cluster's nodes create their directories before the cluster has a level.
+ *   Until the first write, the directory holds an empty LevelDB database, which earlier releases can open.
  */
 
 import type { FileUse } from "../engine/rocksdb/blob-files.ts";
@@ -31,22 +31,25 @@ import { EmptyStore } from "./empty-store.ts";
 
 export interface NodeStoreDeps {
   readonly location: string;
-  /** The store of the directory's engine, not open yet. */
+  /** Creates the store for the directory's engine, without opening it. */
   readonly create: () => DiskStore;
-  /** If the database is empty when it is opened, this runs before its first write, while it is closed. It may replace it. */
+  /**
+   * Called before the first write to a database that was empty when it was opened.
+   * The database is closed during the call, and may be replaced.
+   */
   readonly beforeFirstWrite: (() => Promise<void>) | undefined;
   readonly onDamage: (error: unknown) => void;
   /** False while a compaction could fill the disk. `compact` then does nothing, and DiskReclaimer does the work later. */
   readonly mayCompact?: () => boolean;
 }
 
-/** Made before the engine was chosen. */
+/** A batch that was created before the engine was chosen. */
 class EarlyBatch extends PackedBatch {}
 
 export class NodeStore implements DiskStore {
   readonly #deps: NodeStoreDeps;
   #disk: DiskStore | undefined;
-  /** Read at the first opening, and kept over later ones. */
+  /** The batch marks. They are read when the database is first opened, and kept across reopenings. */
   #marks: BatchMarks | undefined;
   /** Answers reads until the engine is chosen. */
   #empty: EmptyStore | undefined;
@@ -148,12 +151,12 @@ export class NodeStore implements DiskStore {
     if (this.#deps.mayCompact?.() !== false) await this.#current.flushMemtable?.().catch(this.#rethrow);
   }
 
-  /** For a caller that has checked the free space itself. */
+  /** Compacts a range without asking `mayCompact`. The caller must have checked the free space. */
   compactUnchecked(range: StoreRange): Promise<void> {
     return this.#current.compact(range).catch(this.#rethrow);
   }
 
-  /** See Compactor. Only blob files need this, and LevelDB has none. */
+  /** Compacts the whole database (see Compactor). It does nothing with LevelDB, because only RocksDB's blob files need it. */
   async compactAll(isForced: boolean): Promise<void> {
     if (this.disk instanceof RocksStore) await this.disk.compactAll(isForced).catch(this.#rethrow);
   }

@@ -1,8 +1,9 @@
 /**
- * Frees the blob files in which live values lie among dead ones.
+ * Reclaims the space of dead values in RocksDB's blob files that also hold live values.
  *
- * It works in rounds. A round copies the live values of the oldest quarter of the files, for which the disk watermark keeps room.
- * The addon's forced compaction would copy all values before it deleted any file, so it is used only if rounds cannot go on.
+ * It works in rounds. Each round copies the live values out of the oldest quarter of the files.
+ * The disk watermark reserves room for that.
+ * The addon's forced compaction is only a fallback, because it copies all values before it deletes any file.
  */
 
 import { generationRange } from "../../engine/format/key-codec.ts";
@@ -15,7 +16,7 @@ import {
 import type { Store } from "../../engine/store/store.ts";
 import { wholeBytes } from "./compaction-room.ts";
 
-/** These keys lie before and behind all data. No slot has their generations (docs/formats/keys.md). */
+/** Two keys that sort before and after all data. No slot uses their generations (docs/formats/keys.md). */
 const MARK_KEYS = [generationRange(0).gte, generationRange(Number.MAX_SAFE_INTEGER - 1).lt];
 const EMPTY = Buffer.alloc(0);
 
@@ -31,13 +32,16 @@ export class BlobCollector {
   /** The oldest file, if a round has failed to free it. */
   #stuckFile: number | undefined;
 
-  /** @param mayWrite is asked before each compaction. */
+  /** `mayWrite` is called before each compaction, with the bytes that the compaction may write. */
   constructor(store: BlobStore, mayWrite: (sizeBytes: number) => boolean) {
     this.#store = store;
     this.#mayWrite = mayWrite;
   }
 
-  /** Ends when at most `leftBytes` are dead, when every file has been rewritten once, or when the room does not suffice. */
+  /**
+   * Rewrites blob files until at most `leftBytes` are dead. It also stops when every file has been rewritten once, or when the
+   * disk lacks room.
+   */
   async collect(leftBytes: number): Promise<void> {
     let use = await this.#store.fileUse();
     const newest = use.blobs.at(-1)?.number ?? 0;
@@ -46,7 +50,8 @@ export class BlobCollector {
       if (sumBlobs(files, "deadBytes") <= leftBytes) return;
       const oldest = files[0]?.number;
       if (use.blobs.length < FILES_PER_REWRITTEN_FILE || oldest === this.#stuckFile) {
-        // The watermark does not cover this compaction, so a long one must leave as much again to clients.
+        // The watermark reserves no room for a forced compaction. With many files it takes long, so require twice the room, to
+        // leave half for clients.
         const factor = use.blobs.length < FILES_PER_REWRITTEN_FILE ? 1 : 2;
         if (this.#mayWrite(wholeBytes(use, factor * sumBlobs(use.blobs, "liveBytes"))))
           await this.#store.compactAll(true);
@@ -59,7 +64,10 @@ export class BlobCollector {
     }
   }
 
-  /** RocksDB rewrites an SST file of the last level only if newer keys overlap it. Two keys around all data overlap every file. */
+  /**
+   * Runs a compaction that rewrites every SST file, and with them the oldest blob files.
+   * RocksDB rewrites a last-level SST file only if newer keys overlap it. So this first writes two keys that span all data.
+   */
   async #rewriteOldest(): Promise<void> {
     const store = this.#store;
     const marks = store.newBatch();

@@ -1,14 +1,15 @@
 /**
- * Returns the disk space of deleted data. Both engines compact only when writes arrive, so a node that is idle or refuses writes
- * would keep that space for ever. A pass compacts, in steps:
+ * Reclaims the disk space of deleted data. Both engines compact only when writes arrive, so a node that is idle or refuses writes
+ * would never free that space.
+ * A pass compacts the following, in steps:
  *
- * - the slots that have shrunk or were dropped, once that is worth it;
- * - everything, after COMPACT, or if an idle database is much larger than its data;
- * - then the blob files, if much of them is dead.
+ * - the slots that have shrunk or were dropped, once they have lost enough;
+ * - the whole database, after COMPACT, or if it is idle and much larger than its data;
+ * - finally the blob files, if they hold many dead values.
  *
  * Invariants
- * 1. No compaction starts unless the disk has room for what it can write.
- * 2. Without new deletes or a request, no pass repeats the work of an earlier one.
+ * 1. A compaction starts only if the disk has room for the most that it can write.
+ * 2. A pass repeats earlier work only after new deletes or a request.
  * 3. While the disk has room, passes take at most a fifth of the time.
  */
 
@@ -29,26 +30,32 @@ import { SlotPeaks } from "./slot-peaks.ts";
 export const CHECK_EVERY_MS = 5000;
 /** The pause after a pass, as a multiple of its duration. */
 const PAUSE_FACTOR = 4;
-/** Deletes are ending when one check finds less than this share of all that is deleted. */
+/** A wave of deletes counts as ending when less than this share of the deleted bytes is new since the previous check. */
 const ENDING_SHARE = 0.05;
-/** Dropped generations that are remembered. More are compacted whatever their size. */
+/** The most dropped generations to track. Beyond this number, they are compacted however small they are. */
 const MAX_DROPPED = 16_384;
-/** Files of this many times the data's size hold deleted data, which may have come and gone between two checks. */
+/**
+ * The database counts as bloated if its files are this many times as large as its data.
+ * This catches data that was written and deleted between two checks.
+ */
 const BLOAT_FACTOR = 2;
-/** Tiny records can take that much by themselves, so the files must also have grown by this factor since their last compaction. */
+/**
+ * To count as bloated, the files must also have grown by this factor since the last full compaction.
+ * The overhead of tiny records alone can reach BLOAT_FACTOR.
+ */
 const GROWTH_FACTOR = 1.5;
 
 /** The least shares that are worth a compaction. */
 interface Thresholds {
-  /** What a slot has lost of its largest size. */
+  /** The share of its peak size that a slot has lost. */
   readonly slot: number;
-  /** What those slots have lost together, as a share of the node's data. */
+  /** The total loss of all shrunken slots, as a share of the node's data. */
   readonly node: number;
   /** Dead values in blob files, as a share of all files. */
   readonly blobs: number;
 }
 
-/** By the disk's state. A disk that fails writes is not compacted. */
+/** The thresholds for each state of the disk. A disk that fails writes has none, and is not compacted. */
 const THRESHOLDS: Readonly<Record<string, Thresholds>> = {
   Ok: { slot: 0.25, node: 0.05, blobs: 0.25 },
   Low: { slot: 0.1, node: 0, blobs: 0.1 },
@@ -75,11 +82,11 @@ export interface DiskReclaimerDeps {
 /** What one check has found. */
 interface Survey {
   readonly sizes: ReadonlyMap<Generation, number>;
-  /** Includes the dropped generations that are not deleted yet. */
+  /** The size of all slots' data, including dropped generations that are not deleted yet. */
   readonly liveBytes: number;
   readonly fileBytes: number;
   readonly deadBlobBytes: number;
-  /** The generations that have lost enough, and their loss. */
+  /** The generations that have shrunk past the `slot` threshold. `lostBytes` is their total loss. */
   readonly shrunk: readonly Generation[];
   readonly lostBytes: number;
   readonly deletedCount: number;
@@ -94,7 +101,7 @@ export class DiskReclaimer implements Service {
   readonly #deleted = new Set<Generation>();
   #timer: RepeatingTimer | undefined;
   #last: Survey | undefined;
-  /** COMPACT waits for a flush, and then for the next pass. */
+  /** The two phases of a COMPACT request: it waits for a flush, and then for the next pass. */
   #isFlushing = false;
   #isRequested = false;
   #pass: Promise<void> | undefined;
@@ -119,14 +126,14 @@ export class DiskReclaimer implements Service {
     this.#timer = every(this.#deps.clock, CHECK_EVERY_MS, () => this.#check().catch(this.#warn));
   }
 
-  /** It does not wait for a compaction: closing the database ends that. */
+  /** Stops without waiting for a running compaction, which ends when the database closes. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#timer?.stop();
     await this.#peaks.save();
   }
 
-  /** COMPACT. Requests that arrive before the pass begins share it. */
+  /** Requests a full pass, for the COMPACT command. All requests that arrive before the pass begins share it. */
   request(): void {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
@@ -157,7 +164,7 @@ export class DiskReclaimer implements Service {
     const isEnding = now.lostBytes - (last?.lostBytes ?? 0) < ENDING_SHARE * now.lostBytes;
     const isWorthIt = now.lostBytes >= Math.max(COMPACT_FROM_BYTES, thresholds.node * now.liveBytes);
     const hasShrunk = (isWorthIt && (isUrgent || isEnding)) || this.#deleted.size > MAX_DROPPED;
-    // Under writes, RocksDB's own compactions collect blob files.
+    // Collect blob files only if the node is idle or short of space. While writes arrive, RocksDB's own compactions collect them.
     const hasDeadBlobs = (isUrgent || isIdle) && now.deadBlobBytes > leastDeadBytes(now.fileBytes, thresholds.blobs);
     if (!isWhole && !hasShrunk && !hasDeadBlobs) return;
     const blobShare = isRequested ? REQUESTED_BLOB_SHARE : thresholds.blobs;
@@ -216,7 +223,7 @@ export class DiskReclaimer implements Service {
     }
   }
 
-  /** False if it stopped early. */
+  /** Compacts the chosen generations in steps. Returns false if a shutdown or a lack of room ended it early. */
   async #compactSlots({ sizes, liveBytes }: Survey, chosen: readonly Generation[] | "all"): Promise<boolean> {
     const { store } = this.#deps;
     const measure = (range: StoreRange) => store.approximateSize(range);

@@ -1,4 +1,4 @@
-/** Looks after the disk space of a node's database: keeps room for its compactions, and returns the space of deleted data. */
+/** Manages the disk space of a node's database: reserves room for compactions, and reclaims the space of deleted data. */
 
 import { type Clock, every, type RepeatingTimer } from "../../base/clock.ts";
 import type { Service } from "../../base/lifecycle.ts";
@@ -12,9 +12,9 @@ import type { NodeStore } from "../node-store.ts";
 import { keptFromCopiesBytes, stepBytes, watermarkBytes } from "./compaction-room.ts";
 import { DiskReclaimer } from "./disk-reclaimer.ts";
 
-/** As often as the free space is measured, because a running compaction turns reserved space into used space. */
+/** The files are measured as often as the free space, because a running compaction turns reserved space into used space. */
 const MEASURE_EVERY_MS = 1000;
-/** RocksDB holds a lock while it lists its files, so a large database is measured less often. */
+/** One measurement is skipped for every FILES_PER_SKIP blob files, because RocksDB holds a lock while it lists its files. */
 const FILES_PER_SKIP = 512;
 
 export interface DiskSpaceDeps {
@@ -45,12 +45,12 @@ export class DiskSpace implements Service {
     });
   }
 
-  /** Whether the disk has room for the values that any compaction copies. */
+  /** Whether the disk has room for the blob values that a compaction may copy. */
   get hasRoomForBlobs(): boolean {
     return this.#use === undefined || blobCompactionBytes(this.#use) <= this.#plane.room.availableBytes;
   }
 
-  /** COMPACT: undefined if it will run, or the error. */
+  /** Handles the COMPACT command. Returns an error reply, or undefined if the compaction will run. */
   compact(): string | undefined {
     const { state, availableBytes } = this.#plane.room.health.report;
     if (state === "WriteFailed") return "ERR cannot compact, because the disk fails writes: check the volume";
@@ -74,10 +74,10 @@ export class DiskSpace implements Service {
     await this.reclaimer.stop();
   }
 
-  /** A compaction that fills the disk fails, and is tried again and again. So clients must leave it its room. */
+  /** Updates the free space that is reserved for compactions. A compaction that fills the disk fails, and is retried endlessly. */
   async #measure(): Promise<void> {
     if (this.#skipCount-- > 0) return;
-    // While the database is being reopened, the last figures hold.
+    // If the database is being reopened, keep the previous figures.
     const use = await this.#deps.store.fileUse().catch(() => undefined);
     if (use === undefined) return;
     this.#use = use;
@@ -92,7 +92,11 @@ export class DiskSpace implements Service {
     return new Map(spaces.map(({ flushed }) => [flushed.generation, flushed.sizeBytes]));
   }
 
-  /** The mark is read first, because a read of a half-deleted range walks over all its tombstones. A slot without a mark may be closed. */
+  /**
+   * Whether all keys of a generation are deleted. It checks for a drop mark first, because reading a half-deleted range scans all
+   * its tombstones.
+   * Without a mark, it still reads the range, because the slot may only have been closed.
+   */
   async #isDeleted(generation: Generation): Promise<boolean> {
     const { store } = this.#deps;
     const [mark] = await store.getMany([droppedGenerationKey(generation)]);

@@ -9,7 +9,10 @@ const SPLIT_KEY_BYTES = 20;
 
 type Measure = (range: StoreRange) => Promise<number>;
 
-/** The generations in runs, with less than one step between neighbours. Small slots share SST files, which are then rewritten once. */
+/**
+ * Groups generations into runs in which neighbours are less than COMPACT_STEP_BYTES apart.
+ * Small slots share SST files, and compacting them together rewrites each file only once.
+ */
 export async function findRuns(generations: readonly Generation[], measure: Measure): Promise<Generation[][]> {
   const runs: Generation[][] = [];
   for (const generation of generations.toSorted((a, b) => a - b)) {
@@ -25,7 +28,7 @@ export function rangeOfRun(run: readonly Generation[]): StoreRange {
   return { gte: generationRange(run[0] ?? 0).gte, lt: generationRange(run.at(-1) ?? 0).lt };
 }
 
-/** Bisects for the first key up to which the range holds more than one step. */
+/** Returns the end of the range's first compaction step. It bisects for the key at which the size exceeds COMPACT_STEP_BYTES. */
 export async function findEndOfStep({ gte, lt }: StoreRange, measure: Measure): Promise<Buffer> {
   const fits = async (end: Buffer): Promise<boolean> => (await measure({ gte, lt: end })) <= COMPACT_STEP_BYTES;
   if (await fits(lt)) return lt;

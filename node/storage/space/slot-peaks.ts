@@ -11,11 +11,11 @@ import { join } from "node:path";
 import type { Generation } from "../../engine/format/key-codec.ts";
 
 const SLOT_PEAKS_FILE = "slot-peaks.json";
-/** Smaller changes are not worth a write. */
+/** The file is rewritten only after the peaks have changed by this many bytes in total. */
 const SAVE_FROM_BYTES = 1024 * 1024;
 
 export class SlotPeaks {
-  /** The size of the database's files after the last compaction of all of them, or their smallest size since. */
+  /** The smallest total size that the database's files have had since the last full compaction. */
   compactedBytes = 0;
   readonly #path: string;
   #peaks = new Map<Generation, number>();
@@ -59,7 +59,7 @@ export class SlotPeaks {
     }
   }
 
-  /** A write that fails, as on a full disk, is repeated by the next call. */
+  /** Saves the peaks if they have changed enough. If the write fails, as on a full disk, the next call retries it. */
   async save(): Promise<void> {
     if (this.#unsavedBytes < SAVE_FROM_BYTES) return;
     const text = JSON.stringify({ peaks: [...this.#peaks], compactedBytes: this.compactedBytes });
