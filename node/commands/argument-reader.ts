@@ -1,10 +1,10 @@
 /**
- * Reads numbers and option words from the bytes of arguments, as strictly as Redis does and without making strings
- * on the hot paths. Nothing here replies: a caller that gets `undefined` chooses the error text of its command.
+ * Reads numbers and option words from the bytes of arguments, as strictly as Redis does and without making strings on the hot
+ * paths. Nothing here replies: a caller that gets `undefined` chooses the error text of its command.
  *
- * Integers are Redis's: decimal, an optional `-`, no `+`, space, leading zero or `-0`, within 64 bits signed.
- * Doubles are C's strtod over the whole argument: decimal or hexadecimal, `inf`, `infinity`, either sign; refused are
- * an empty argument, leading space, `nan`, and what overflows to infinity or underflows to zero.
+ * Integers are Redis's: decimal, an optional `-`, no `+`, space, leading zero or `-0`, within 64 bits signed. Doubles are C's
+ * strtod over the whole argument: decimal or hexadecimal, `inf`, `infinity`, either sign.
+ * The parser refuses an empty argument, a leading space, `nan`, and values that overflow to infinity or underflow to zero.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -18,14 +18,14 @@ const MAX_INT64 = 2n ** 63n - 1n;
 const MIN_INT64 = -(2n ** 63n);
 /** 10^k is exact as a double up to k = 22. */
 const POWERS_OF_TEN = Array.from({ length: SAFE_DIGITS + 1 }, (_, k) => 10 ** k);
-// Each text can be read in one way only: else a long one that fails at its end would take the square of its length.
+// These patterns are unambiguous. Otherwise backtracking would take quadratic time on a long text that fails at its end.
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 const HEXADECIMAL = /^([+-]?)0x([0-9a-f]*)(?:\.([0-9a-f]*))?(?:p([+-]?\d+))?$/i;
 const INFINITE = /^([+-]?)inf(?:inity)?$/i;
 
 /**
- * The 64-bit integer that `buf[start, end)` spells: a number where it is a safe integer, else a bigint;
- * undefined where it is none.
+ * Parses `buf[start, end)` as a 64-bit integer. Returns a number for a safe integer, a bigint for a larger one, and undefined for
+ * invalid text.
  */
 export function parseInteger(buf: Uint8Array, start: number, end: number): number | bigint | undefined {
   const isNegative = start < end && buf[start] === MINUS;
@@ -49,21 +49,21 @@ function textOf(buf: Uint8Array, start: number, end: number): string {
   return text;
 }
 
-/** A 64-bit integer in the form that `parseInteger` gives; undefined where it does not fit 64 bits. */
+/** Returns `value` as a number if it is a safe integer, and otherwise as a bigint. Returns undefined if it exceeds 64 bits. */
 export function narrowInteger(value: bigint): number | bigint | undefined {
   if (value > MAX_INT64 || value < MIN_INT64) return undefined;
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : value;
 }
 
-/** Argument `index` as a 64-bit integer, see `parseInteger`. */
+/** Returns argument `index` as a 64-bit integer, see `parseInteger`. */
 export function readInteger(argv: Argv, index: number): number | bigint | undefined {
   return parseInteger(argv.buf, argv.start(index), argv.end(index));
 }
 
 /**
- * Argument `index` as a 64-bit integer brought into the safe range: for indexes, offsets and counts, where all beyond
- * 2^53 means the same. Undefined where it is no 64-bit integer.
+ * Returns argument `index` clamped to the range of safe integers, or undefined if it is not a 64-bit integer.
+ * Use it for indexes, offsets and counts, where all values beyond 2^53 have the same effect.
  */
 export function readClampedInteger(argv: Argv, index: number): number | undefined {
   const value = parseInteger(argv.buf, argv.start(index), argv.end(index));
@@ -71,18 +71,21 @@ export function readClampedInteger(argv: Argv, index: number): number | undefine
   return value > 0n ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
 }
 
-/** The double that `buf[start, end)` spells, ±infinity included; undefined where it is none. */
+/** Parses `buf[start, end)` as a double, including ±infinity. Returns undefined for invalid text. */
 export function parseDouble(buf: Buffer, start: number, end: number): number | undefined {
   const fast = parsePlainDecimal(buf, start, end);
   return Number.isNaN(fast) ? parseAnyDouble(buf.toString("latin1", start, end)) : fast;
 }
 
-/** Argument `index` as a double, see `parseDouble`. */
+/** Returns argument `index` as a double, see `parseDouble`. */
 export function readDouble(argv: Argv, index: number): number | undefined {
   return parseDouble(argv.buf, argv.start(index), argv.end(index));
 }
 
-/** Sign, up to 15 digits, at most one point: exact by one division. NaN where it is anything else. */
+/**
+ * The fast path for an optional minus, up to 15 digits and at most one point. One division gives the exact result.
+ * Returns NaN for any other text.
+ */
 function parsePlainDecimal(buf: Uint8Array, start: number, end: number): number {
   let at = start;
   const isNegative = at < end && buf[at] === MINUS;
@@ -120,7 +123,7 @@ function parseAnyDouble(text: string): number | undefined {
   return sign === "-" ? -value : value;
 }
 
-/** An option word made ready for `isWord`: ASCII, case does not count. */
+/** Converts an ASCII option name to the lower-case bytes that `isWord` compares. */
 export function optionWord(text: string): Uint8Array {
   return Buffer.from(text.toLowerCase(), "latin1");
 }
@@ -143,7 +146,7 @@ export function isSameArgument(argv: Argv, one: number, other: number): boolean 
   return argv.buf.compare(argv.buf, argv.start(one), argv.end(one), argv.start(other), argv.end(other)) === 0;
 }
 
-/** The sum of two 64-bit integers; undefined where it overflows. */
+/** Returns the sum of two 64-bit integers, or undefined if it overflows. */
 export function addIntegers(one: number | bigint, other: number | bigint): number | bigint | undefined {
   if (typeof one === "number" && typeof other === "number") {
     const sum = one + other;

@@ -1,7 +1,7 @@
 /**
  * All data commands, and how a command is found by the bytes of its name.
- * The table is open-addressed over a hash of the case-folded name, so that finding makes no string. A container
- * (`object|encoding` makes OBJECT one) is found by its first two arguments.
+ * The table is open-addressed over a hash of the case-folded name, so a lookup allocates no string. A command with subcommands,
+ * such as OBJECT, is a "container". A subcommand such as `object|encoding` is found by the first two arguments.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -30,7 +30,7 @@ import { stringCommands } from "./string/strings.ts";
 import type { Command, DataCommand } from "./table/command.ts";
 import { sortedSetCommands } from "./zset/sorted-sets.ts";
 
-/** Every family of commands over data: a family adds its line here. */
+/** All data commands that clients can send. Add each new family of commands here. */
 export const dataCommands: readonly DataCommand[] = [
   ...stringCommands,
   ...keyCommands,
@@ -54,10 +54,10 @@ export const dataCommands: readonly DataCommand[] = [
   ...patternDeleteCommands,
 ];
 
-/** All that a log can hold. Clients and scripts reach only `dataCommands`. */
+/** All commands that can appear in a log. Clients and scripts can call only `dataCommands`. */
 export const loggedCommands: readonly DataCommand[] = [...dataCommands, ...stagedPagesCommands];
 
-/** A data command that the node calls for itself. */
+/** Returns the data command with this name, for the node's own calls. The command must exist. */
 export function commandNamed(name: string): DataCommand {
   return present(
     dataCommands.find((command) => command.name === name),
@@ -66,7 +66,7 @@ export function commandNamed(name: string): DataCommand {
 }
 
 const PIPE = 124;
-/** Slots of the table for each name: short probes at a few kilobytes. */
+/** The minimum number of hash buckets per name. It keeps probe sequences short, and costs a few kilobytes. */
 const SPREAD = 4;
 
 interface Entry<Session> {
@@ -78,11 +78,14 @@ interface Entry<Session> {
 }
 
 export class CommandRegistry<Session = unknown> {
-  /** In the order of their names. */
+  /** All commands, sorted by name. */
   readonly all: readonly Command<Session>[];
   readonly #table: (Entry<Session> | undefined)[];
   readonly #mask: number;
-  /** Commands mostly come in runs of one name, and comparing that is cheaper than hashing it. */
+  /**
+   * The result of the last lookup. Consecutive commands often have the same name, and comparing a name is cheaper than hashing
+   * it.
+   */
   #last: Entry<Session> | undefined;
 
   constructor(commands: readonly Command<Session>[]) {
@@ -108,8 +111,8 @@ export class CommandRegistry<Session = unknown> {
   }
 
   /**
-   * The command of `argv`, its number of arguments checked, or the error text to reply.
-   * A container is resolved to its subcommand; one that is a command by itself too may be called without.
+   * Returns the command for `argv` after checking its arity, or an error text. A container such as OBJECT resolves to its
+   * subcommand. If the container is also a command itself, the subcommand may be omitted.
    */
   resolve(argv: Argv): Command<Session> | string {
     const name = this.#last?.name;
@@ -128,7 +131,7 @@ export class CommandRegistry<Session = unknown> {
     return command;
   }
 
-  /** The command of a full lower-case name (`get`, `object|encoding`), for COMMAND INFO. */
+  /** Returns the command of a full lower-case name (`get`, `object|encoding`), for COMMAND INFO. */
   named(name: string): Command<Session> | undefined {
     return this.all.find((command) => command.name === name);
   }
@@ -185,7 +188,7 @@ function foldCase(byte: number): number {
   return byte >= 65 && byte <= 90 ? byte + 32 : byte;
 }
 
-/** Whether `buf[start, end)`, case folded, is what `name` holds from `at` on. */
+/** Whether `buf[start, end)` in lower case equals the bytes of `name` from `at` on. */
 function isFolded(name: Uint8Array, at: number, buf: Uint8Array, start: number, end: number): boolean {
   for (let i = start, j = at; i < end; i++, j++) if (foldCase(buf[i] as number) !== name[j]) return false;
   return true;

@@ -1,6 +1,6 @@
 /**
- * The commands that run scripts and keep functions. They are programs: what they do is up to the node's ScriptHost
- * (node/scripts), and the log gets only the commands that they call. SCRIPT is among the commands of the connection.
+ * The commands that run scripts and manage functions. Each has a `program`, which the node's ScriptHost (node/scripts) runs.
+ * Only the commands that a program calls are logged. SCRIPT is not here, because it is a connection command.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -16,7 +16,7 @@ import { NO_KEYS, searchedKeys, WHOLE_TABLE } from "./table/keys.ts";
 
 const FIRST_KEY = 3;
 
-/** Unlike other commands that count their keys, these may have none. */
+/** Returns the positions of a script's keys, or undefined if `numkeys` is invalid. Unlike in other commands, `numkeys` may be 0. */
 function find(argv: Argv): readonly number[] | undefined {
   const count = argv.count < FIRST_KEY ? undefined : readClampedInteger(argv, FIRST_KEY - 1);
   if (count === undefined || count < 0 || count > argv.count - FIRST_KEY) return undefined;
@@ -29,7 +29,7 @@ function find(argv: Argv): readonly number[] | undefined {
 const WRITTEN_KEYS = searchedKeys({ find }, [{ access: READ_AND_UPDATE, first: FIRST_KEY - 1, search: "count" }]);
 const READ_KEYS = searchedKeys({ find }, [{ access: READ, first: FIRST_KEY - 1, search: "count" }]);
 
-/** The name of a row, and the program of that name. */
+/** Returns the fields of a command's row that delegate to the ScriptHost method of the same name. */
 function programOf(name: keyof ScriptHost): Pick<DataRow, "name" | "execute" | "program"> {
   return {
     name,

@@ -1,9 +1,9 @@
 /**
- * Arithmetic of expiry times: from what a client says (seconds or milliseconds, from now or since 1970, 64 bits) to
- * the absolute milliseconds that a record stores, and back. Pure numbers; whether a time has come is `isPast`.
+ * Converts between a client's expiry times and the absolute milliseconds that a record stores. A client gives a 64-bit number of
+ * seconds or milliseconds, counted from now or from 1970. Pure. `isPast` decides whether a time has passed.
  *
- * A time that fits Redis's 64 bits but not a double's 53 (after the year 287396) is stored as the last one that does:
- * it never comes either way.
+ * A time that fits 64 bits but not a double's 53 bits is stored as the largest safe integer.
+ * Such a time is after the year 287396, so it is never reached either way.
  */
 
 const MAX_INT64 = 2n ** 63n - 1n;
@@ -12,11 +12,11 @@ const MAX_MS = BigInt(Number.MAX_SAFE_INTEGER);
 /** Below this, all arithmetic is exact in doubles. */
 const SMALL = 2 ** 42;
 
-/** How a command's time is meant. */
+/** The unit and the origin of a command's time argument. */
 export interface TimeUnit {
   /** Milliseconds in one unit: 1000 or 1. */
   readonly unitMs: number;
-  /** Whether it counts from now; else since 1970. */
+  /** Whether the time counts from now, rather than from 1970. */
   readonly isRelative: boolean;
 }
 
@@ -25,10 +25,7 @@ export const MILLISECONDS: TimeUnit = { unitMs: 1, isRelative: true };
 export const UNIX_SECONDS: TimeUnit = { unitMs: 1000, isRelative: false };
 export const UNIX_MILLISECONDS: TimeUnit = { unitMs: 1, isRelative: false };
 
-/**
- * The absolute time of a client's `amount` in milliseconds since 1970; may be negative or past.
- * Undefined where it does not fit 64 bits.
- */
+/** Converts a client's `amount` to ms since 1970, which may be negative or in the past. Returns undefined if it overflows 64 bits. */
 export function toAbsoluteMs(amount: number | bigint, unit: TimeUnit, nowMs: number): number | undefined {
   if (typeof amount === "number" && amount > -SMALL && amount < SMALL) {
     return amount * unit.unitMs + (unit.isRelative ? nowMs : 0);
@@ -46,7 +43,7 @@ export function isPast(expireAtMs: number, nowMs: number): boolean {
   return expireAtMs <= nowMs;
 }
 
-/** Milliseconds left, never negative. */
+/** Returns milliseconds left, never negative. */
 export function remainingMs(expireAtMs: number, nowMs: number): number {
   return Math.max(0, expireAtMs - nowMs);
 }

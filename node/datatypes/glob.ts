@@ -15,19 +15,19 @@ const CARET = 94;
 const BACKSLASH = 92;
 const DASH = 45;
 
-/** A byte range; `Argv` arguments and Views are easily given as one. */
+/** The bytes `buf[start, end)`, such as a command's argument or a View. */
 export interface ByteRange {
   readonly buf: Uint8Array;
   readonly start: number;
   readonly end: number;
 }
 
-/** A budget of steps, each about one byte that is compared. Below 0 it is used up. */
+/** A work budget for matching. One step is about one byte comparison, and the budget is exhausted below 0. */
 export interface GlobWork {
   leftSteps: number;
 }
 
-/** Whether `text` matches `pattern`. With `work`, it gives up and answers false when that is used up. */
+/** Whether `text` matches `pattern`. If the budget `work` is given and runs out, it returns false. */
 export function matchesGlob(pattern: ByteRange, text: ByteRange, work?: GlobWork): boolean {
   if (work !== undefined) work.leftSteps -= pattern.end - pattern.start;
   const bytes = pattern.buf;
@@ -61,7 +61,7 @@ export function matchesGlob(pattern: ByteRange, text: ByteRange, work?: GlobWork
   return at === patternEnd;
 }
 
-/** Whether the whole text is matched by any pattern of only stars: KEYS * and SCAN without a real MATCH. */
+/** Whether the pattern is exactly `*`, so that KEYS and SCAN can skip matching. */
 export function matchesAll(pattern: ByteRange): boolean {
   return pattern.end - pattern.start === 1 && pattern.buf[pattern.start] === STAR;
 }
@@ -69,11 +69,11 @@ export function matchesAll(pattern: ByteRange): boolean {
 /** The bytes with which all matches of a pattern begin. */
 export interface LiteralPrefix {
   readonly prefix: Buffer;
-  /** What a match has behind them. With `something`, only `matchesGlob` can tell. */
+  /** What may follow the prefix in a match. For `something`, the caller must check each candidate with `matchesGlob`. */
   readonly rest: "nothing" | "anything" | "something";
 }
 
-/** Reads up to the first wildcard or class, but no more than `maxBytes` bytes of the prefix. */
+/** Returns a pattern's literal prefix, which ends at the first wildcard or class, or after `maxBytes` bytes. */
 export function readLiteralPrefix(pattern: ByteRange, maxBytes: number): LiteralPrefix {
   const { buf, end } = pattern;
   const bytes = Buffer.allocUnsafe(Math.min(maxBytes, end - pattern.start));
@@ -88,7 +88,10 @@ export function readLiteralPrefix(pattern: ByteRange, maxBytes: number): Literal
   return { prefix, rest: at + 1 === end && buf[at] === STAR ? "anything" : "something" };
 }
 
-/** Where the pattern goes on when its element at `start` (not a star) takes `byte`; -1 when it does not. */
+/**
+ * Matches `byte` against the pattern element at `start`, which is not `*`.
+ * Returns the offset of the next element, or -1 on a mismatch.
+ */
 function matchElement(pattern: Uint8Array, start: number, end: number, byte: number): number {
   const element = pattern[start] as number;
   if (element === QUESTION) return start + 1;

@@ -1,9 +1,9 @@
 /**
- * The 80-bit long double of x86-64, with which Redis computes INCRBYFLOAT and HINCRBYFLOAT: 64 bits of mantissa,
- * rounded to nearest even. Exact arithmetic on bigints, so that every replica gets the same digits on any machine.
+ * The 80-bit long double of x86-64, with which Redis computes INCRBYFLOAT and HINCRBYFLOAT: 64 bits of mantissa, rounded to
+ * nearest even. Exact arithmetic on bigints, so that every replica gets the same digits on any machine.
  *
- * A value is `mantissa × 2^exponent` with |mantissa| ≤ 2^64. Texts are those of C's strtold, hexadecimal too; refused are
- * empty ones, leading space, `nan`, overflow, and underflow to zero.
+ * A value is `mantissa × 2^exponent` with |mantissa| ≤ 2^64. The parser accepts the syntax of C's strtold, including hexadecimal.
+ * It refuses an empty text, a leading space, `nan`, overflow, and underflow to zero.
  */
 
 const MANTISSA_BITS = 64;
@@ -11,7 +11,7 @@ const MANTISSA_BITS = 64;
 const MIN_EXPONENT = -16445;
 /** Values are below 2^16384. */
 const MAX_BITS = 16384;
-/** Decimal magnitudes beyond this overflow or vanish, whatever the digits: they are not computed. */
+/** A number whose decimal exponent is beyond this always overflows or underflows, so it is refused without being computed. */
 const MAX_DECIMAL_MAGNITUDE = 5000;
 /** Redis reads at most this much text as a long double. */
 const MAX_TEXT_CHARS = 5 * 1024 - 1;
@@ -26,7 +26,7 @@ export interface LongDouble {
   readonly exponent: number;
 }
 
-/** The value that a text spells; undefined where it spells none. */
+/** Parses a long double. Returns undefined if the text is invalid or out of range. */
 export function parseLongDouble(text: string): LongDouble | undefined {
   if (text.length > MAX_TEXT_CHARS) return undefined;
   const infinite = INFINITE.exec(text);
@@ -53,13 +53,13 @@ function parseHexadecimal(text: string): LongDouble | undefined {
   return withSign(sign, scale >= 0 ? round(digits << BigInt(scale), 1n) : round(digits, 1n << BigInt(-scale)));
 }
 
-/** The rounded value with its sign; undefined where it overflowed or vanished. */
+/** Applies `sign` to a rounded value. Returns undefined if the value overflowed, or underflowed to zero. */
 function withSign(sign: string | undefined, value: LongDouble): LongDouble | undefined {
   if (value.mantissa === 0n || !Number.isFinite(value.exponent)) return undefined;
   return sign === "-" ? { mantissa: -value.mantissa, exponent: value.exponent } : value;
 }
 
-/** The rounded sum; undefined where it is not finite. */
+/** Returns the rounded sum, or undefined if it is not finite. */
 export function addLongDoubles(one: LongDouble, other: LongDouble): LongDouble | undefined {
   if (!Number.isFinite(one.exponent) || !Number.isFinite(other.exponent)) return undefined;
   const exponent = Math.min(one.exponent, other.exponent);
@@ -70,7 +70,7 @@ export function addLongDoubles(one: LongDouble, other: LongDouble): LongDouble |
   return sum < 0n ? { mantissa: -value.mantissa, exponent: value.exponent } : value;
 }
 
-/** A finite value with up to 17 decimals, without trailing zeros or an exponent: as `%.17Lf` and then trimmed. */
+/** Formats a finite value like C's `%.17Lf`, and removes trailing zeros. The text never has an exponent. */
 export function formatLongDouble(value: LongDouble): string {
   const isNegative = value.mantissa < 0n;
   const scaled = (isNegative ? -value.mantissa : value.mantissa) * 10n ** BigInt(FRACTION_DIGITS);
@@ -81,7 +81,7 @@ export function formatLongDouble(value: LongDouble): string {
   return isNegative && text !== "0" ? `-${text}` : text;
 }
 
-/** numerator / denominator (not negative) as the nearest value. */
+/** Returns the long double nearest to `numerator / denominator`, which must not be negative. */
 function round(numerator: bigint, denominator: bigint): LongDouble {
   if (numerator === 0n) return { mantissa: 0n, exponent: 0 };
   let exponent = Math.max(bitLength(numerator) - bitLength(denominator) - MANTISSA_BITS, MIN_EXPONENT);

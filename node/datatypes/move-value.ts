@@ -1,4 +1,4 @@
-/** Values that go from one key to another whole: moved with their trees (RENAME) or copied page by page (COPY). */
+/** Transfers whole values between keys. RENAME moves a value together with its trees, and COPY copies it page by page. */
 
 import { assert } from "../base/assert.ts";
 import type { Steps } from "../base/steps.ts";
@@ -12,21 +12,27 @@ import { DESCRIPTOR_BYTES } from "../engine/trees/tree-pages.ts";
 import type { LiveRecord } from "./record.ts";
 import { Scratch } from "./scratch.ts";
 
-/** Where in a descriptor the tree's kind is (docs/formats/keys.md). */
+/** The offset of the tree's kind in a descriptor (docs/formats/keys.md). */
 const DESCRIPTOR_KIND_OFFSET = 7;
 
-/** A handle of a fifth class would make V8 give up its inline caches in all code of trees. */
+/**
+ * The class for each kind of tree. Copying uses these existing classes, because a fifth class would make V8's inline caches
+ * megamorphic in all tree code.
+ */
 const TREE_CLASSES = { [KEYED]: KeyedTree, [LIST]: ListTree, [BYTES]: ByteTree };
 
 const scratch = new Scratch();
 
-/** Gives the value of `source`, with its expiry, to `target` in place of whatever that held, and removes `source`. */
+/** Moves the value and expiry of `source` to `target`, replacing any old value, and deletes `source`. */
 export function moveValue(tx: Transaction, source: LiveRecord, target: LiveRecord): void {
   giveValue(tx, source, target);
   source.deleteKeepingTrees(tx);
 }
 
-/** The first half of a move. The caller must remove `source` without its trees, which may be in another database. */
+/**
+ * The first half of a move: writes the value to `target`. The caller must then call `source.deleteKeepingTrees`, and can switch
+ * databases in between.
+ */
 export function giveValue(tx: Transaction, source: LiveRecord, target: LiveRecord): void {
   assert(source.exists, "a value that is moved exists");
   const start = copyPayload(source);
@@ -34,7 +40,7 @@ export function giveValue(tx: Transaction, source: LiveRecord, target: LiveRecor
   target.replace(tx, source.kind, scratch.buf, start, start + source.payloadSize);
 }
 
-/** Makes `target` a value of its own equal to that of `source`, with the same expiry, in place of whatever it held. */
+/** Copies the value and expiry of `source` to `target`, replacing any old value. */
 export function* copyValue(tx: Transaction, source: LiveRecord, target: LiveRecord): Steps {
   assert(source.exists, "a value that is copied exists");
   const start = copyPayload(source);
@@ -57,7 +63,7 @@ function* copyTree(tx: Transaction, buf: Buffer, at: number): Steps {
   copy.writeDescriptor(buf, at);
 }
 
-/** Copies the payload to bytes that outlive the record's View; answers where in `scratch.buf`. */
+/** Copies the payload to `scratch.buf`, where it outlives the record's View. Returns its offset there. */
 function copyPayload(source: LiveRecord): number {
   const start = scratch.take(source.payloadSize);
   source.buf.copy(scratch.buf, start, source.payloadStart, source.payloadEnd);

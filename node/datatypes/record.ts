@@ -1,14 +1,14 @@
 /**
- * One key's record as the datatypes see it: found, checked, rewritten and deleted through the Transaction port.
- * The layout of the header and the places of tree descriptors are those of docs/formats/keys.md.
+ * LiveRecord is the handle through which the data types look up, write and delete one key's record in a Transaction.
+ * docs/formats/keys.md has the layout of the header and of the tree descriptors.
  *
  * Invariants
- * 1. A record whose expiry, or that of its last field, is at or before `tx.nowMs` is absent, but what it stored is known here, so that a write
- *    over it or its deletion gives its trees to the collector.
- * 2. An object serves one lookup at a time and is meant to be kept and reused; a command that needs several keys at
- *    once has several. The payload is valid until the transaction ends or the record is written, and then the new one.
- * 3. Between lookups an object may keep a small buffer alive, never one of a huge command.
- * 4. Nothing that was handed to the transaction is changed later: heads are constants or fresh.
+ * 1. A record counts as absent if its expiry, or its last field's expiry, is at or before `tx.nowMs`. The handle still knows
+ *    the expired record's trees, so that overwriting or deleting it gives them to the collector.
+ * 2. A handle serves one lookup at a time, and is reused. A command that needs several keys at once uses several handles.
+ *    The payload is valid until the transaction ends or the record is written. A write makes the handle show the new payload.
+ * 3. Between lookups, a handle may keep a small buffer alive, but never the buffer of a huge command.
+ * 4. Bytes that were passed to the transaction are never changed later. Headers are constants or newly allocated.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -33,25 +33,25 @@ import { type Transaction, View } from "../engine/transaction.ts";
 import { DESCRIPTOR_BYTES } from "../engine/trees/tree-pages.ts";
 import { Scratch } from "./scratch.ts";
 
-/** Added to a type in `write`: the payload has the descriptors of trees, not the value itself. */
+/** A flag for the `kind` in `write`: the payload holds tree descriptors instead of the value itself. */
 export const TREE_FORM = 0x20;
 const TYPE_MASK = 0x0f;
 
-/** The heads without an expiry, by type and form. */
+/** The one-byte headers of records without an expiry, indexed by `kind`. */
 const PLAIN_HEADS = Array.from({ length: 0x30 }, (_, kind) => Buffer.from([kind]));
 
 const scratch = new Scratch();
-/** An input buffer that is larger is not kept alive by a record that waits for its next lookup: its bytes are copied. */
+/** Keys and payloads are copied out of buffers larger than this, so that an idle `LiveRecord` does not keep such a buffer alive. */
 const MAX_KEPT_BYTES = 1024 * 1024;
 const NO_BYTES = Buffer.alloc(0);
 
 /**
- * Lookups by key since whoever runs the commands set them back: for keyspace_hits and keyspace_misses. `expiredMs` is the
- * latest expiry of a record or a field that was found expired.
+ * Counts key lookups for keyspace_hits and keyspace_misses. The code that runs commands resets the counters.
+ * `expiredMs` is the latest expiry of a record or a field that was found expired.
  */
 export const lookups = { found: 0, absent: 0, expiredMs: 0 };
 
-/** A reply may show that this time has passed. */
+/** Records that a lookup found a key or field expired. The command's reply may therefore reveal that this time has passed. */
 export function noteExpired(expireAtMs: number): void {
   if (expireAtMs > lookups.expiredMs) lookups.expiredMs = expireAtMs;
 }
@@ -62,7 +62,7 @@ export class LiveRecord {
   readonly #view = new View();
   #isStored = false;
   #hasTrees = false;
-  /** The type of what is stored, live or expired. It is set where that has trees. */
+  /** The type of the stored record, even if it has expired. Valid only while `#hasTrees` is true. */
   #treeType = 0;
 
   /** Whether the key holds a value that is not expired. */
@@ -71,16 +71,19 @@ export class LiveRecord {
   type: RecordType | 0 = 0;
   /** Whether the live value is in tree form. */
   isTree = false;
-  /** When the live value expires, 0 for never. What `write` stores: change it before to change the expiry. */
+  /** When the live value expires, or 0 for never. `write` stores this field, so set it beforehand to change the expiry. */
   expireAtMs = 0;
-  /** The field expiries of a live hash with field expiries, as in its header; else 0. `write` stores them where `kind` has HAS_FIELD_EXPIRIES. */
+  /**
+   * The earliest and latest field expiry from the header of a live hash. `firstFieldExpiryMs` is 0 if there are none.
+   * `write` stores both if `kind` has HAS_FIELD_EXPIRIES.
+   */
   firstFieldExpiryMs = 0;
   lastFieldExpiryMs = 0;
   /** The payload lies in `buf[payloadStart, payloadEnd)`. */
   payloadStart = 0;
   payloadEnd = 0;
 
-  /** The buffer of the payload: not to be changed, not to be kept. */
+  /** The buffer that holds the payload. Do not modify it or keep a reference to it. */
   get buf(): Buffer {
     return this.#view.buf;
   }
@@ -94,7 +97,7 @@ export class LiveRecord {
     return this.payloadEnd - this.payloadStart;
   }
 
-  /** Looks up the key `buf[start, end)`; answers `exists`. The key's bytes must stay until the transaction ends. */
+  /** Looks up the key `buf[start, end)`, and returns `exists`. The key's bytes must not change until the transaction ends. */
   find(tx: Transaction, buf: Buffer, start: number, end: number): boolean {
     const key = this.key;
     const isLarge = buf.length > MAX_KEPT_BYTES;
@@ -113,7 +116,7 @@ export class LiveRecord {
     return this.find(tx, argv.buf, argv.start(index), argv.end(index));
   }
 
-  /** Takes a record that a scan visits: its value is `view`, its key is not known and it cannot be written. */
+  /** Loads a record from `view` during a scan, and returns `exists`. The key is not set, so the record must not be written. */
   read(tx: Transaction, view: View): boolean {
     this.#view.buf = view.buf;
     this.#view.start = view.start;
@@ -145,7 +148,7 @@ export class LiveRecord {
     return true;
   }
 
-  /** Reads the rest of a header that has expiries. False where the record has ended. */
+  /** Reads the rest of a header that has expiries. Returns false if the record has expired. */
   #readExpiries(tx: Transaction): boolean {
     const { buf, start } = this.#view;
     this.payloadStart = recordPayloadStart(buf, start);
@@ -165,7 +168,7 @@ export class LiveRecord {
     this.lastFieldExpiryMs = lastFieldExpiryMs(buf, start);
   }
 
-  /** Takes the expiries of a value that is about to be written here. */
+  /** Copies the key's and the fields' expiries from `source`, so that the next `write` stores them. */
   takeExpiries(source: LiveRecord): void {
     this.expireAtMs = source.expireAtMs;
     this.firstFieldExpiryMs = source.firstFieldExpiryMs;
@@ -173,9 +176,11 @@ export class LiveRecord {
   }
 
   /**
-   * Writes the value: payload `body[start, end)` of `kind` (a type, with TREE_FORM for descriptors), with the expiry
-   * that `expireAtMs` says. Trees of a live value stay: they are the caller's to go on with or to discard first;
-   * trees of an expired one are discarded. The bytes must stay unchanged until the transaction ends.
+   * Writes the record with the payload `body[start, end)` and the expiry `expireAtMs`. `kind` is a record type, plus TREE_FORM if
+   * the payload holds descriptors. The bytes must not change until the transaction ends.
+   *
+   * The trees of an expired value are discarded. The trees of a live value are kept: the caller must reuse them or discard them
+   * first.
    */
   write(tx: Transaction, kind: number, body: Buffer, start: number, end: number): void {
     if (!this.exists) this.discardTrees(tx);
@@ -199,7 +204,7 @@ export class LiveRecord {
     this.payloadEnd = end;
   }
 
-  /** Writes a new value in place of whatever the key held: its trees are discarded, see `write`. */
+  /** Like `write`, but first discards the old value's trees. */
   replace(tx: Transaction, kind: number, body: Buffer, start: number, end: number): void {
     this.discardTrees(tx);
     this.write(tx, kind, body, start, end);
@@ -209,7 +214,7 @@ export class LiveRecord {
   writeExpiry(tx: Transaction, expireAtMs: number): void {
     assert(this.exists, "a record that gets an expiry exists");
     this.expireAtMs = expireAtMs;
-    // A View is void once its record is written, so the payload moves to bytes of its own.
+    // Copy the payload first, because writing a record invalidates its View.
     const start = scratch.keep(this.buf, this.payloadStart, this.payloadEnd);
     this.write(tx, this.kind, scratch.buf, start, start + this.payloadSize);
   }
@@ -222,14 +227,14 @@ export class LiveRecord {
     this.#forget();
   }
 
-  /** Removes the record but not its trees: they have got another record (RENAME). */
+  /** Deletes the record but keeps its trees, because another record owns them now, as after RENAME. */
   deleteKeepingTrees(tx: Transaction): void {
     if (!this.#isStored) return;
     tx.deleteRecord(this.key.buf, this.key.start, this.key.end);
     this.#forget();
   }
 
-  /** Gives the trees of what is stored, live or expired, to the collector. Does nothing the second time. */
+  /** Gives the stored record's trees to the collector, even if it has expired. A second call does nothing. */
   discardTrees(tx: Transaction): void {
     if (!this.#hasTrees) return;
     this.#hasTrees = false;
@@ -239,7 +244,7 @@ export class LiveRecord {
     }
   }
 
-  /** As after a lookup that found nothing. */
+  /** Resets this handle to the state of a missing key. */
   #forget(): void {
     this.#isStored = false;
     this.#hasTrees = false;

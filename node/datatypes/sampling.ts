@@ -5,10 +5,10 @@
 
 import type { Prng } from "../base/prng.ts";
 
-/** From this part of all on, walking over all positions is cheaper than remembering the picked ones. */
+/** If at least this fraction of the positions is requested, iterating over all is cheaper than keeping a Set of picks. */
 const DENSE_PART = 1 / 4;
 
-/** `count` different positions below `total`, ascending; `count` ≤ `total`. Takes 8 bytes for each. */
+/** Returns `count` distinct random positions below `total`, in ascending order, at 8 bytes each. `count` must not exceed `total`. */
 export function samplePositions(random: Prng, count: number, total: number): Float64Array {
   return count >= total * DENSE_PART ? sampleDense(random, count, total) : sampleSparse(random, count, total);
 }

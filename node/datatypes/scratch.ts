@@ -1,12 +1,12 @@
 /**
- * Room for small results that a command hands to its transaction (digits of INCR, a rewritten payload): bytes that
- * must stay unchanged until the transaction ends. A range that was given out is never given out again, so nobody
- * needs to know when a transaction ends; a full block is left to the collector and a new one begun.
+ * A bump allocator for small results that a command passes to its transaction, such as the digits of INCR. Those bytes must stay
+ * unchanged until the transaction ends. A range is never reused, so the allocator need not track transactions.
+ * When a block is full, it starts a new one and leaves the old one to the garbage collector.
  */
 
 import { copyRange } from "../base/bytes/bytes.ts";
 
-/** Big enough that a new block is rare, small enough that a kept range pins little. */
+/** The block size: large enough that allocations are rare, and small enough that a retained range pins little memory. */
 const BLOCK_BYTES = 16 * 1024;
 
 export class Scratch {
@@ -14,7 +14,7 @@ export class Scratch {
   buf: Buffer = Buffer.allocUnsafeSlow(BLOCK_BYTES);
   #used = 0;
 
-  /** Takes `sizeBytes` of room; they begin at the answer, in `buf` as it is then. */
+  /** Allocates `sizeBytes`, and returns their offset in `buf`. Read `buf` after the call, because it may be a new block. */
   take(sizeBytes: number): number {
     if (this.#used + sizeBytes > this.buf.length) {
       this.buf = Buffer.allocUnsafeSlow(Math.max(BLOCK_BYTES, sizeBytes));
@@ -25,7 +25,7 @@ export class Scratch {
     return start;
   }
 
-  /** As `take`, with a copy of `from[start, end)` in that room. */
+  /** Copies `from[start, end)` into newly allocated room, and returns its offset in `buf`. */
   keep(from: Buffer, start: number, end: number): number {
     const at = this.take(end - start);
     copyRange(from, start, end, this.buf, at);

@@ -95,7 +95,7 @@ function runOperations({ argv, reply, tx }: DataContext, operations: readonly Op
   }
   let neededBytes = 0;
   for (const one of operations) if (one.verb !== "get") neededBytes = Math.max(neededBytes, fieldEndBytes(one));
-  // Each field may take a page of its own, once in the transaction and once in the cache.
+  // In the worst case each field is in a different page. Each page is held twice: in the transaction and in the cache.
   const sizeBytes = Math.max(neededBytes, record.exists ? stringSize(record) : 0);
   requireMemory(reply, "bitfield", 2 * Math.min(sizeBytes, operations.length * LEAF_MAX_BYTES));
   const string = new StringEditor(tx, record);
@@ -110,7 +110,7 @@ function runOperations({ argv, reply, tx }: DataContext, operations: readonly Op
   string.finish();
 }
 
-/** Answers what the operation replies; undefined where it fails by overflow. */
+/** Runs one operation and returns the value to reply, or undefined if it fails because of an overflow. */
 function runOperation(string: StringEditor, operation: Operation): bigint | undefined {
   const { verb, argument, overflow } = operation;
   const before = readField(string, operation);

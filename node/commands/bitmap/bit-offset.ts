@@ -8,12 +8,12 @@ export const BAD_BIT_OFFSET = "ERR bit offset is not an integer or out of range"
 
 const HASH_SIGN = "#".charCodeAt(0);
 
-/** Argument `index` as the offset of a bit within the longest string; undefined where it is none. */
+/** Returns argument `index` as a bit offset, or undefined if it is invalid or beyond the maximum string size. */
 export function readBitOffset(argv: Argv, index: number): number | undefined {
   return checkOffset(readInteger(argv, index));
 }
 
-/** The same for a field of `width` bits, where `#n` stands for the offset of the n-th such field. */
+/** Like `readBitOffset`, but also accepts `#n`, the offset of the n-th field of `width` bits. */
 export function readFieldOffset(argv: Argv, index: number, width: number): number | undefined {
   const start = argv.start(index);
   if (argv.lengthOf(index) === 0 || argv.buf[start] !== HASH_SIGN) return readBitOffset(argv, index);

@@ -1,6 +1,6 @@
 /**
- * BITCOUNT and BITPOS, which walk over a range of a string. A hole costs them one piece however long it is, and a range
- * with many chunks is walked in the steps of a long read (reply-part.ts).
+ * BITCOUNT and BITPOS, which scan a range of a string piece by piece. A hole (a run of zeros that is not stored) is one piece,
+ * however long it is. A range with many chunks is scanned in several steps (reply-part.ts).
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -20,9 +20,9 @@ import type { DataContext } from "../table/command.ts";
 const BAD_BIT = "ERR The bit argument must be 1 or 0.";
 const BIT = optionWord("bit");
 const BYTE = optionWord("byte");
-/** Pieces that are read together. */
+/** The maximum number of string pieces that are loaded in one batch. */
 const BATCH_PIECES = 128;
-/** A walk that cannot run in steps asks for memory each time that it has read so many pieces. */
+/** A scan that cannot run in steps checks the available memory each time it has read this many pieces. */
 const MEASURED_PIECES = UNMEASURED_BYTES / LEAF_MAX_BYTES;
 
 /** The bits [from, to) of a string; empty where `from` is not below `to`. */
@@ -31,13 +31,13 @@ interface BitRange {
   readonly to: number;
 }
 
-/** Bits of a string that lie in `buf` from bit `start` on, or in a hole. */
+/** A range of a string's bits, stored in `buf` from bit `start` on. `buf` is undefined for a hole, which is all zeros. */
 interface BitPiece extends BitRange {
   readonly buf: Buffer | undefined;
   readonly start: number;
 }
 
-/** The units from `first` to `last`, which count from the end where they are negative. */
+/** An inclusive range of bytes or bits, as the client gave it. Negative positions count from the end of the string. */
 interface UnitRange {
   readonly first: number;
   readonly last: number;
@@ -82,13 +82,13 @@ export function executeBitpos(context: DataContext): void {
     return position < 0;
   });
   if (!isOver) return;
-  // Where no end was given, the zeros behind the string belong to the range.
+  // If the client gave no end, the string counts as padded with zeros, so a search for 0 finds the first bit after it.
   const isBehind = position < 0 && bit === 0 && argv.count < 5 && range.from < range.to;
   reply.integer(isBehind ? range.to : position);
 }
 
 /**
- * Looks up the key, and answers its bits that were asked for. Undefined without the key, and a text is the error.
+ * Looks up the key, and returns the requested bit range, or an error text. Returns undefined if the key is missing.
  * Redis 7.4 checks the arguments before the key, and 7.0 after it.
  */
 function findRange({ argv, reply, tx }: DataContext, asked: UnitRange | string): BitRange | string | undefined {
@@ -131,7 +131,7 @@ function readSearchedRange(argv: Argv): UnitRange | string {
   return last === undefined ? ERRORS.notInteger : { first, last, unitBits };
 }
 
-/** The bits of the unit that argument `index` names; a byte where the command ends before it. */
+/** Returns the bits per unit for argument `index`: 8 for BYTE (the default), 1 for BIT, and undefined for any other word. */
 function readUnitBits(argv: Argv, index: number): number | undefined {
   if (index >= argv.count || isWord(argv, index, BYTE)) return 8;
   return isWord(argv, index, BIT) ? 1 : undefined;
@@ -145,8 +145,8 @@ function chooseBits({ first, last, unitBits }: UnitRange): BitRange {
 }
 
 /**
- * Visits the pieces of a range of `record` that belong to this execution, until `visit` answers false.
- * Answers whether the walk is over; if not, the next step goes on with it.
+ * Calls `visit` for the current step's pieces of `range` in `record`, until `visit` returns false.
+ * Returns whether the scan is finished. If it is not, the next step continues it.
  */
 function walkBits(context: DataContext, range: BitRange, visit: (piece: BitPiece) => boolean): boolean {
   const { argv, reply, tx, part = WHOLE_REPLY } = context;

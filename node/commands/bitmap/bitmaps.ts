@@ -22,7 +22,7 @@ import { executeBitfield, executeBitfieldRo } from "./bit-fields.ts";
 import { BAD_BIT_OFFSET, readBitOffset } from "./bit-offset.ts";
 import { executeBitcount, executeBitpos } from "./bit-scans.ts";
 
-/** BITOP holds all that it reads until it ends. This is enough for two of the longest strings. */
+/** The limit on the stored size of BITOP's sources, which all stay in memory until it ends. Two strings of maximum size fit. */
 const MAX_OPERAND_BYTES = 2 * MAX_STRING_BYTES;
 
 const BAD_BIT = "ERR bit is not an integer or out of range";
@@ -81,7 +81,7 @@ function* executeBitop({ argv, reply, tx }: DataContext, target: LiveRecord): St
     yield* combination.add(source);
     if (combination.storedBytes > MAX_OPERAND_BYTES) refuseWork(reply, OPERANDS_TOO_LARGE);
   }
-  // What is read and what is written lies in the transaction, and is copied into the cache when that ends.
+  // Count the pages twice: the transaction holds all pages that are read or written, and copies them into the cache when it ends.
   requireMemory(reply, "bitop", 2 * combination.plan());
   target.findArgument(tx, argv, 2);
   if (combination.sizeBytes === 0) target.delete(tx);

@@ -1,6 +1,7 @@
 /**
- * The extras of blocking commands' rows: where the timeout is, what a time-out replies, and the same command over just
- * one of its keys, which is what serves a client that waited for several keys and what is logged.
+ * Hooks for the command table's rows of blocking commands. They read the timeout, write the reply after a timeout, and rewrite a
+ * command for just one of its keys. The single-key form serves a client that waited for several keys, and is the form that is
+ * logged.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -26,12 +27,15 @@ export const BLOCKING_MULTI_POP: CommandExtras = {
   overKey: numberedPopOverKey,
 };
 
-/** For `BLPOP key [key …] timeout` and its like. */
+/** Rewrites `BLPOP key [key …] timeout`, or a command with the same syntax, to pop only from `key`. */
 function popOverKey(argv: Argv, key: Buffer): Argv {
   return argv.derive(argv.view(0), key, argv.view(argv.count - 1));
 }
 
-/** For `BLMPOP timeout numkeys key [key …] LEFT|RIGHT [COUNT count]` and similar commands, whose arguments are valid. */
+/**
+ * Rewrites `BLMPOP timeout numkeys key [key …] LEFT|RIGHT [COUNT count]`, or BZMPOP, to pop only from `key`.
+ * The arguments must be valid.
+ */
 function numberedPopOverKey(argv: Argv, key: Buffer): Argv {
   const behind = 3 + (readClampedInteger(argv, 2) ?? 0);
   const options = Array.from({ length: argv.count - behind }, (_, i) => argv.view(behind + i));

@@ -4,10 +4,10 @@ import { Argv } from "../../base/argv.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readDouble } from "../argument-reader.ts";
 
-/** Redis counts in 64-bit milliseconds. Version 7.0 calls negative what does not fit. */
+/** Redis keeps a timeout as 64-bit milliseconds. Redis 7.0 reports a timeout that overflows as negative. */
 const MAX_TIMEOUT_MS = 2 ** 63;
 
-/** The timeout at argument `index` in whole milliseconds, rounded up; a text is the error. */
+/** Returns the timeout in argument `index`, rounded up to whole milliseconds, or an error text. */
 export function readTimeoutMs(argv: Argv, index: number, isRedis74 = false): number | string {
   const seconds = readDouble(argv, index);
   if (seconds === undefined) return ERRORS.timeoutNotFloat;
@@ -16,7 +16,7 @@ export function readTimeoutMs(argv: Argv, index: number, isRedis74 = false): num
   return seconds < 0 || timeoutMs >= MAX_TIMEOUT_MS ? ERRORS.timeoutNegative : timeoutMs;
 }
 
-/** A copy of the command that has `timeout` as its argument `index`. */
+/** Returns a copy of the command that has `timeout` as its argument `index`. */
 export function replaceTimeout(argv: Argv, index: number, timeout: number): Argv {
   const parts = Array.from({ length: argv.count }, (_, i) => (i === index ? Buffer.from(`${timeout}`) : argv.view(i)));
   const replaced = Argv.join(parts);

@@ -1,11 +1,11 @@
 /**
- * READY reports how much a pop or a read of streams would find in one key, and takes nothing. Nodes ask it of each other for
- * clients that wait for keys of several slots. No client can send it.
+ * READY is an internal command that clients cannot send. It reports how many elements a pop or a stream read would find in one
+ * key, and removes nothing. Nodes send it to each other for clients that block on keys of several slots.
  *
  *     READY NOW|WAIT LIST|ZSET key              +3         three elements
- *     READY NOW|WAIT STREAM key id [group]      +3 17-0    three entries, behind the id that `id` stands for
+ *     READY NOW|WAIT STREAM key id [group]      +3 17-0    three entries, after the id that `id` stands for
  *
- * NOW answers the error that the pop or the read would. WAIT blocks while the count is 0, also on a key of another type.
+ * NOW replies with the same errors as the pop or the read. WAIT blocks while the count is 0, also on a key of another type.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -36,7 +36,7 @@ export interface Readiness {
   readonly start?: string | undefined;
 }
 
-/** Reads a reply of READY that is no error. */
+/** Parses a successful reply of READY. */
 export function parseReadiness(reply: Buffer): Readiness {
   const [count, start] = reply.toString("latin1", 1, reply.length - 2).split(" ");
   return { count: Number(count), start };
@@ -45,7 +45,7 @@ export function parseReadiness(reply: Buffer): Readiness {
 const asksToWait = (argv: Argv) => isWord(argv, 1, WAIT);
 const hasGroup = (argv: Argv) => argv.count > GROUP;
 
-/** A text is the error. */
+/** Returns how many elements the key has ready, or an error text. */
 function measure(context: DataContext): Readiness | string {
   const { argv, tx } = context;
   if (isWord(argv, 2, STREAM)) {
@@ -65,7 +65,7 @@ function execute(context: DataContext): typeof BLOCK | void {
   reply.simple(found.start === undefined ? `${found.count}` : `${found.count} ${found.start}`);
 }
 
-/** Without the flag `readonly` it is no hit or miss of the keyspace. */
+/** READY omits the flag `readonly`, so that it does not count as a keyspace hit or miss. */
 export const readyCommand: DataCommand = createRecord(
   {
     name: "ready",

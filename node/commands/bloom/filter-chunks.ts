@@ -32,7 +32,7 @@ export function executeScandump(context: DataContext): void {
   reply.bulk(chunk?.data ?? NO_BYTES);
 }
 
-/** A chunk says itself where it belongs, so the iterator only has to be plausible. */
+/** BF.LOADCHUNK. A chunk contains its own position in the filter, so the iterator only has to be positive. */
 export function executeLoadchunk(context: DataContext): void {
   const { argv, reply } = context;
   const data = argv.view(3);

@@ -16,7 +16,7 @@ import { openFilter } from "./open-filter.ts";
 
 const FULL = "ERR non scaling filter is full";
 const AT_LIMIT = `ERR filter is full: it cannot grow beyond ${MAX_FILTER_BYTES} bytes or ${MAX_SUB_FILTERS} sub-filters`;
-/** Pages that are read together with a missed one. */
+/** The number of pages to prefetch after a cache miss. */
 const AHEAD_PAGES = 256;
 /** A lookup in one sub-filter costs about as much as copying this many bytes. */
 const LOOKUP_BYTES = 256;
@@ -59,7 +59,7 @@ function* addItems(context: DataContext, filter: BloomFilter, { parameters, firs
   if (!openFilter(context, filter, parameters)) return;
   const { header } = filter;
   const count = argv.count - firstIndex;
-  // Each item may change a page of its own, which then lies in the transaction and in the cache.
+  // In the worst case each item changes a different page. Each page is held twice: in the transaction and in the cache.
   requireMemory(reply, argv.text(0).toLowerCase(), 2 * Math.min(reachableBytes(filter, count), count * LEAF_MAX_BYTES));
   reply.array(count);
   for (let index = firstIndex; index < argv.count; index++) {
@@ -69,7 +69,7 @@ function* addItems(context: DataContext, filter: BloomFilter, { parameters, firs
   filter.store();
 }
 
-/** The size of the sub-filters that this many new items can go to. */
+/** Returns the size of the sub-filters that this many new items can go to. */
 function reachableBytes({ header }: BloomFilter, count: number): number {
   let sizeBytes = 0;
   for (let index = header.subFilterCount - 1; ; index++) {
@@ -80,7 +80,7 @@ function reachableBytes({ header }: BloomFilter, count: number): number {
   }
 }
 
-/** False if the key is absent. As in Redis, a key of another type has no items either. */
+/** Opens the filter in argument 1. Returns false if the key is missing or has another type: as in Redis, both count as empty. */
 function openForLookups({ argv, tx }: DataContext, filter: BloomFilter): boolean {
   if (!filter.record.findArgument(tx, argv, 1) || filter.record.type !== RECORD_BLOOM) return false;
   filter.open(tx);
@@ -108,7 +108,7 @@ function addItem({ argv, reply }: DataContext, filter: BloomFilter, index: numbe
   }
 }
 
-/** Has the pages of the items from argument `from` on read together with a missed one. */
+/** After a cache miss, prefetches the pages for the items from argument `from` on. */
 function readAhead(argv: Argv, filter: BloomFilter, from: number): void {
   const end = Math.min(argv.count, from + Math.ceil(AHEAD_PAGES / filter.header.subFilterCount));
   for (let index = from; index < end; index++) filter.missAlso(argv.buf, argv.start(index), argv.end(index));

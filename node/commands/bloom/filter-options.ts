@@ -20,9 +20,9 @@ const NOCREATE = optionWord("nocreate");
 const NONSCALING = optionWord("nonscaling");
 
 export interface Insertion {
-  /** Undefined if no filter may be created. */
+  /** The parameters for creating a missing filter. Undefined with NOCREATE. */
   readonly parameters: FilterParameters | undefined;
-  /** The argument with the first item. */
+  /** The index of the argument that holds the first item. */
   readonly firstIndex: number;
 }
 

@@ -16,7 +16,7 @@ export function findFilter({ argv, reply, tx }: DataContext, { record }: BloomFi
   return false;
 }
 
-/** Opens the key in argument 1. If it is absent, creates a filter with `parameters`, or fails without them. */
+/** Opens the filter in argument 1. A missing filter is created if `parameters` is given, and is an error otherwise. */
 export function openFilter(context: DataContext, filter: BloomFilter, parameters?: FilterParameters): boolean {
   if (!findFilter(context, filter)) return false;
   if (filter.record.exists) filter.open(context.tx);
@@ -25,7 +25,7 @@ export function openFilter(context: DataContext, filter: BloomFilter, parameters
   return filter.record.exists;
 }
 
-/** Begins a filter under the key that was looked up. */
+/** Creates a filter under the key that `findFilter` looked up. Replies with an error and returns false if it would be too large. */
 export function createFilter({ reply, tx }: DataContext, filter: BloomFilter, parameters: FilterParameters): boolean {
   const header = new FilterHeader(parameters);
   const fits = header.isValid();

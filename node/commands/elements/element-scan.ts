@@ -1,8 +1,10 @@
 /**
- * HSCAN, SSCAN and ZSCAN: one walk for all. The cursor is the hash of the next element, a plain number below 2^32,
- * and no state is kept: what is there from the first call to the last is seen, whatever changes in between. All
- * elements of one hash are answered together. Small collections are answered whole, with cursor 0, as Redis does.
- * That holds for any cursor, so a scan misses nothing if its tree folds.
+ * The shared implementation of HSCAN, SSCAN and ZSCAN. The cursor is the hash value of the next element, a number below 2^32, so
+ * the node keeps no state. A scan returns every element that exists from its first call to its last.
+ * Elements with the same hash value are returned in the same call.
+ *
+ * As in Redis, a small collection is returned whole, with cursor 0. This happens for any cursor, so a scan misses nothing if the
+ * collection shrinks from a tree to the inline form between calls.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -15,7 +17,7 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { readCursor, readScanOptions, type ScanOptions } from "../keys/scan-options.ts";
 import type { DataContext } from "../table/command.ts";
 
-/** What a scan wants of a collection. */
+/** The part of a collection that a scan uses. */
 export interface ScannedCollection {
   readonly isTree: boolean;
   readonly element: ByteRange;
@@ -28,7 +30,7 @@ export interface ScannedCollection {
   isExpired?(): boolean;
 }
 
-/** Runs a scan of argument 1; `replyValue` writes what follows the name of the element stood on, if anything does. */
+/** Scans the collection in argument 1. `replyValue`, if given, writes the current element's value or score after its name. */
 export function executeElementScan(
   context: DataContext,
   collection: ScannedCollection,

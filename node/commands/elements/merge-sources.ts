@@ -5,10 +5,13 @@ import type { MemberStream } from "../../datatypes/zset/member-stream.ts";
 import { GROWTH_BYTES, roomCheckOf } from "../steps/work-memory.ts";
 import type { DataContext } from "../table/command.ts";
 
-/** A merge puts its sources in order within one step, and only those that it walks. More sources than this are ordered here. */
+/**
+ * A merge sorts the sources that it iterates over in a single step.
+ * With more sources than this, `openMergeSources` sorts them in advance, because it can pause between them.
+ */
 const SOURCES_IN_ONE_STEP = 8;
 
-/** Opens the keys of the arguments [from, to). Undefined if one of them has the wrong type. */
+/** Opens the keys of the arguments [from, to). Returns undefined if one of them has the wrong type. */
 export function* openMergeSources(
   context: DataContext,
   { from, to }: { readonly from: number; readonly to: number },

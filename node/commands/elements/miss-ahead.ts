@@ -6,11 +6,12 @@
 import type { Argv } from "../../base/argv.ts";
 import { MISS } from "../../engine/transaction.ts";
 
-/** Elements whose pages are read together with a missed one. */
+/** The number of elements whose pages are prefetched after a cache miss. */
 const AHEAD_ELEMENTS = 256;
 
 /**
- * For a `catch`: if `thrown` is MISS, calls `missAlso` with the arguments `from`, `from + step` and so on. Returns `thrown`.
+ * Call this in a `catch` block. If `thrown` is MISS, it calls `missAlso` to prefetch the elements in the arguments `from`, `from
+ * + step` and so on. Returns `thrown`, for the caller to rethrow.
  */
 export function missAhead(
   thrown: unknown,

@@ -3,7 +3,7 @@
  * A reply is `[next, [name…]]` or `[next, [name, value, …]]`. `next` starts the following page, and is empty after the last.
  *
  * Names are stored in the order of their hashes, so a page is made by looking at all names and keeping the first ones.
- * Source: ScanxCmd, PKScanRangeCmd and their kin in Pika 3.5 and 4.0 (github.com/OpenAtomFoundation/pika).
+ * Source: ScanxCmd, PKScanRangeCmd and related classes in Pika 3.5 and 4.0 (github.com/OpenAtomFoundation/pika).
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -19,20 +19,23 @@ const COUNT = optionWord("count");
 const LIMIT = optionWord("limit");
 const DEFAULT_LIMIT = 10;
 
-/** `start [MATCH …] [COUNT …]`, or `start end [MATCH …] [LIMIT …]` in either direction. HSCANX takes a count of 0, too. */
+/**
+ * The argument syntax of a range scan. `scanx` and `hscanx` take `start [MATCH …] [COUNT …]`, and only `hscanx` accepts a count
+ * of 0. The others take `start end [MATCH …] [LIMIT …]`.
+ */
 export type RangeSyntax = "scanx" | "hscanx" | "forward" | "reverse" | "hashReverse";
 
 export interface NameRange {
   readonly isReverse: boolean;
-  /** The first and the last name that may come, in the direction of the scan. Empty for no bound. */
+  /** `start` and `end` are the inclusive bounds, in the direction of the scan. An empty bound means no limit. */
   readonly start: BufferRange;
   readonly end: BufferRange;
-  /** Undefined where everything matches. */
+  /** The MATCH pattern. Undefined if every name matches. */
   readonly pattern: BufferRange | undefined;
   readonly limit: number;
 }
 
-/** Reads from argument 2 on; a text is the error. The bytes lie in the arguments' buffer. */
+/** Parses the arguments from index 2 on. Returns the range, which points into `argv.buf`, or an error text. */
 export function readNameRange(argv: Argv, syntax: RangeSyntax): NameRange | string {
   const bytesAt = (index: number) => ({ buf: argv.buf, start: argv.start(index), end: argv.end(index) });
   const isReverse = syntax === "reverse" || syntax === "hashReverse";
@@ -56,7 +59,7 @@ export function readNameRange(argv: Argv, syntax: RangeSyntax): NameRange | stri
   return isInverted && syntax !== "hashReverse" ? "ERR Invalid argument: error in given range" : range;
 }
 
-/** A list for one page: it has room for the name that starts the next one. */
+/** Creates the list that collects one page of results. It holds one extra name, which starts the next page. */
 export function createPage({ limit, isReverse }: NameRange, checkRoom: (sizeBytes: number) => void): Shortlist {
   return new Shortlist({ limit: limit + 1, isDescending: isReverse, checkRoom });
 }
@@ -69,7 +72,7 @@ export function isInRange(range: NameRange, name: BufferRange): boolean {
   return pattern === undefined || matchesGlob(pattern, name);
 }
 
-/** Writes the reply for a complete page. `replyValue` writes what follows the name that the page stands on. */
+/** Writes the reply for a complete page. `replyValue`, if given, writes the current row's value after its name. */
 export function replyPage(
   reply: ReplyWriter,
   { page, limit }: { readonly page: Shortlist; readonly limit: number },

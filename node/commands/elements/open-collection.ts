@@ -15,12 +15,13 @@ export function openCollection(context: DataContext, collection: Collection, ind
     return false;
   }
   collection.useLevel(levelOf(context));
-  // One replica may run a long write in slices and another as a whole, and both must store the same form.
+  // A long write must not fold the tree back into the inline form. One replica may run the write in slices and another as a
+  // whole, and both must store the same form.
   if (collection.isTree && context.isSlice !== true && !isLongWrite(argv)) collection.allowFolding();
   return true;
 }
 
-/** The same for a command that adds or changes elements. */
+/** Like `openCollection`, for a command that adds or changes elements. Also enables the tree's write buffers if they are allowed. */
 export function openToPut(context: DataContext, collection: Collection): boolean {
   if (!openCollection(context, collection)) return false;
   if (levelOf(context) >= WRITE_BUFFER_LEVEL && context.isReordered !== true) collection.allowBuffers();

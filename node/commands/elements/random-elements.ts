@@ -1,6 +1,6 @@
 /**
- * SRANDMEMBER, HRANDFIELD and ZRANDMEMBER. A positive count asks for so many different elements, and a negative one for that
- * many draws, in which elements may come again. Elements are picked by position, O(log n) each, from the entry's seed.
+ * SRANDMEMBER, HRANDFIELD and ZRANDMEMBER. A positive count asks for distinct elements, and a negative count allows repeats.
+ * Each element is picked by position in O(log n), with random numbers from the log entry's seed.
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
@@ -12,22 +12,22 @@ import { isWord, readInteger } from "../argument-reader.ts";
 import type { DataContext } from "../table/command.ts";
 import { openCollection } from "./open-collection.ts";
 
-/** Draws with repetition that one command may ask for: more would only fill memory with its reply. */
+/** The maximum number of draws for a negative count. The limit keeps the reply from filling the memory. */
 const MAX_DRAWS = 2 ** 20;
 const MAX_COUNT = 2n ** 63n - 1n;
 
-/** What picking wants of a collection. */
+/** The part of a collection that a random pick uses. */
 interface PickedCollection extends Collection {
   readonly element: ByteRange;
   seek(index: number): void;
   next(): boolean;
 }
 
-/** The option that asks for each element's value, and how the value of the element stood on is answered. */
+/** The WITHVALUES or WITHSCORES option: its `word`, and the function that writes the current element's value. */
 interface PickedValues {
   readonly word: Uint8Array;
   readonly reply: (reply: ReplyWriter) => void;
-  /** For a collection in which not every position has an element: picks the positions. Undefined while each has one. */
+  /** Picks the positions if some must be skipped, such as those of expired hash fields. Returns undefined if any position will do. */
   readonly choose?: (count: number) => Steps<Iterable<number>> | undefined;
 }
 
@@ -80,8 +80,8 @@ function* pickSeveral(context: DataContext, collection: PickedCollection, values
 }
 
 /**
- * The count at argument 2, brought into the safe range; undefined after an error reply.
- * With values Redis takes only half of the range, because the reply has twice as many elements.
+ * Returns the count in argument 2, clamped to a safe integer, or undefined after an error reply. If the client asks for values
+ * too, Redis accepts only half of the 64-bit range, because the reply has twice as many elements.
  */
 function readRandomCount({ argv, reply }: DataContext, hasValues: boolean): number | undefined {
   const count = readInteger(argv, 2);
@@ -101,13 +101,13 @@ function readRandomCount({ argv, reply }: DataContext, hasValues: boolean): numb
   return typeof count === "bigint" ? Number.MAX_SAFE_INTEGER : count;
 }
 
-/** How many elements `visitRandom` visits. */
+/** Returns how many elements `visitRandom` visits. */
 function countRandom(collection: PickedCollection, count: number): number {
   if (collection.count() === 0) return 0;
   return count < 0 ? -count : Math.min(count, collection.count());
 }
 
-/** Stands on one element after the other, as `count` wants them, and calls `visit`, which returns the bytes written. */
+/** Moves to each randomly picked element and calls `visit`, which returns the bytes it wrote. A negative `count` allows repeats. */
 function* visitRandom(
   { tx }: DataContext,
   collection: PickedCollection,

@@ -1,6 +1,6 @@
 /**
- * The parts from which rows make their keyspace events, out of a command's arguments, its reply and what it did to its keys.
- * Names, classes and order are those of Redis, with which a test compares them.
+ * Building blocks for the keyspace events in the command table. A rule derives events from a command's arguments, its reply and
+ * its changes to keys. The events' names, classes and order match Redis, which a test verifies.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -19,12 +19,12 @@ export const written: Condition = (run) => run.hasWritten;
 export const NO_EVENTS: EventRule = () => {};
 
 export const missesFirstKey: MissRule = (run) => [run.at(1)];
-/** The keys behind the destination. */
+/** Checks the source keys for `keymiss` events: all keys except the first, which is the destination. */
 export const missesSources: MissRule = (run) => run.keys().slice(1);
 export const missesAllKeys: MissRule = (run) => run.keys();
 export const missesNothing: MissRule = () => [];
 
-/** The event of a command with one key, and `del` where that has lost its last element. */
+/** Returns the rule for a single-key command. If `condition` holds, the rule emits `event`, and then `del` if the key is gone. */
 export function when(condition: Condition, letter: EventClass, event: string): EventRule {
   return (run) => {
     if (!condition(run)) return;
@@ -33,7 +33,10 @@ export function when(condition: Condition, letter: EventClass, event: string): E
   };
 }
 
-/** A result is stored under a key, or that is deleted because the result is empty. */
+/**
+ * Returns the rule for a command that stores a result. The rule emits `event`, or `del` if an empty result deleted the
+ * destination.
+ */
 export function storeEvents(letter: EventClass, event: string): EventRule {
   return (run) => {
     const target = run.stories.find(({ isWritten }) => isWritten);
@@ -42,7 +45,7 @@ export function storeEvents(letter: EventClass, event: string): EventRule {
   };
 }
 
-/** A pop from the first of its keys that has something. */
+/** Returns the rule for a command that pops from its first non-empty key. */
 export function popEvents(letter: EventClass, nameOf: (argv: Argv) => string): EventRule {
   return (run) => {
     const source = run.hasWritten ? run.stories.find(({ wasLive }) => wasLive) : undefined;
@@ -51,7 +54,7 @@ export function popEvents(letter: EventClass, nameOf: (argv: Argv) => string): E
   };
 }
 
-/** The word behind the keys of LMPOP and its like, whose number is in argument `index`. */
+/** Returns the word after the keys of LMPOP and similar commands, such as `left` or `min`. Argument `index` is `numkeys`. */
 export function endOf(argv: Argv, index: number): string {
   return argv.text(index + 1 + Number(argv.text(index))).toLowerCase();
 }
@@ -65,7 +68,10 @@ export const removeEvents: EventRule = (run) => {
   for (const story of run.stories) run.deleted(story);
 };
 
-/** A value goes from the key that was looked up first to another. The target is new even where it replaces a value. */
+/**
+ * Returns the rule for a command that moves or copies a value. The source is the key that the command looked up first.
+ * The target gets the event `new` even if it had a value before.
+ */
 export function transferEvents(word: string): EventRule {
   return (run) => {
     const [source, target] = run.stories;
@@ -76,7 +82,7 @@ export function transferEvents(word: string): EventRule {
   };
 }
 
-/** The events of a command that has run, as far as they are of these classes. */
+/** Returns the keyspace events of a finished command that belong to one of `classes`. */
 export function findEvents(finished: FinishedCommand, classes: number): readonly KeyEvent[] {
   const { flags, events, misses } = finished.command;
   const run = new CommandEvents(finished, classes);

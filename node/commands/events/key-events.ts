@@ -1,6 +1,6 @@
 /**
- * The keyspace events of one command that has run, and what the rules (event-rules.ts) may ask about that run.
- * `expired`, `hexpired`, `keymiss` and `new` are the same for all commands and are found here.
+ * Collects the keyspace events of one finished command, and offers the rules (event-rules.ts) the facts about its execution.
+ * The events `expired`, `hexpired`, `keymiss` and `new` work alike for all commands, and are derived here.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -18,13 +18,13 @@ const COLON = 58;
 export interface KeyEvent {
   readonly event: string;
   readonly database: number;
-  /** One character a byte. */
+  /** The key, as a latin1 string. */
   readonly key: string;
 }
 
 /** Adds the events of one command. */
 export type EventRule = (run: CommandEvents) => void;
-/** The keys that a command looked up as a read does. */
+/** Returns the keys that a command read, and that therefore get a `keymiss` event if they are missing. */
 export type MissRule = (run: CommandEvents) => readonly (KeyStory | undefined)[];
 
 /** The fields of a command's record that its events depend on. */
@@ -39,14 +39,14 @@ export interface FinishedCommand {
   readonly command: EventSource;
   readonly argv: Argv;
   readonly journal: KeyJournal;
-  /** The beginning of its reply. */
+  /** The first bytes of the command's reply. */
   readonly reply: Buffer;
 }
 
 export class CommandEvents {
   readonly events: KeyEvent[] = [];
   readonly argv: Argv;
-  /** The keys that it looked up, in that order. */
+  /** The keys that the command looked up, in the order of lookup. */
   readonly stories: readonly KeyStory[];
   readonly #finished: FinishedCommand;
   readonly #classes: number;
@@ -60,7 +60,7 @@ export class CommandEvents {
     for (const story of this.stories) if (story.isWritten) this.#noteExpiries(story);
   }
 
-  /** A record or a field whose time is over is reported by who removes it: this write, or else the expirer. */
+  /** Emits the events for an expired record or field that this write removed. If no write removes it, the expirer emits them. */
   #noteExpiries(story: KeyStory): void {
     if (story.wasEmptied || story.fieldChanges?.has("expired")) this.emit("h", "hexpired", story);
     if (story.wasEmptied) this.emit("g", "del", story);
@@ -71,7 +71,7 @@ export class CommandEvents {
     return this.#finished.reply[0] === MINUS;
   }
 
-  /** The reply, where it is an integer. Else 0. */
+  /** The command's integer reply, or 0 if the reply has another type. */
   get count(): number {
     const { reply } = this.#finished;
     return reply[0] === COLON ? headerNumber(reply, 0) : 0;
@@ -81,35 +81,35 @@ export class CommandEvents {
     return this.#finished.journal.hasWritten;
   }
 
-  /** The key in an argument; undefined where the command did not look it up. */
+  /** Returns the `KeyStory` of the key in argument `index`, or undefined if the command did not look that key up. */
   at(index: number): KeyStory | undefined {
     return this.#finished.journal.find(this.argv.database, this.argv.text(index));
   }
 
-  /** The stories of all arguments that are keys, with repetitions. */
+  /** Returns the stories of all arguments that are keys, with repetitions. */
   keys(): (KeyStory | undefined)[] {
     return (findKeyPositions(this.#finished.command.keys, this.argv) ?? []).map((index) => this.at(index));
   }
 
-  /** Adds an event, with `new` before the first one of a key that the command has made. */
+  /** Adds an event. If the command created the key, a `new` event precedes the key's first event. */
   change(letter: EventClass, event: string, story: KeyStory | undefined): void {
     if (story?.isLive && !story.wasLive) this.made(story);
     this.emit(letter, event, story);
   }
 
-  /** Adds `del` if the command has taken the key away. */
+  /** Adds a `del` event if the command deleted the key. */
   deleted(story: KeyStory | undefined): void {
     if (story?.wasLive && !story.isLive) this.emit("g", "del", story);
   }
 
-  /** Adds `new`, once. */
+  /** Adds a `new` event, at most once per key. */
   made(story: KeyStory | undefined): void {
     if (story === undefined || this.#announced.has(story)) return;
     this.#announced.add(story);
     this.emit("n", "new", story);
   }
 
-  /** Adds `keymiss` for those that were looked up in vain. */
+  /** Adds a `keymiss` event for each of these keys that did not exist. */
   missed(stories: readonly (KeyStory | undefined)[]): void {
     for (const story of stories) if (story?.wasLive === false) this.emit("m", "keymiss", story);
   }

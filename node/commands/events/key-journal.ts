@@ -1,6 +1,6 @@
 /**
- * A Transaction that passes everything on, and notes what one command does to each key that it looks up. Keyspace
- * notifications are derived from that (event-rules.ts), so the commands know nothing of them.
+ * A Transaction wrapper that records what one command does to each key that it looks up.
+ * Keyspace notifications are derived from this journal (event-rules.ts), so the commands need no code for them.
  */
 
 import { streamFacts } from "../../datatypes/stream/facts.ts";
@@ -18,26 +18,29 @@ import {
 
 const view = new View();
 
-/** One key in one command. */
+/** The state of one key before and after a command. */
 export class KeyStory {
   readonly database: number;
-  /** One character a byte. */
+  /** The key, as a latin1 string. */
   readonly key: string;
-  /** Before the command: it had a value; it had a record whose time was over; its value had an expiry. */
+  /**
+   * The key's state before the command. `wasLive`: it had a value. `wasExpired`: it had a record that had expired.
+   * `hadExpiry`: it had a live value with an expiry.
+   */
   readonly wasLive: boolean;
   readonly wasExpired: boolean;
   readonly hadExpiry: boolean;
-  /** The record whose time was over had ended with its last field. */
+  /** Whether the key was a hash that had expired because its last field had expired. */
   readonly wasEmptied: boolean;
-  /** After it. */
+  /** Whether the key has a value after the command. */
   isLive: boolean;
-  /** Its record was written or deleted. */
+  /** Whether the command wrote or deleted the key's record. */
   isWritten = false;
-  /** The names of the `streamFacts` that grew while it was the key looked up last. */
+  /** The counters of `streamFacts` that grew while this key was the most recent one looked up. */
   facts: (keyof typeof streamFacts)[] | undefined;
   fieldChanges: Set<FieldChange> | undefined;
 
-  /** @param record what was stored, if anything. */
+  /** @param record the key's stored record before the command, if it had one. */
   constructor(name: Pick<KeyStory, "database" | "key">, record: View | undefined, nowMs: number) {
     const endMs = record === undefined ? 0 : recordEndMs(record.buf, record.start);
     this.database = name.database;
@@ -57,7 +60,7 @@ export class KeyJournal implements Transaction {
   /** Whether any record or page was written. */
   hasWritten = false;
   readonly #tx: Transaction;
-  /** In the order of their first lookup. */
+  /** The keys that the command looked up, in the order of their first lookup. */
   readonly #stories = new Map<string, KeyStory>();
   #last: KeyStory | undefined;
   #facts = { ...streamFacts };
@@ -85,13 +88,13 @@ export class KeyJournal implements Transaction {
     this.#tx.database = database;
   }
 
-  /** The command has ended. */
+  /** Ends the journal after the command has run. Returns a `KeyStory` for each key that was looked up. */
   close(): readonly KeyStory[] {
     this.#noteFacts();
     return [...this.#stories.values()];
   }
 
-  /** Undefined for a key that was not looked up. */
+  /** Returns undefined if the command did not look the key up. */
   find(database: number, key: string): KeyStory | undefined {
     return this.#stories.get(`${database}:${key}`);
   }

@@ -1,4 +1,4 @@
-/** The numbers of the geo commands as texts: coordinates, units and sizes in arguments, and their forms in replies. */
+/** Parses the coordinates, units and sizes in the arguments of geo commands, and formats the numbers in their replies. */
 
 import type { Argv } from "../../base/argv.ts";
 import type { GeoExtent } from "../../datatypes/geo/area.ts";
@@ -12,7 +12,7 @@ const UNITS = Object.entries({ m: 1, km: 1000, ft: 0.3048, mi: 1609.34 }).map(([
   meters,
 }));
 
-/** The longitude at argument `index` and the latitude behind it, or the error text. */
+/** Parses `longitude latitude` from argument `index` on. Returns the point or an error text. */
 export function readPoint(argv: Argv, index: number): GeoPoint | string {
   const longitude = readDouble(argv, index);
   const latitude = readDouble(argv, index + 1);
@@ -22,13 +22,13 @@ export function readPoint(argv: Argv, index: number): GeoPoint | string {
   return `ERR invalid longitude,latitude pair ${formatFixed(longitude, 6)},${formatFixed(latitude, 6)}`;
 }
 
-/** The meters in the unit at argument `index`, or the error text. */
+/** Returns the meters in the unit at argument `index`, or the error text. */
 export function readUnit(argv: Argv, index: number): number | string {
   const unit = UNITS.find(({ word }) => isWord(argv, index, word));
   return unit?.meters ?? "ERR unsupported unit provided. please use M, KM, FT, MI";
 }
 
-/** `radius unit` from argument `index` on, or the error text. */
+/** Parses `radius unit` from argument `index` on. Returns the circle or an error text. */
 export function readCircle(argv: Argv, index: number): GeoExtent | string {
   const radius = readDouble(argv, index);
   if (radius === undefined) return "ERR need numeric radius";
@@ -38,7 +38,7 @@ export function readCircle(argv: Argv, index: number): GeoExtent | string {
   return { isBox: false, halfWidth: radius, halfHeight: radius, metersPerUnit };
 }
 
-/** `width height unit` from argument `index` on, or the error text. */
+/** Parses `width height unit` from argument `index` on. Returns the box or an error text. */
 export function readBox(argv: Argv, index: number): GeoExtent | string {
   const width = readDouble(argv, index);
   const height = readDouble(argv, index + 1);
@@ -50,13 +50,13 @@ export function readBox(argv: Argv, index: number): GeoExtent | string {
   return { isBox: true, halfWidth: width / 2, halfHeight: height / 2, metersPerUnit };
 }
 
-/** Longitude and latitude, each with up to 17 decimals. */
+/** Writes a point's longitude and latitude, each with up to 17 decimals. */
 export function replyPoint(reply: ReplyWriter, { longitude, latitude }: GeoPoint): void {
   reply.array(2);
   for (const degrees of [longitude, latitude]) reply.double(degrees, formatFixed(degrees, 17).replace(/\.?0+$/, ""));
 }
 
-/** A distance has four decimals, and is a string in RESP3 too. It is scaled first and then rounded, a tie to even. */
+/** Writes a distance with four decimals, as a string even in RESP3. The distance is scaled first, and then rounded half to even. */
 export function replyDistance(reply: ReplyWriter, distance: number): void {
   const scaled = distance * 10_000;
   const rounded = Math.round(scaled);
@@ -64,7 +64,7 @@ export function replyDistance(reply: ReplyWriter, distance: number): void {
   reply.bulkText(`${digits.slice(0, -4)}.${digits.slice(-4)}`);
 }
 
-/** C's `%.Nf`. `toFixed` differs from it in large numbers, in the sign of zero, and in rounding a tie up. */
+/** Formats like C's `%.Nf`. JavaScript's `toFixed` differs for large numbers and for negative zero, and it rounds ties up. */
 function formatFixed(value: number, decimals: number): string {
   if (!Number.isFinite(value)) return formatDouble(value);
   if (value < 0 || Object.is(value, -0)) return `-${formatFixed(-value, decimals)}`;

@@ -1,6 +1,6 @@
 /**
- * The arguments of GEOSEARCH, GEOSEARCHSTORE and the four forms of GEORADIUS. They are checked from left to right, and a
- * member that names the centre is looked up in its turn, because the first error is the one that Redis answers.
+ * The arguments of GEOSEARCH, GEOSEARCHSTORE and the four forms of GEORADIUS. They are checked from left to right, so that the
+ * first error is the same as in Redis. This order includes the lookup of a member that names the centre.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -17,14 +17,17 @@ import { readBox, readCircle, readPoint } from "./geo-numbers.ts";
 export interface SearchForm {
   /** What follows the key: `longitude latitude radius unit`, `member radius unit`, or options alone. */
   readonly head: "point" | "member" | "none";
-  /** `option`: into the key behind STORE or STOREDIST. `first`: into argument 1, and the key to search is argument 2. */
+  /**
+   * Where the command stores its result. `option`: in the key after STORE or STOREDIST.
+   * `first`: in argument 1, and the key to search is then argument 2.
+   */
   readonly stores: "never" | "option" | "first";
 }
 
 const OPTIONS_FROM = { point: 6, member: 5, none: 2 } as const;
-/** No option is longer, so a huge argument is not made a string. */
+/** The length of the longest option name. Longer arguments are never converted to strings. */
 const MAX_WORD_BYTES = 10;
-/** In place of what is not read because the key is absent. */
+/** Placeholders for the centre and the extent, which are not read if the key is missing. */
 const NOWHERE: GeoPoint = { longitude: 0, latitude: 0 };
 const NO_EXTENT: GeoExtent = { isBox: false, halfWidth: 0, halfHeight: 0, metersPerUnit: 1 };
 
@@ -36,7 +39,7 @@ export class GeoRequest {
   count = Number.POSITIVE_INFINITY;
   /** Whether the search ends with the first `count` members that it finds. */
   isAny = false;
-  /** The argument with the key to store into; 0 for none. */
+  /** The index of the argument that holds the destination key, or 0 if the result is not stored. */
   storeIndex = 0;
   storesDistance = false;
   readonly #argv: Argv;
@@ -54,7 +57,7 @@ export class GeoRequest {
     this.#zset = zset;
   }
 
-  /** Reads all arguments into the fields. Answers where to search, or the error text. */
+  /** Parses all arguments into this object's fields. Returns the area to search, or an error text. */
   read(): GeoArea | string {
     const argv = this.#argv;
     const { head, stores } = this.#form;
@@ -83,7 +86,7 @@ export class GeoRequest {
     return { isBox, halfWidth, halfHeight, metersPerUnit, centre: this.#centre };
   }
 
-  /** Answers how many arguments the option has, its word included. */
+  /** Parses the option at `at`. Returns the number of arguments consumed, including the option's name. */
   #readOption(at: number): number {
     const word = wordAt(this.#argv, at);
     if (word === "withdist") this.hasDistance = true;
@@ -147,7 +150,7 @@ export class GeoRequest {
   }
 }
 
-/** The keys of a GEORADIUS that may store: the one to search, and the last one behind STORE or STOREDIST. */
+/** Returns the key spec of a GEORADIUS that may store: the key to search, and the key after the last STORE or STOREDIST. */
 export function radiusKeys(head: SearchForm["head"]): KeySpec<true> {
   const find = (argv: Argv): readonly number[] => {
     let storeIndex = 0;

@@ -1,5 +1,5 @@
 /**
- * GEOSEARCH, GEOSEARCHSTORE and the four forms of GEORADIUS: one search for all. With COUNT it keeps only so many members
+ * The shared search of GEOSEARCH, GEOSEARCHSTORE and the four forms of GEORADIUS. With COUNT, it keeps at most that many members
  * in memory. Members at the same distance stay in the order in which they were read.
  */
 
@@ -23,7 +23,10 @@ import { joinKeys, oneKey } from "../table/keys.ts";
 import { replyDistance, replyPoint } from "./geo-numbers.ts";
 import { GeoRequest, radiusKeys, type SearchForm } from "./geo-request.ts";
 
-/** For the searches that only read. They run from a snapshot of the key (gathering.ts), so writes need not wait for them. */
+/**
+ * The `Zset` that all read-only searches share. They run from a snapshot of the key (gathering.ts), so writes need not wait for
+ * them.
+ */
 const shared = new Zset();
 
 interface Search {
@@ -32,7 +35,7 @@ interface Search {
   readonly area: GeoArea;
 }
 
-/** Opens the key. Undefined after an error reply. */
+/** Opens the key and parses the arguments. Returns undefined after an error reply. */
 function readSearch(context: DataContext, form: SearchForm, zset: Zset): Search | undefined {
   if (!openCollection(context, zset, form.stores === "first" ? 2 : 1)) return undefined;
   const request = new GeoRequest(context.argv, form, zset);
@@ -62,7 +65,7 @@ function* executeWrite(context: DataContext, form: SearchForm, { zset, result }:
   reply.integer(members.count);
 }
 
-/** A row has the member as its payload and the member's score as its note. */
+/** Prepares a search. In each row of its result list, `payload` is the member and `note` is the member's score. */
 function beginSearch({ zset, request, area }: Search, reply: ReplyWriter): Gathering {
   const { count, order, isAny } = request;
   const list = new Shortlist({ limit: count, isDescending: order === "desc", checkRoom: reply.checkRoom });
@@ -102,7 +105,7 @@ function* scoreFound(context: DataContext, { request, area }: Search, found: Sho
   return members;
 }
 
-/** From the centre, in the unit of the search. */
+/** Returns the distance from the centre to the point that `score` encodes, in the unit of the search. */
 function distanceOf(area: GeoArea, score: number): number {
   return metersBetween(area.centre, pointOfScore(score)) / area.metersPerUnit;
 }

@@ -24,11 +24,11 @@ interface AddOptions {
   isNx: boolean;
   isXx: boolean;
   isCh: boolean;
-  /** The argument with the first longitude. */
+  /** The index of the argument that holds the first longitude. */
   first: number;
 }
 
-/** Undefined for a syntax error. */
+/** Parses the options of GEOADD. Returns undefined for a syntax error. */
 function readAddOptions(argv: Argv): AddOptions | undefined {
   const options = { isNx: false, isXx: false, isCh: false, first: 2 };
   for (; options.first < argv.count; options.first++) {
@@ -41,7 +41,7 @@ function readAddOptions(argv: Argv): AddOptions | undefined {
   return rest === 0 || rest % 3 !== 0 || (options.isNx && options.isXx) ? undefined : options;
 }
 
-/** The scores of all points from argument `first` on, or the error text of the first one that is wrong. */
+/** Returns the scores of all points from argument `first` on, or the error text for the first invalid point. */
 function readScores(argv: Argv, first: number): number[] | string {
   const scores: number[] = [];
   for (let at = first; at < argv.count; at += 3) {
@@ -76,7 +76,7 @@ function executeGeoadd(context: DataContext): void {
   reply.integer(count);
 }
 
-/** Where the member of argument `index` is; undefined where the set does not have it. */
+/** Returns the coordinates of the member in argument `index`, or undefined if the set has no such member. */
 function findPoint(argv: Argv, index: number): GeoPoint | undefined {
   return zset.find(argv.buf, argv.start(index), argv.end(index)) ? pointOfScore(zset.score) : undefined;
 }

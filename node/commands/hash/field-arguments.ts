@@ -24,7 +24,7 @@ const UNITS: ReadonlyMap<string, TimeUnit> = new Map([
   ["exat", UNIX_SECONDS],
   ["pxat", UNIX_MILLISECONDS],
 ]);
-/** No option is longer, and an error shows no more of an unknown one. */
+/** An argument is cut to this length before it is matched as an option or shown in an error. No option name is longer. */
 const MAX_WORD_BYTES = 128;
 
 /** The arguments from `first` up to `end` are the fields, or pairs of field and value. */
@@ -33,7 +33,7 @@ export interface FieldList {
   readonly end: number;
 }
 
-/** The fields behind the word FIELDS in argument `index`, which reach to the end. */
+/** Parses `FIELDS count field…` from argument `index` to the end of the command. Returns the list or an error text. */
 export function readFieldList(
   argv: Argv,
   index: number,
@@ -47,7 +47,7 @@ export function readFieldList(
   return { first, end: argv.count };
 }
 
-/** The time in argument `index`, as ms since 1970. It may have passed. */
+/** Returns the time in argument `index`, as ms since 1970. It may have passed. */
 function readTime(argv: Argv, index: number, { unit, nowMs }: { unit: TimeUnit; nowMs: number }): number | string {
   const amount = readClampedInteger(argv, index);
   if (amount === undefined) return ERRORS.notInteger;
@@ -76,16 +76,16 @@ export function readExpireRequest(argv: Argv, unit: TimeUnit, nowMs: number): Ex
 export class FieldOptions implements FieldList {
   first = 0;
   end = 0;
-  /** The new expiry, ms since 1970, and the argument that has its unit. */
+  /** The new expiry in ms since 1970. `unitIndex` is the index of its option: EX, PX, EXAT or PXAT. */
   atMs: number | undefined;
   unitIndex = 0;
-  /** PERSIST of HGETEX, or KEEPTTL of HSETEX. */
+  /** Whether the command has PERSIST (HGETEX) or KEEPTTL (HSETEX). */
   hasTimeWord = false;
   condition: "fnx" | "fxx" | undefined;
 }
 
 export interface FieldSyntax {
-  /** Arguments of one field. */
+  /** The number of arguments per field. */
   readonly width: 1 | 2;
   /** The option that stands in place of a time. */
   readonly timeWord: "persist" | "keepttl";
@@ -111,7 +111,7 @@ interface OptionReading {
   readonly nowMs: number;
 }
 
-/** Reads the option in argument `index`, and returns the argument behind it. */
+/** Parses the option in argument `index`. Returns the index of the next option, or an error text. */
 function readOption(argv: Argv, index: number, { options, syntax, nowMs }: OptionReading): number | string {
   const word = wordAt(argv, index).toLowerCase();
   if (word === "fields") {
@@ -148,12 +148,12 @@ function wordAt(argv: Argv, index: number): string {
   return argv.buf.toString("latin1", start, Math.min(argv.end(index), start + MAX_WORD_BYTES));
 }
 
-/** HEXPIRE or one of its kin as the HPEXPIREAT that it is at `nowMs`. Its arguments must be right. */
+/** Rewrites a command of the HEXPIRE family as HPEXPIREAT, counting a relative time from `nowMs`. The arguments must be valid. */
 export function pinExpireTime(argv: Argv, unit: TimeUnit, nowMs: number): Argv {
   return replaceArguments(argv, [0, "HPEXPIREAT"], [2, String(readTime(argv, 2, { unit, nowMs }))]);
 }
 
-/** HGETEX or HSETEX with its time as the PXAT that it is at `nowMs`. */
+/** Rewrites the time option of HGETEX or HSETEX as PXAT, counting a relative time from `nowMs`. */
 export function pinOptionTime(argv: Argv, syntax: FieldSyntax, nowMs: number): Argv {
   const options = readFieldOptions(argv, syntax, nowMs);
   if (typeof options === "string" || options.atMs === undefined) return argv;

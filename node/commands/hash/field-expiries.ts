@@ -1,6 +1,6 @@
 /**
  * The commands that set, read and remove the expiries of hash fields, and HGETDEL, which shares their syntax.
- * Each answers for its fields in order, so a field that is named twice meets what the first time has left.
+ * Fields are processed in order. If a field is named twice, the second occurrence sees the effect of the first.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -43,7 +43,7 @@ const NO_EXPIRY = -1;
 const NOT_CHANGED = 0;
 const CHANGED = 1;
 const DELETED = 2;
-/** A changed expiry costs three writes to a tree. That is as much work as copying so many bytes. */
+/** The cost of changing one expiry (three writes to a tree), expressed as the equivalent number of copied bytes. */
 const CHANGE_BYTES = 768;
 
 const makeHash = (): Hash => new Hash();
@@ -52,7 +52,7 @@ function spanOf(argv: Argv, index: number): Span {
   return { buf: argv.buf, start: argv.start(index), end: argv.end(index) };
 }
 
-/** Replies with an array, in which `visit` writes the element of each field. Then it stores what that has changed. */
+/** Replies with an array, for which `visit` writes one element per field. Then stores the changes that `visit` made to the hash. */
 function* answerFields(
   { argv, reply }: DataContext,
   { hash, fields }: { readonly hash: Hash; readonly fields: FieldList | string },
@@ -77,7 +77,7 @@ function deleteField(tx: Transaction, hash: Hash, { buf, start, end }: Span): vo
   tx.noteFieldChange?.("deleted");
 }
 
-/** Gives the field that was just found an expiry, or deletes it if that has passed. */
+/** Sets the expiry of the field that was just found, or deletes the field if `atMs` has passed. Returns the reply code. */
 function expireField(tx: Transaction, hash: Hash, { field, atMs }: { field: Span; atMs: number }): number {
   if (isPast(atMs, tx.nowMs)) {
     deleteField(tx, hash, field);
@@ -89,7 +89,7 @@ function expireField(tx: Transaction, hash: Hash, { field, atMs }: { field: Span
   return CHANGED;
 }
 
-/** Takes the expiry from the field that was just found. */
+/** Removes the expiry of the field that was just found. Returns the reply code. */
 function persistField(tx: Transaction, hash: Hash, field: Span): number {
   if (hash.expireAtMs === 0) return NO_EXPIRY;
   hash.setExpiry(field, 0);
@@ -197,7 +197,7 @@ function* setFields({ argv, tx }: DataContext, hash: Hash, options: FieldOptions
   tx.noteFieldChange?.("scheduled");
 }
 
-/** In the order in which one command announces them. */
+/** The keyspace event for each kind of field change, in the order in which a command emits them. */
 const EVENTS: readonly (readonly [FieldChange, string])[] = [
   ["set", "hset"],
   ["scheduled", "hexpire"],
@@ -207,7 +207,8 @@ const EVENTS: readonly (readonly [FieldChange, string])[] = [
 
 const fieldEvents: EventRule = (run) => {
   const story = run.at(1);
-  // HSETEX with a time that has passed stores nothing, but Redis announces the hash that it makes for a moment.
+  // HSETEX on a missing key stores nothing if its time has passed. Redis creates the hash and deletes it again, so emit those
+  // events.
   const isPassing = story?.fieldChanges?.has("set") === true && !story.wasLive && !story.isLive;
   if (isPassing) run.made(story);
   for (const [change, event] of EVENTS) if (story?.fieldChanges?.has(change)) run.change("h", event, story);

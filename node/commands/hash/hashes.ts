@@ -1,7 +1,7 @@
 /**
- * The hash commands that work on given fields. Those that visit a hash are in hash-readers.ts, and those about
- * expiries in field-expiries.ts.
- * HGET, HSET and their kin work on the bytes where they lie: no strings, closures or objects are made.
+ * The hash commands that work on given fields. Commands that iterate over a hash are in hash-readers.ts, and those for expiries
+ * are in field-expiries.ts. HGET, HSET and similar commands work on the bytes in place, and allocate no strings, closures or
+ * objects.
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
@@ -27,12 +27,12 @@ function isFound({ argv }: DataContext, index: number): boolean {
   return hash.find(argv.buf, argv.start(index), argv.end(index));
 }
 
-/** Gives the field of argument `index` the value of the argument behind it. True where it is new. */
+/** Sets the field in argument `index` to the value in the next argument. Returns whether the field is new. */
 function putPair({ argv }: DataContext, index: number): boolean {
   return hash.put(argv.buf, argv.start(index), argv.end(index), argv.buf, argv.start(index + 1), argv.end(index + 1));
 }
 
-/** Puts all pairs from argument 2 on; the number of new fields, or -1 after an error reply. */
+/** Stores all field-value pairs from argument 2 on. Returns the number of new fields, or -1 after an error reply. */
 function putPairs(context: DataContext, name: string): number {
   const { argv, reply } = context;
   if (argv.count % 2 !== 0) {

@@ -1,6 +1,6 @@
 /**
- * Walks and random picks over a hash that may hold any number of expired fields. Both go by stored positions, so that passing
- * an expired field counts as work, and no step is longer for it.
+ * Iteration and random picks over a hash that may hold any number of expired fields. Positions include the expired fields.
+ * Skipping an expired field therefore counts as work, and many of them cannot make a step too long.
  */
 
 import type { Prng } from "../../base/prng.ts";
@@ -8,10 +8,10 @@ import { isPauseDue, type Steps } from "../../base/steps.ts";
 import type { Hash } from "../../datatypes/collections/hash.ts";
 import { samplePositions } from "../../datatypes/sampling.ts";
 
-/** Drawing until a live field is hit is cheaper than a walk while at most one in so many live fields is wanted. */
+/** If at most 1/SPARSE_SHARE of the live fields are requested, retrying random draws is cheaper than scanning the hash. */
 const SPARSE_SHARE = 8;
 
-/** An open hash as the collection of its stored fields. */
+/** A view of an open hash that includes the expired fields that are still stored. */
 export class StoredFields {
   /** Whether the field that `next` has moved to is live. */
   isLive = false;
@@ -40,7 +40,7 @@ export class StoredFields {
   }
 }
 
-/** The stored positions of live fields, each as likely as any other. `count` is that of HRANDFIELD. */
+/** Picks live fields uniformly at random, and returns their positions among the stored fields. `count` is HRANDFIELD's argument. */
 export function* pickLivePositions(hash: Hash, random: Prng, count: number): Steps<Iterable<number>> {
   const fields = new StoredFields(hash);
   const liveCount = hash.count();

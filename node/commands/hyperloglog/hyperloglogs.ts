@@ -19,7 +19,10 @@ import { allKeys, joinKeys, oneKey } from "../table/keys.ts";
 
 const NOT_HYPERLOGLOG = "WRONGTYPE Key is not a valid HyperLogLog string value.";
 const CORRUPT = "INVALIDOBJ Corrupted HLL object detected";
-/** From so many arguments on, PFADD notes the ranks that it has tried, because each try walks over a sparse value. */
+/**
+ * With at least this many arguments, PFADD remembers the highest rank tried for each register and skips useless updates.
+ * Each update would scan a sparse value.
+ */
 const MANY_ARGUMENTS = 256;
 
 const record = new LiveRecord();
@@ -28,7 +31,7 @@ const histogram = new RankHistogram();
 /** One byte for each register, for the command at hand. */
 const ranks = new Uint8Array(REGISTER_COUNT);
 
-/** Opens the key in argument `index` as `value`. False where it has replied with an error. */
+/** Opens the key in argument `index` as `value`. Returns false after an error reply. */
 function openArgument({ argv, reply, tx }: DataContext, index: number): boolean {
   if (record.findArgument(tx, argv, index) && record.type !== RECORD_STRING) reply.error(ERRORS.wrongType);
   else if (!value.open(tx, record)) reply.error(NOT_HYPERLOGLOG);
@@ -36,7 +39,7 @@ function openArgument({ argv, reply, tx }: DataContext, index: number): boolean 
   return false;
 }
 
-/** Makes `ranks` the union of all keys. Answers whether one of them is dense; undefined where it has replied with an error. */
+/** Fills `ranks` with the union of all keys. Returns whether any key is dense, or undefined after an error reply. */
 function mergeArguments(context: DataContext): { readonly hasDense: boolean } | undefined {
   let hasDense = false;
   ranks.fill(0);
@@ -92,7 +95,7 @@ function executePfmerge(context: DataContext): void {
   if (union === undefined || !openArgument(context, 1)) return;
   if (union.hasDense) value.becomeDense(ranks);
   else {
-    // The bytes of a sparse value depend on the order in which its registers were raised. This is Redis's.
+    // The bytes of a sparse value depend on the order in which its registers were raised. Use the same order as Redis.
     for (let index = 0; index < REGISTER_COUNT; index++) {
       const rank = ranks[index] as number;
       if (rank === 0) continue;

@@ -32,13 +32,13 @@ import {
 const OUT_OF_BOUNDS = new JsonFault("index out of bounds");
 const FORMAT_NEEDS_JSONPATH = "ERR FORMAT needs a path that begins with '$'";
 
-/** The index in argument `at`, or `fallback` if the command ends before it. Undefined after an error reply. */
+/** Returns the array index in argument `at`, or `fallback` if that argument is omitted. Returns undefined after an error reply. */
 function readIndex(context: DataContext, at: number, fallback = 0): number | undefined {
   if (at >= context.argv.count) return fallback;
   return readClampedInteger(context.argv, at) ?? refuse(context, ERRORS.notInteger);
 }
 
-/** The position that an index names, raised to 0 if it lies before the array. */
+/** Returns the position that an index names, raised to 0 if it lies before the array. */
 function resolveIndex(index: number, length: number): number {
   return index < 0 ? Math.max(0, length + index) : index;
 }
@@ -77,7 +77,7 @@ function* insertValues(
   });
 }
 
-/** The arguments from `first` on, with commas between them, and their greatest depth. Undefined after an error reply. */
+/** Returns the arguments from `first` on, with commas between them, and their greatest depth, or undefined after an error reply. */
 function* readValues(context: DataContext, first: number): Steps<CompactJson | undefined> {
   const { argv } = context;
   if (argv.count === first + 1) return yield* readJsonArgument(context, first);
@@ -99,7 +99,7 @@ function* readValues(context: DataContext, first: number): Steps<CompactJson | u
 /** An index beyond either end pops the element at that end. */
 export function* executeArrpop(context: DataContext, record: LiveRecord): Steps {
   const { argv } = context;
-  // Before an index, FORMAT is a legacy path.
+  // If an integer follows the word FORMAT, that word is a legacy path and not the option.
   const hasFormat = isFormatOption(argv, 2) && readClampedInteger(argv, 3) === undefined;
   const format = hasFormat ? readPopFormat(context) : "STRINGS";
   if (format === undefined) return;
@@ -124,14 +124,15 @@ export function* executeArrpop(context: DataContext, record: LiveRecord): Steps 
   });
 }
 
-/** Undefined after an error reply. */
+/** Parses the FORMAT option of JSON.ARRPOP. Returns undefined after an error reply. */
 function readPopFormat(context: DataContext): ReplyFormat | undefined {
   const { argv, reply } = context;
   const format = formatAt(argv, 3);
   if (format === undefined || format === "STRING") return refuse(context, wrongFormatText("STRINGS"));
   if (!hasCorrections(levelOf(context)))
     return refuse(context, levelTooLowText("json.arrpop format", JSON_CORRECTIONS_LEVEL));
-  // The log does not record the client's protocol, so a replay pops in any case.
+  // Refuse a RESP2 client only if the command can be left out of the log.
+  // The log does not record the protocol, so a replay always pops.
   return reply.protocol === 2 && leaveUnlogged(context) ? refuse(context, needsResp3Text(format)) : format;
 }
 

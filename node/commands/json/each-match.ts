@@ -1,8 +1,8 @@
 /**
- * What the commands share that do one thing to each value that a path matches, such as JSON.ARRLEN and JSON.TOGGLE.
+ * Shared code of the commands that apply one operation to each value that a path matches, such as JSON.ARRLEN and JSON.TOGGLE.
  *
- * With a JSONPath, the reply has one entry for each match, which is null for a value of another type.
- * With a legacy path, a read answers for the first match. A write changes all matches of its type, and answers for the last.
+ * With a JSONPath, the reply has one entry for each match, which is null for a value of another type. With a legacy path, a read
+ * answers for the first match. A write changes all matches of its type, and answers for the last.
  * All results are computed from the old text before anything is written, so a command that fails changes nothing.
  */
 
@@ -27,7 +27,7 @@ export interface Target {
   readonly context: DataContext;
   readonly record: LiveRecord;
   readonly path: JsonPath;
-  /** The path's argument. It lies behind the last one if the path is omitted. */
+  /** The index of the path argument. If the path is omitted, the index is past the last argument. */
   readonly pathIndex: number;
 }
 
@@ -37,14 +37,14 @@ export interface Found {
 }
 
 export interface Operation<Result> {
-  /** The type of the values that it applies to. */
+  /** The JSON type that the operation applies to. */
   readonly kind: JsonKind;
   /** Computes the result for one match. A write adds its edits, unless the value stays as it is. */
   readonly apply: (text: Buffer, match: Match, edits: Edit[]) => Steps<Result | JsonFault>;
   readonly reply: (reply: ReplyWriter, result: Result) => Steps | void;
 }
 
-/** Parses the path and looks up the key, which may be missing. Undefined after an error reply. */
+/** Parses the path and looks up the key, which may be missing. Returns undefined after an error reply. */
 export function openTarget(
   context: DataContext,
   record: LiveRecord,
@@ -56,7 +56,7 @@ export function openTarget(
     : undefined;
 }
 
-/** Reads the document and finds the matches. Undefined after an error reply, which a missing key gets too. */
+/** Reads the document and finds the path's matches. Returns undefined after an error reply. A missing key is an error. */
 export function* findTarget({ context, record, path }: Target): Steps<Found | undefined> {
   const { reply, tx } = context;
   if (!record.exists) return refuse(context, JSON_ERRORS.noKey);
@@ -66,7 +66,7 @@ export function* findTarget({ context, record, path }: Target): Steps<Found | un
   return matches instanceof PathFault ? refuse(context, faultText(matches)) : { text, matches };
 }
 
-/** As `findTarget`, for a write. */
+/** Like `findTarget`, but also checks that there is enough memory to edit all matches. */
 export function* findEditTarget(target: Target): Steps<Found | undefined> {
   const found = yield* findTarget(target);
   if (found !== undefined) requireEditMemory(target.context.reply, found.matches.length);
@@ -86,7 +86,7 @@ export function refuseMissingPath(target: Target): undefined {
   return refuse(target.context, missingPathText(pathTextOf(target)));
 }
 
-/** What may be missing in a read with a legacy path, and is then answered with null instead of an error. */
+/** When a read with a legacy path replies null instead of an error: never, for a missing key, or for a missing key or path. */
 export type AllowedAbsence = "nothing" | "key" | "keyOrPath";
 
 export function* readEach<Result>(target: Target, operation: Operation<Result>, allowed: AllowedAbsence): Steps {
@@ -126,7 +126,7 @@ export function* editEach<Result>(
 
 export interface Outcome<Result> {
   readonly found: Found;
-  /** One for each match: undefined for a value of another type. */
+  /** One result per match. It is undefined if the matched value has the wrong type for the operation. */
   readonly results: readonly (Result | undefined)[];
   readonly edits: readonly Edit[];
 }
@@ -176,7 +176,7 @@ export function* replyEach<Result>(
   }
 }
 
-/** For a legacy path that matches no value of the expected type. */
+/** Replies with the error for a legacy path that matches no value of the expected type. */
 function refuseWrongType(target: Target, { text, matches: [first] }: Found, expected: JsonKind): undefined {
   if (first === undefined) return refuseMissingPath(target);
   return refuse(target.context, wrongValueText(pathTextOf(target), expected, kindAt(text, first.start)));

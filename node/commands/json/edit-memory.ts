@@ -13,7 +13,10 @@ import { requireMemory } from "../steps/work-memory.ts";
 /** An estimate of the objects that a write makes for one match: its edit, its new text and its result. */
 const EDIT_BYTES = 320;
 
-/** The document lies in its pages and in one buffer, and a write makes a second version of each. */
+/**
+ * Checks that there is memory to work on a document. The document is held both in its pages and in one buffer, and a write makes
+ * a second version of each.
+ */
 export function requireDocumentMemory(reply: ReplyWriter, record: LiveRecord): void {
   requireMemory(reply, "json", 3 * stringSize(record));
 }
@@ -22,7 +25,7 @@ export function requireEditMemory(reply: ReplyWriter, matchCount: number): void 
   requireMemory(reply, "json", EDIT_BYTES * matchCount);
 }
 
-/** As `splice`, and requires memory for the pages of the new text. */
+/** Like `splice`, but also checks that there is enough memory for the pages of the new text. */
 export function* spliceToStore(reply: ReplyWriter, text: Buffer, edits: readonly Edit[]): Steps<Buffer | undefined> {
   const edited = yield* splice(text, edits);
   if (edited !== undefined) requireMemory(reply, "json", edited.length);

@@ -32,7 +32,10 @@ function stepped(work: Work): DataCommand["execute"] {
   return inSteps(() => new LiveRecord(), work);
 }
 
-/** The name and the `execute` of a command with optional arguments, whose arity states only the least number. */
+/**
+ * Returns the `name` and `execute` of a command that refuses more than `maxCount` arguments.
+ * A row's `arity` sets only the minimum.
+ */
 function upTo(maxCount: number, name: string, work: Work): Pick<DataRow, "name" | "execute"> {
   const execute = stepped(function* (context, record) {
     if (context.argv.count > maxCount) context.reply.error(wrongArityText(name));

@@ -29,7 +29,7 @@ function reading<Result>(operation: Operation<Result>, allowed: AllowedAbsence):
   };
 }
 
-/** The length of a string in UTF-8 bytes, without its quotes and escapes. */
+/** Returns the length of a string in UTF-8 bytes, without its quotes and escapes. */
 export function* measureString(text: Buffer, start: number, end: number): Steps<number> {
   return (yield* decodeString(text, start, end)).length;
 }
@@ -77,7 +77,7 @@ export function* executeType(context: DataContext, record: LiveRecord): Steps {
   if (target === undefined) return;
   const found = record.exists ? yield* findTarget(target) : undefined;
   if (record.exists && found === undefined) return;
-  // Redis wraps the whole reply of RESP2 in one more array.
+  // In RESP3, Redis wraps the RESP2 form of the reply in one more array.
   if (reply.protocol === 3) reply.array(1);
   if (found === undefined) return reply.nil();
   const { text, matches } = found;
@@ -94,7 +94,7 @@ function typeName(text: Buffer, { start, end }: Match): string {
   return kind === "number" && typeof readWideNumber(text, start, end) === "bigint" ? "integer" : kind;
 }
 
-/** A value takes the bytes of its compact text. */
+/** JSON.DEBUG MEMORY. Reports the length of a value's compact JSON text as its size. */
 export function* executeDebugMemory(context: DataContext, record: LiveRecord): Steps {
   const { reply } = context;
   const target = openTarget(context, record, { keyIndex: 2, pathIndex: 3 });

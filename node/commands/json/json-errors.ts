@@ -5,10 +5,10 @@ import { TOO_DEEP, TOO_LARGE } from "../../datatypes/json/text/fault.ts";
 
 /** The most JSON text that a reply takes from one document. A path may match the same bytes many times. */
 export const MAX_REPLY_TEXT_BYTES = 512 * 1024 * 1024;
-/** A path is cut off here in an error. */
+/** An error message shows at most this many bytes of a path. */
 const MAX_SHOWN_BYTES = 256;
 
-/** The reply for a JsonFault or a PathFault. */
+/** Returns the reply for a JsonFault or a PathFault. */
 export function faultText({ message }: { readonly message: string }): string {
   return `ERR ${message}`;
 }
@@ -21,17 +21,17 @@ export const JSON_ERRORS = {
   replyTooLarge: `ERR the reply would have more than ${MAX_REPLY_TEXT_BYTES} bytes of JSON text: ask for less at once`,
 } as const;
 
-/** For a legacy path without a match. @param path as the client sent it, one character for each byte. */
+/** Returns the error for a legacy path without a match. @param path the path as the client sent it, as a latin1 string. */
 export function missingPathText(path: string): string {
   return `ERR ${namePath(path)} does not exist`;
 }
 
-/** For a read of a path in a missing key. */
+/** Returns the error for a read of a path in a missing key. */
 export function missingKeyText(path: string): string {
   return `${JSON_ERRORS.noKey}: ${namePath(path)} does not exist`;
 }
 
-/** For a legacy path that matches only values of other types. */
+/** Returns the error for a legacy path that matches only values of other types. */
 export function wrongValueText(path: string, expected: JsonKind, found: JsonKind): string {
   const article = expected === "array" || expected === "object" ? "an" : "a";
   const problem = `${namePath(path)} is not ${article} ${expected}`;

@@ -39,7 +39,7 @@ const MARKS = Buffer.from("[]{},:");
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT, COMMA, COLON] = [0, 1, 2, 3, 4, 5];
 
 interface GetRequest {
-  /** The arguments that are paths. */
+  /** The indexes of the arguments that are paths. */
   readonly indexes: number[];
   layout: Layout | undefined;
   format: ReplyFormat;
@@ -49,11 +49,11 @@ interface GetRequest {
 interface Selection {
   readonly text: Buffer;
   readonly matches: readonly ByteRange[];
-  /** It is printed as its first value instead of an array. */
+  /** Whether only the first match is printed, instead of an array of all matches. */
   readonly isOne: boolean;
 }
 
-/** The text of a reply. */
+/** The values and the layout from which a reply's JSON text is printed. */
 interface Answer {
   readonly selections: readonly Selection[];
   /** For several paths: the name of each selection in the reply's object, with its quotes. */
@@ -101,13 +101,13 @@ export function* executeJsonMget(context: DataContext, record: LiveRecord): Step
   }
 }
 
-/** Options may stand anywhere among the paths. A text is the error. */
+/** Parses the arguments of JSON.GET, in which options and paths may be mixed. Returns the request or an error text. */
 function readRequest(argv: Argv, protocol: Protocol): GetRequest | string {
   const request: GetRequest = { indexes: [], layout: undefined, format: "STRING" };
   for (let i = 2; i < argv.count; i++) {
     const name = layoutOptionAt(argv, i);
     const hasPath = request.indexes.length > 0;
-    // Behind a path, FORMAT is itself a path unless a format follows.
+    // After a path, the word FORMAT is an option only if a format name follows. Otherwise it is another path.
     if (isFormatOption(argv, i) && (!hasPath || formatAt(argv, i + 1) !== undefined)) {
       const format = formatAt(argv, ++i);
       if (format === undefined || format === "STRINGS") return wrongFormatText("STRING");
@@ -130,7 +130,7 @@ function layoutOptionAt(argv: Argv, index: number): keyof Layout | undefined {
   return undefined;
 }
 
-/** Copies the stored bytes, without scanning them. */
+/** Replies with the whole document by copying its stored bytes, without parsing them. */
 function* replyRoot({ reply, tx }: DataContext, record: LiveRecord, isLegacy: boolean): Steps {
   reply.bulkBegin(stringSize(record) + (isLegacy ? 0 : 2), 0);
   if (!isLegacy) reply.raw(MARKS, OPEN_ARRAY, OPEN_ARRAY + 1);
@@ -214,7 +214,7 @@ function* replyAnswer(reply: ReplyWriter, answer: Answer): Steps {
   reply.bulkEnd();
 }
 
-/** Stops early once the text is too large for a reply. */
+/** Prints the reply's JSON text. Stops early once the text exceeds MAX_REPLY_TEXT_BYTES. */
 function* printAnswer(printer: Printer, { selections, names }: Answer): Steps {
   let chargedBytes = 0;
   for (let i = 0; i < selections.length; i++) {

@@ -1,6 +1,6 @@
 /**
  * JSON.SET and JSON.MSET. They compute every new text before the first write, so an error changes nothing.
- * As in Redis, a value that has no place is skipped, the others are set, and the reply is null.
+ * As in Redis, a value that cannot be set at its path is skipped. The other values are still set, and the reply is null.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -64,7 +64,7 @@ export function* executeJsonSet(context: DataContext, record: LiveRecord): Steps
   if (typeof options === "string") return reply.error(options);
   const { condition, floatType } = options;
   const path = readPathArgument(context, 2);
-  // The lookup comes before the long work, which a miss would repeat.
+  // Look up the key before parsing the value. A cache miss restarts the command, and would repeat the parsing.
   if (path === undefined || !openDocument(context, record)) return;
   let value = yield* readJsonArgument(context, 3);
   if (value === undefined) return;
@@ -88,7 +88,7 @@ export function* executeJsonSet(context: DataContext, record: LiveRecord): Steps
   else reply.nil();
 }
 
-/** A text is the error. */
+/** Parses the options of JSON.SET. Returns them or an error text. */
 function readOptions(argv: Argv): SetOptions | string {
   const options: SetOptions = { condition: undefined, floatType: undefined };
   for (let i = 4; i < argv.count; i++) {
@@ -103,7 +103,7 @@ function readOptions(argv: Argv): SetOptions | string {
   return options;
 }
 
-/** The outcome of an assignment, or an error reply. */
+/** Computes the document's text with the value set at the path, without storing it. Returns the outcome or an error text. */
 function* assign(context: DataContext, text: Buffer, assignment: Assignment): Steps<Assigned | string> {
   const { path, value, condition, budget } = assignment;
   const { reply } = context;
@@ -113,7 +113,7 @@ function* assign(context: DataContext, text: Buffer, assignment: Assignment): St
   requireEditMemory(reply, matches.length);
   const edits: Edit[] = [];
   let isTooDeep = false;
-  // A match inside another one is replaced with it, so its depth does not count.
+  // A nested match disappears when the outer match is replaced, so only the outermost matches are checked for depth.
   for (const match of matches.length > 1 ? yield* keepOutermost(matches) : matches) {
     if (match.depth + value.depth > MAX_DEPTH) isTooDeep = true;
     else edits.push(replaceValue(match, value.text));
@@ -137,14 +137,14 @@ function* assign(context: DataContext, text: Buffer, assignment: Assignment): St
 
 /** What JSON.MSET will store in one key. */
 interface PendingWrite {
-  /** An argument that names the key. */
+  /** The index of an argument that names the key. */
   readonly index: number;
   readonly text: Buffer;
-  /** The text was made from the stored one. */
+  /** Whether `text` is an edit of the stored document rather than a new document. */
   readonly isEdit: boolean;
 }
 
-/** Each triple sees the effect of those before it. */
+/** JSON.MSET. Each `key path value` triple sees the effects of the earlier triples. */
 export function* executeJsonMset(context: DataContext, record: LiveRecord): Steps {
   const { argv, reply, tx } = context;
   if (argv.count % 3 !== 1) return reply.error(wrongArityText("json.mset"));
@@ -192,7 +192,10 @@ export function* executeJsonMset(context: DataContext, record: LiveRecord): Step
   else reply.nil();
 }
 
-/** One command for each key. Its triples stay together, because one that JSON.MSET skips could be an error of JSON.SET. */
+/**
+ * Splits a JSON.MSET into one command per key. Several triples for the same key stay in one JSON.MSET, because JSON.SET could
+ * fail on a triple that JSON.MSET skips.
+ */
 export const jsonMsetEffects: EffectRule = ({ argv }) => {
   const indexesByKey = Map.groupBy(
     Array.from({ length: (argv.count - 1) / 3 }, (_, i) => 3 * i + 1),

@@ -1,4 +1,7 @@
-/** Loads a document for a read, within the node's memory. Its matches grow step by step, and the cache gives way meanwhile. */
+/**
+ * Loads a document for a read, after checking that the node has memory for it.
+ * The check does not cover the path's matches: they grow step by step, and the cache shrinks to make room.
+ */
 
 import type { Steps } from "../../base/steps.ts";
 import { readDocument } from "../../datatypes/json/document.ts";
@@ -7,10 +10,10 @@ import { stringSize } from "../../datatypes/string/string.ts";
 import { requireMemory } from "../steps/work-memory.ts";
 import type { DataContext } from "../table/command.ts";
 
-/** The text in one buffer, and its pages in case they are not cached. */
+/** A read holds a document twice: as one buffer, and as pages, which may not be cached yet. */
 const COPIES = 2;
 
-/** As `readDocument`. It throws as `requireMemory` does. */
+/** Like `readDocument`, but checks the memory first. It throws as `requireMemory` does. */
 export function loadDocument({ reply, tx }: DataContext, record: LiveRecord): Steps<Buffer> {
   requireMemory(reply, "json", COPIES * stringSize(record));
   return readDocument(tx, record);

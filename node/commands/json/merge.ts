@@ -1,4 +1,4 @@
-/** JSON.MERGE. It patches the values that match. If none does, it creates the key or the member with the value as it is. */
+/** JSON.MERGE patches the values that match the path. If nothing matches, it stores the patch itself as a new key or member. */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 import { replaceDocument, writeDocument } from "../../datatypes/json/document.ts";
@@ -54,7 +54,7 @@ export function* executeMerge(context: DataContext, { record, names }: MergeTool
   else reply.nil();
 }
 
-/** The matches at which the patch does not make the document too deep. As in JSON.SET, the others are skipped. */
+/** Returns the matches at which the patch does not make the document too deep. As in JSON.SET, the others are skipped. */
 function* keepFitting(matches: readonly Match[], patch: CompactJson): Steps<Match[]> {
   const fitting: Match[] = [];
   for (const match of matches) {
@@ -64,7 +64,7 @@ function* keepFitting(matches: readonly Match[], patch: CompactJson): Steps<Matc
   return fitting;
 }
 
-/** No edit if the parent is missing. */
+/** Returns the edit that adds `value` as a new member at `path`, or no edits if the parent object is missing. */
 function* addMember(text: Buffer, path: JsonPath, value: CompactJson): Steps<Edit[] | JsonFault | PathFault> {
   const insertions = yield* findInsertions(text, path);
   if (insertions instanceof PathFault) return insertions;

@@ -17,8 +17,8 @@ import { faultText } from "./json-errors.ts";
 const LEGACY_ROOT = parsePath(Buffer.from("."), { start: 0, end: 1 }) as JsonPath;
 
 /**
- * The path in argument `index`, or undefined if it is invalid. An omitted path is `.`, also in RESP3: Redis's documentation
- * says `$` there, but the client libraries expect the replies for `.`.
+ * Returns the path in argument `index`, or undefined if it is invalid. An omitted path is `.`, also in RESP3: Redis's
+ * documentation says `$` there, but the client libraries expect the replies for `.`.
  */
 export function readPathArgument(context: DataContext, index: number): JsonPath | undefined {
   const path = index < context.argv.count ? parsePathArgument(context, index) : LEGACY_ROOT;
@@ -30,20 +30,23 @@ export function readPathArgument(context: DataContext, index: number): JsonPath 
   return undefined;
 }
 
-/** Writes no reply. */
+/** Parses the path in argument `index`. Unlike `readPathArgument`, it returns a fault instead of replying with an error. */
 export function parsePathArgument(context: DataContext, index: number, level = levelOf(context)): JsonPath | PathFault {
   const { argv } = context;
   return parsePath(argv.buf, { start: argv.start(index), end: argv.end(index) }, level);
 }
 
-/** Looks up the key that is argument `index`. False if it holds another type. `record.exists` says whether it holds a document. */
+/**
+ * Looks up the key that is argument `index`. Returns false if it holds another type.
+ * `record.exists` says whether it holds a document.
+ */
 export function openDocument({ argv, reply, tx }: DataContext, record: LiveRecord, index = 1): boolean {
   if (!record.findArgument(tx, argv, index) || record.type === RECORD_JSON) return true;
   reply.error(ERRORS.wrongType);
   return false;
 }
 
-/** The JSON text in argument `index`, or undefined if it is invalid. */
+/** Returns the JSON text in argument `index`, or undefined if it is invalid. */
 export function* readJsonArgument({ argv, reply }: DataContext, index: number): Steps<CompactJson | undefined> {
   const value = yield* compactJson(argv.buf, argv.start(index), argv.end(index));
   if (!(value instanceof JsonFault)) return value;

@@ -1,8 +1,8 @@
 /**
- * The work that all paths of one JSON.GET, JSON.MGET or JSON.MSET may do together.
+ * Limits the total work for all paths of one JSON.GET, JSON.MGET or JSON.MSET.
  *
- * Earlier releases have logged commands that exceed this budget, so a replay ignores it. For the same reason, a refusal
- * ends the whole transaction or script: a logged transaction must not contain a command that only the leader refused.
+ * Earlier releases have logged commands that exceed this budget, so a replay ignores it. For the same reason, a refusal ends the
+ * whole transaction or script: a logged transaction must not contain a command that only the leader refused.
  */
 
 import { MAX_WORK, type SharedWork } from "../../datatypes/json/paths/meter.ts";
@@ -11,9 +11,9 @@ import { refuseWork } from "../steps/work-memory.ts";
 
 const TOO_MUCH_WORK =
   "ERR the JSON paths of this command need too much work together; send fewer paths or keys at once";
-/** Copying a document is much cheaper than scanning it. */
+/** Copying this many bytes costs one unit of work. Copying a document is much cheaper than scanning it. */
 const COPIED_BYTES_PER_UNIT = 32;
-/** Each distinct document adds this much for each of its bytes, so that simple paths work on any number of documents. */
+/** Each distinct document raises the budget by this much per byte, so that simple paths work on any number of documents. */
 const WORK_PER_DOCUMENT_BYTE = 8;
 
 export class PathBudget implements SharedWork {
@@ -31,7 +31,10 @@ export class PathBudget implements SharedWork {
     if (this.#workLeft < 0) refuseWork(this.#reply, TOO_MUCH_WORK);
   }
 
-  /** A command over several keys is about to copy a document and apply a path to it. @throws as `spend` does. */
+  /**
+   * Call this before a multi-key command copies a document. The first use of a key raises the budget, and later uses are charged
+   * for the copy. @throws as `spend` does.
+   */
   noteDocument(key: string, sizeBytes: number): void {
     this.#keys ??= new Set();
     if (this.#keys.has(key)) this.spend(sizeBytes / COPIED_BYTES_PER_UNIT);

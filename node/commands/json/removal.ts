@@ -58,7 +58,10 @@ export function* executeClear(context: DataContext, record: LiveRecord): Steps {
   context.reply.integer(edits.length);
 }
 
-/** Undefined for a value that is empty or zero already, and for the types that cannot be cleared. */
+/**
+ * Returns the text that JSON.CLEAR puts in place of a value. Returns undefined if the value is already empty or zero, or if its
+ * type cannot be cleared.
+ */
 function clearedValue(text: Buffer, { start, end }: ByteRange): Buffer | undefined {
   const kind = kindAt(text, start);
   if (kind === "number") return Number(readNumber(text, start, end)) === 0 ? undefined : ZERO;

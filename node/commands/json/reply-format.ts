@@ -16,7 +16,7 @@ export type ReplyFormat = (typeof FORMATS)[number];
 const FORMAT = optionWord("format");
 const FORMAT_WORDS = FORMATS.map(optionWord);
 
-/** True if the argument is FORMAT and another one follows. As the last argument, it is a legacy path. */
+/** Whether argument `index` is the FORMAT option. If the word FORMAT is the last argument, it is a legacy path instead. */
 export function isFormatOption(argv: Argv, index: number): boolean {
   return index + 1 < argv.count && isWord(argv, index, FORMAT);
 }

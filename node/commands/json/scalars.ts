@@ -38,7 +38,7 @@ const FALSE = Buffer.from("false");
 const NOT_A_NUMBER = "ERR the operand must be a JSON number";
 const NOT_A_STRING = "ERR the value to append must be a JSON string, with its double quotes";
 
-/** NUMINCRBY, NUMMULTBY and NUMPOWBY. */
+/** Returns the implementation of JSON.NUMINCRBY, JSON.NUMMULTBY or JSON.NUMPOWBY, depending on `arithmetic`. */
 export function calculating(arithmetic: Arithmetic): (context: DataContext, record: LiveRecord) => Steps {
   const costBytes = arithmetic === raise ? PAUSE_BYTES / 2 : 0;
   return function* (context, record) {
@@ -66,8 +66,10 @@ export function calculating(arithmetic: Arithmetic): (context: DataContext, reco
 }
 
 /**
- * As in Redis, an integer in an array may use the whole signed and unsigned range. Elsewhere, two signed integers must give a
- * signed one, and a result of an unsigned one becomes a double if it exceeds 64 bits.
+ * Applies `arithmetic` with Redis's rules for integer overflow:
+ * - For an array element, the result may be any signed or unsigned 64-bit integer.
+ * - Elsewhere, if both inputs fit a signed integer, the result must fit one too.
+ * - Elsewhere, if an input is above the signed range, a result beyond 64 bits becomes a double.
  */
 function calculate(
   arithmetic: Arithmetic,
@@ -94,7 +96,7 @@ function replyNumber(reply: ReplyWriter, value: JsonNumber): void {
   else replyNativeNumber(reply, value);
 }
 
-/** RESP2 has the results as JSON text. RESP3 has an array of numbers, with either kind of path. */
+/** Writes the results as JSON text in RESP2. In RESP3 it writes an array of numbers, even for a legacy path. */
 function replyNumbers(target: Target, outcome: Outcome<JsonNumber>, operation: Operation<JsonNumber>): Steps {
   const { reply } = target.context;
   if (reply.protocol === 3) return replyEach(reply, outcome.results, operation);

@@ -53,7 +53,7 @@ export function* replyValue(
   }
 }
 
-/** How many names and values each container has directly inside it, in the order of the text. One pass serves all levels. */
+/** Counts the names and values directly inside each array or object, in a single pass. Returns the counts in text order. */
 function* countItems(text: Buffer, { start, end }: ByteRange): Steps<Uint32Array> {
   const counts = new Uint32Array((end - start) >> 1);
   const open: number[] = [];
@@ -101,7 +101,7 @@ function replyOtherScalar(
   }
 }
 
-/** RESP's integers are signed, so a larger one goes as a double, with all its digits. */
+/** Writes a RESP integer or double. An integer above the signed 64-bit range is sent as a double, with all its digits. */
 export function replyNativeNumber(reply: ReplyWriter, value: JsonNumber): void {
   if (typeof value === "bigint" && isInt64(value)) reply.integer(value);
   else reply.double(Number(value), formatNumber(value));

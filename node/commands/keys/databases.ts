@@ -19,7 +19,7 @@ const ASYNC = optionWord("ASYNC");
 const SYNC = optionWord("SYNC");
 const NOT_32_BITS = "ERR value is out of range, value must between -2147483648 and 2147483647";
 
-/** Argument `index` as an integer of 32 bits, or the error text. */
+/** Returns argument `index` as an integer of 32 bits, or the error text. */
 function readIndex(argv: Argv, index: number): number | string {
   const value = readClampedInteger(argv, index);
   if (value === undefined) return ERRORS.notInteger;
@@ -30,7 +30,7 @@ function isDatabase(value: number): boolean {
   return value >= 0 && value < DATABASE_COUNT;
 }
 
-/** Argument `index` as the number of a database that clients may use, or the error text. */
+/** Returns argument `index` as the number of a database that clients may use, or the error text. */
 export function readDatabase(argv: Argv, index: number): number | string {
   const value = readIndex(argv, index);
   return typeof value === "string" || isDatabase(value) ? value : ERRORS.invalidDatabase;
@@ -84,7 +84,7 @@ function executeExpiring({ reply, tx }: DataContext): void {
   reply.integer(tx.expiringCount());
 }
 
-/** The two counts of every database in one reply, so that INFO asks each slot once. */
+/** Replies with the number of keys and of expiring keys for every database, so that INFO needs one request per slot. */
 function executeKeyspace({ reply, tx }: DataContext): void {
   const selected = tx.database;
   reply.array(2 * DATABASE_COUNT);

@@ -1,7 +1,9 @@
 /**
- * Each type's value as a payload in Redis's format, and back. DUMP writes the plain encodings, which Redis makes compact
- * when it restores them. A payload is walked once to check it and once more to store it, because a command that fails
- * changes nothing, and a copy of all elements would double the memory.
+ * Converts values of every type to and from Redis's DUMP format. DUMP writes the plain encodings, which Redis makes compact when
+ * it restores them.
+ *
+ * RESTORE validates the whole payload first, because a failed command must change nothing.
+ * It then reads the payload again to store it, because keeping the parsed elements would double the memory.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -52,31 +54,34 @@ export interface DumpedKey {
   readonly record: LiveRecord;
   /** Whether the active times of a stream's consumers are dumped, or restored. */
   readonly hasActiveTimes?: boolean;
-  /** The feature level of a RESTORE; the highest where this is absent. */
+  /** The feature level at which a RESTORE runs. Defaults to the highest level. */
   readonly level?: number | undefined;
-  /** Gives the expiry that a dump has for a hash field's stored one. It keeps their order, or returns 0 (never) for all. */
+  /** Maps a hash field's stored expiry to the expiry to dump. It must preserve the order of expiries, or always return 0 (never). */
   readonly retimeField?: (expireAtMs: number) => number;
 }
 
-/** Makes a value that was checked the key's, in place of what it held. @param expireAtMs 0 for never. */
+/** Stores a validated value under the key, replacing any old value. @param expireAtMs 0 for never. */
 export type StoreValue = (expireAtMs: number) => Steps;
 
 interface CollectionForm {
   readonly collection: Collection;
   readonly rdbType: number;
-  /** Writes the element of a position in the open collection. Positions come in order, from 0. */
+  /** Writes the element at `position` of the open collection. The caller must pass consecutive positions, starting at 0. */
   write(writer: RdbWriter, position: number): void;
-  /** Adds an element that it does not have. */
+  /** Adds an element that is not yet in the collection. */
   add(element: RdbElement): void;
-  /** Follows the last `add`. */
+  /** Called after the last `add`. */
   finishAdding?(): void;
 }
 
 const KEY_INDEX = 1;
-/** That of Redis 7.2. */
+/** The RDB version of Redis 7.2, which includes the active times of stream consumers. */
 const ACTIVE_TIMES_VERSION = 11;
 
-/** Each call makes a collection of its own, because other commands run during the pauses. */
+/**
+ * The factory of a `CollectionForm` for each record type. Each form has its own collection object, because other commands run
+ * while a DUMP or RESTORE pauses.
+ */
 const FORMS: Readonly<Record<number, () => CollectionForm>> = {
   [RECORD_LIST]: (list = new List()) => ({
     collection: list,
@@ -117,7 +122,7 @@ const FORMS: Readonly<Record<number, () => CollectionForm>> = {
   }),
 };
 
-/** By type, a form that the last RESTORE has finished with. A new one costs more than storing a small value. */
+/** One reusable `CollectionForm` per record type, left by the last RESTORE. Creating a form costs more than storing a small value. */
 const spareForms = new Map<number, CollectionForm | undefined>();
 
 function writeNext(writer: RdbWriter, collection: RedisSet | Hash | Zset, position: number): void {
@@ -130,7 +135,7 @@ function writeRange(writer: RdbWriter, { buf, start, end }: Pick<ByteRange, "buf
   writer.string(buf, start, end);
 }
 
-/** The payload of the key's live value. */
+/** Returns the payload of the key's live value. */
 export function* dumpAsRdb(key: DumpedKey): Steps<Buffer> {
   const { tx, record } = key;
   if (record.type === RECORD_STREAM && key.hasActiveTimes) {
@@ -146,7 +151,7 @@ export function* dumpAsRdb(key: DumpedKey): Steps<Buffer> {
   return yield* writer.finishInSteps(RDB_VERSION);
 }
 
-/** The feature level that a RESTORE of the live value needs beyond that of Redis's format, or 0. */
+/** Returns the feature level needed to RESTORE this value, or 0 if any level that accepts Redis's format will do. */
 export function restoreLevelOf(record: LiveRecord): number {
   return record.firstFieldExpiryMs !== 0 ? FIELD_EXPIRY_LEVEL : (moduleTypeOf(record)?.level ?? 0);
 }
@@ -164,7 +169,10 @@ function* dumpCollection({ tx, argv, record }: DumpedKey): Steps<RdbWriter> {
   return writer;
 }
 
-/** Leaves expired fields out. If no other field has an expiry, it writes the plain type, which every Redis reads. */
+/**
+ * Dumps a hash without its expired fields. If no remaining field has an expiry, it uses the plain hash type, which every Redis
+ * reads.
+ */
 function* dumpExpiringHash({ tx, argv, retimeField = (expireAtMs) => expireAtMs }: DumpedKey): Steps<Buffer> {
   const hash = new Hash();
   hash.open(tx, argv, KEY_INDEX);
@@ -195,7 +203,7 @@ function* dumpString(tx: Transaction, record: LiveRecord): Steps<RdbWriter> {
   return writer;
 }
 
-/** Checks the value that `reader` stands before, and changes nothing. @throws RefusedPayload */
+/** Validates the next value in `reader` without changing anything. Returns a function that stores it. @throws RefusedPayload */
 export function* checkRdbValue(key: DumpedKey & RestoreTarget, rdbType: number, reader: RdbReader): Steps<StoreValue> {
   const { tx, argv, record } = key;
   if (rdbType === RDB_TYPE.string) {
@@ -225,7 +233,8 @@ export function* checkRdbValue(key: DumpedKey & RestoreTarget, rdbType: number, 
     throw new RefusedPayload(levelTooLowText("restore", FIELD_EXPIRY_LEVEL));
   }
   return function* (expireAtMs) {
-    // Other expired fields are stored, so the value does not depend on the time. They go in the background.
+    // Delete the key only if all fields have expired. Otherwise store the expired fields too, so that the stored value does not
+    // depend on the time. They are removed in the background.
     if (isPast(endMs, tx.nowMs)) return record.delete(tx);
     const form = spareForms.get(encoding.type) ?? present(FORMS[encoding.type], "a way to restore a collection")();
     spareForms.set(encoding.type, undefined);
@@ -237,7 +246,7 @@ export function* checkRdbValue(key: DumpedKey & RestoreTarget, rdbType: number, 
     yield* fill?.(collection) ?? encoding.walk(reader, element, () => add(element));
     form.finishAdding?.();
     collection.closeReplacing();
-    // The form of a large value would keep that value's payload and pages in memory.
+    // Reuse the form only after a small value. A large value's form would keep its payload and pages in memory.
     if (!collection.isTree) spareForms.set(encoding.type, form);
   };
 }
@@ -255,11 +264,11 @@ function* checkModuleValue({ tx, record, level }: DumpedKey, reader: ModuleReade
 
 interface CheckedElements extends CheckedCollection {
   readonly hasExpiries: boolean;
-  /** When the last element expires, ms since 1970; infinite where one never does. */
+  /** When the last element expires, in ms since 1970. Infinity if any element has no expiry. */
   readonly endMs: number;
 }
 
-/** @param isSortedLater the sort will find duplicates. */
+/** Validates and counts a collection's elements. @param isSortedLater skips the check for duplicates, which the sort will find. */
 function* checkElements(
   tx: Transaction,
   { encoding, reader }: PayloadCollection,

@@ -1,5 +1,5 @@
 /**
- * How large the value of a RESTORE may be. A command is admitted by the size of its arguments, but a payload can hold far
+ * Limits the unpacked size of a value in RESTORE. A command is admitted by the size of its arguments, but a payload can hold far
  * more than that: LZF unpacks to 88 times its size, and the entries of a stream share the names of their fields.
  */
 
@@ -9,14 +9,17 @@ import { lackOfMemory, makeRoom } from "../../resp/memory-shortage.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { refuseWork } from "../steps/work-memory.ts";
 
-/** As much as the largest command has. It is the same on all nodes, so a replay decides alike. */
+/** The maximum unpacked size, equal to the maximum size of a command. It is the same on all nodes, so every replay decides alike. */
 export const MAX_RESTORED_BYTES = 1024 * 1024 * 1024;
 /** A value may grow by this much before memory is measured again, which takes some microseconds. */
 const UNCHECKED_BYTES = 64 * 1024;
-/** The unpacked bytes, and the three copies that any large write is given room for. */
+/** RESTORE needs memory for the unpacked bytes, plus the three copies that are reserved for any large write. */
 const COPIES = 4;
 
-/** A want of memory ends the command as `refuseWork` says. A replay is never refused for memory. */
+/**
+ * Returns a function that checks a payload's unpacked size as it grows.
+ * If memory is short, the command ends as described at `refuseWork`. A replay is never refused for lack of memory.
+ */
 export function createSizeGuard(payloadBytes: number, reply: ReplyWriter): AdmitSize {
   let admittedBytes = payloadBytes + UNCHECKED_BYTES;
   return (sizeBytes) => {

@@ -1,6 +1,7 @@
 /**
- * Each type in the first format of DUMP and RESTORE: the elements in the inline layout of docs/formats/keys.md.
- * A payload is read whole and checked before anything is changed, because a command that fails changes nothing.
+ * DUMP and RESTORE in this project's own, older payload format (the "first format"). It stores elements in the inline layout of
+ * docs/formats/keys.md. A payload is read whole and checked before anything is changed, because a command that fails changes
+ * nothing.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -17,25 +18,28 @@ import { Zset } from "../../datatypes/zset/zset.ts";
 import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_STRING, RECORD_ZSET } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 
-/** One type's part in DUMP and RESTORE. */
+/** How the values of one type are dumped and restored. */
 interface ValueDump {
   /** Writes the live value of the command's key. */
   dump(tx: Transaction, argv: Argv, writer: ByteWriter): void;
   /** Whether the rest of the payload is a value of this type. */
   isValid(reader: DumpReader): boolean;
-  /** Makes the checked value the command's key's, in place of what it held. One named twice: the last counts. */
+  /**
+   * Stores the validated value under the command's key, replacing any old value.
+   * Of duplicate fields or members, the last one wins.
+   */
   restore(tx: Transaction, argv: Argv, source: RestoreSource): void;
 }
 
 interface RestoreSource {
   readonly reader: DumpReader;
-  /** 0 for never. */
+  /** The key's expiry in ms since 1970, or 0 for never. */
   readonly expireAtMs: number;
   /** The feature level of the RESTORE. */
   readonly level: number;
 }
 
-/** In both commands, the argument that is the key. */
+/** The index of the key argument in both DUMP and RESTORE. */
 const KEY_INDEX = 1;
 const record = new LiveRecord();
 const scoreBytes = Buffer.alloc(SCORE_BYTES);
@@ -54,13 +58,13 @@ const stringDump: ValueDump = {
   },
 };
 
-/** How a type of collection writes the element that it stands on, and takes one. */
+/** How one type of collection writes its elements to a payload, and adds elements from a payload. */
 interface ElementDump<C extends Collection> {
   readonly collection: C;
-  /** Stands on each element in turn and calls `visit`. */
+  /** Moves to each element in turn and calls `visit`. */
   readonly walk: (collection: C, visit: () => void) => void;
   readonly write: (collection: C, writer: ByteWriter) => void;
-  /** Goes over one element; false where it is none. */
+  /** Skips one element of the payload. Returns false if the element is malformed. */
   readonly skip: (reader: DumpReader) => boolean;
   readonly add: (collection: C, reader: DumpReader) => void;
 }
@@ -165,7 +169,7 @@ const DUMPS: Readonly<Record<number, ValueDump>> = {
   [RECORD_ZSET]: zsetDump,
 };
 
-/** The part of a type; undefined where no value that can be restored has it. */
+/** Returns the `ValueDump` for a record type, or undefined if this format does not support the type. */
 export function valueDumpOf(type: number): ValueDump | undefined {
   return DUMPS[type];
 }

@@ -1,6 +1,7 @@
 /**
- * DUMP and RESTORE: values as payloads that other tables, clusters and Redis take (docs/formats/dump.md). There are two
- * formats: Redis's (dump-rdb.ts), and the first format, which is this project's own (dump-values.ts).
+ * DUMP and RESTORE: they convert between values and payloads that other tables, other clusters and Redis accept
+ * (docs/formats/dump.md). There are two formats: Redis's (dump-rdb.ts), and this project's own, older "first format"
+ * (dump-values.ts).
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -39,7 +40,7 @@ const FREQ = optionWord("FREQ");
 const PAYLOAD_INDEX = 3;
 const MAX_FREQUENCY = 255;
 
-/** A node of 0.1.0 can neither serve nor replay a RESTORE of Redis's format. */
+/** Whether all nodes can restore Redis's format. A node of version 0.1.0 can neither serve nor replay such a RESTORE. */
 function isRdbKnownToAll({ stamp }: DataContext): boolean {
   return stamp === undefined || stamp.level >= NEW_COMMANDS_LEVEL;
 }
@@ -50,7 +51,8 @@ function* executeDump(context: DataContext, record: LiveRecord): Steps {
     reply.nil();
     return;
   }
-  // The first format has no streams and no field expiries, and a leader can hold one a moment before it hears of the new level.
+  // Streams and field expiries always use Redis's format, because the first format cannot represent them.
+  // A leader can hold such a value briefly before it learns that the feature level has risen.
   const value = isRdbKnownToAll(context) || record.firstFieldExpiryMs !== 0 ? undefined : valueDumpOf(record.type);
   const payload =
     value === undefined
@@ -69,7 +71,7 @@ interface RestoreOptions {
   isAbsolute: boolean;
 }
 
-/** Reads RESTORE's options; a text is the error. Idle time and frequency are checked and not kept. */
+/** Parses the options of RESTORE. Returns them or an error text. IDLETIME and FREQ are validated and then ignored. */
 function readRestoreOptions(argv: Argv): RestoreOptions | string {
   const options = { isReplacing: false, isAbsolute: false };
   let hint = 0;
@@ -127,7 +129,10 @@ function* executeRestore(context: DataContext, record: LiveRecord): Steps<AtComm
   };
 }
 
-/** What stores the payload's value, or the error text. The first format is tried first, so that old logs replay as they ran. */
+/**
+ * Validates the payload. Returns a function that stores its value, or an error text.
+ * This project's own format is tried before Redis's, so that old logs replay with the same result.
+ */
 function* checkPayload(context: DataContext, record: LiveRecord): Steps<StoreValue | string> {
   const { argv, tx } = context;
   const reader = DumpReader.open(argv.buf, argv.start(PAYLOAD_INDEX), argv.end(PAYLOAD_INDEX));

@@ -1,6 +1,6 @@
 /**
- * The encoding that the table's version of Redis with its default configuration would give a value (OBJECT ENCODING): by the value as it
- * is, not by its history. At most some hundred elements are looked at.
+ * Computes the reply of OBJECT ENCODING: the encoding that the table's Redis version would use with its default configuration.
+ * The result depends only on the current value, not on its history. At most a few hundred elements are read.
  */
 
 import { unreachable } from "../../base/assert.ts";
@@ -22,14 +22,14 @@ import {
 import { parseInteger } from "../argument-reader.ts";
 import type { DataContext } from "../table/command.ts";
 
-/** Where OBJECT ENCODING has its key. */
+/** The index of the key argument of OBJECT ENCODING. */
 const KEY_INDEX = 2;
 const EMBSTR_MAX_BYTES = 44;
 const HASH_LISTPACK_MAX_ENTRIES = 512;
 const ZSET_LISTPACK_MAX_ENTRIES = 128;
 const SET_LISTPACK_MAX_ENTRIES = 128;
 const LISTPACK_MAX_VALUE_BYTES = 64;
-/** The size of a list's elements, with about what a listpack adds to each. */
+/** A list below this size counts as a listpack. The size includes an estimate of the listpack's overhead per element. */
 const LIST_LISTPACK_MAX_BYTES = 8192;
 export const INTSET_MAX_ENTRIES = 512;
 
@@ -43,7 +43,7 @@ interface SizedRange {
   readonly end: number;
 }
 
-/** The encoding's name as OBJECT ENCODING answers it, of the live `record` that the command's key holds. */
+/** Returns the name that OBJECT ENCODING reports for `record`, the live record of the command's key. */
 export function describeEncoding({ argv, reply, tx }: DataContext, record: LiveRecord): string {
   const { type } = record;
   switch (type) {

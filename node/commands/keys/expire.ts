@@ -1,4 +1,4 @@
-/** The commands that set, ask and remove expiry times. A time that has come deletes the key, as in Redis. */
+/** The commands that set, read and remove the expiry of a key. As in Redis, setting a time that has passed deletes the key. */
 
 import type { Argv } from "../../base/argv.ts";
 import {
@@ -33,7 +33,7 @@ const NO_CONDITION: ExpireCondition = { nx: false, xx: false, gt: false, lt: fal
 const NO_KEY = -2;
 const NO_EXPIRY = -1;
 
-/** Reads NX XX GT LT from argument 3 on; a text is the error. */
+/** Parses NX, XX, GT and LT from argument 3 on. Returns the condition or an error text. */
 function readCondition(argv: Argv): ExpireCondition | string {
   if (argv.count === 3) return NO_CONDITION;
   const condition = { nx: false, xx: false, gt: false, lt: false };
@@ -72,7 +72,7 @@ function makeExpire(name: string, unit: TimeUnit): (context: DataContext) => voi
   };
 }
 
-/** A command that answers about the expiry: `describe` gets the absolute time and now. */
+/** Returns the implementation of a command such as TTL. `describe` computes the reply from the key's expiry and the current time. */
 function makeQuery(describe: (expireAtMs: number, nowMs: number) => number): (context: DataContext) => void {
   return ({ argv, reply, tx }) => {
     if (!record.findArgument(tx, argv, 1)) reply.integer(NO_KEY);

@@ -7,9 +7,9 @@ import { checkReplyRoom, type ReplyWriter } from "../../resp/reply.ts";
 import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
 import { bytesOf, textOf } from "./key-search.ts";
 
-/** Keys are turned into bytes when they take this much. */
+/** Pending keys are encoded into a chunk of RESP bytes once they reach this size. */
 const CHUNK_BYTES = 16 * 1024;
-/** About what RESP adds to a key. */
+/** The approximate overhead of RESP per key. */
 const FRAME_BYTES = 7;
 
 export class KeyList {
@@ -27,13 +27,13 @@ export class KeyList {
     this.sizeBytes += key.length + FRAME_BYTES;
   }
 
-  /** Takes back the key that was pushed last. It works once. */
+  /** Removes and returns the last key. Call it at most once after a `push`. */
   pop(): string {
     this.count--;
     return this.#newest.pop() as string;
   }
 
-  /** The keys, some at a time. */
+  /** Yields the keys in batches. */
   *batches(): Iterable<readonly string[]> {
     for (const chunk of this.#chunks) yield readBulks(chunk, 0);
     yield this.#newest;
@@ -46,7 +46,7 @@ export class KeyList {
     reply.raw(encodeBulks(this.#newest));
   }
 
-  /** The bytes of `head`, followed by the array of the keys. */
+  /** Returns the bytes of `head`, followed by the array of the keys. */
   *render(head = ""): Steps<Buffer> {
     const pieces = [bytesOf(`${head}*${this.count}\r\n`), ...this.#chunks, encodeBulks(this.#newest)];
     const bytes = Buffer.allocUnsafe(pieces.reduce((sum, { length }) => sum + length, 0));
@@ -66,7 +66,7 @@ export class KeyList {
   }
 }
 
-/** Orders keys that come in any order, and keeps the first `limit`. It stands in for an index that is not complete. */
+/** Sorts keys and keeps the first `limit`. It is the fallback while the ordered index is incomplete. */
 export class KeySorter {
   readonly #list: Shortlist;
 
@@ -93,7 +93,7 @@ export class KeySorter {
   }
 }
 
-/** The reply of KEYS with its keys in order. */
+/** Returns the reply of KEYS with its keys in order. */
 export function* sortKeysReply(reply: Buffer): Steps<Buffer> {
   const sorter = new KeySorter(Number.POSITIVE_INFINITY, false);
   yield* sorter.add(findBulks(reply, lineEnd(reply, 0)));
@@ -104,7 +104,7 @@ export function encodeBulk(text: string): string {
   return `$${text.length}\r\n${text}\r\n`;
 }
 
-/** The bulk strings from `buf[from]` to the end. They share one string's memory. */
+/** Returns the bulk strings from `buf[from]` to the end. They are slices of one string, and share its memory. */
 export function readBulks(buf: Buffer, from: number): string[] {
   const text = buf.toString("latin1");
   const bulks: string[] = [];

@@ -1,11 +1,11 @@
 /**
- * KEYPIECE reads the next keys of a search from the ordered index. Nodes ask it of their own slots and of each other.
+ * KEYPIECE reads the next keys of a search from the ordered index. Nodes send it to their own slots and to each other.
  * No client can send it.
  *
  *     KEYPIECE FORWARD|REVERSE low high type count maxSkipped slots [pattern]      [next | nil, skipped, [key…]]
  *
- * An empty `high` or `type` means none. Sent to a slot, it looks at `count` keys and `slots` is empty. Sent to a leader, it
- * merges the slots that `slots` lists as u16, until it has `count` keys or has skipped `maxSkipped`.
+ * An empty `high` or `type` means none. Sent to a slot, it looks at `count` keys and `slots` is empty.
+ * Sent to a leader, it merges the slots that `slots` lists as u16, until it has `count` keys or has skipped `maxSkipped`.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -21,13 +21,13 @@ import { createRecord } from "../table/command-rows.ts";
 import { encodeBulk, readBulks } from "./key-list.ts";
 import { bytesOf, END, type KeySearch, textOf } from "./key-search.ts";
 
-/** The error of a slot whose index is not complete. Whoever asked then walks the records, so no client sees it. */
+/** The error from a slot whose ordered index is incomplete. The caller then scans the records instead, so no client sees it. */
 export const NO_INDEX = "NOINDEX the slot's ordered index is not complete";
-/** What one slot gives at a time. */
+/** The limits for one KEYPIECE reply from a slot. */
 export const SLOT_PIECE = { keys: 512, bytes: 32 * 1024 };
-/** What one leader gives at a time. */
+/** The limits for one KEYPIECE reply from a leader, which merges several slots. */
 export const LEADER_PIECE = { keys: 16_384, bytes: 2 * 1024 * 1024, skipped: 65_536 };
-/** Where the engine stops by itself it may have passed many deleted keys. That counts as so many skipped ones. */
+/** If the engine ends a scan early, it may have passed many deleted keys. Such a stop counts as this many skipped keys. */
 const EARLY_STOP_KEYS = 250;
 const REVERSE = optionWord("reverse");
 const [LOW, HIGH, TYPE, COUNT, MAX_SKIPPED, SLOTS, PATTERN] = [2, 3, 4, 5, 6, 7, 8] as const;
@@ -41,9 +41,9 @@ export interface PieceRequest {
 /** All keys of a search before the position `next`, in the order of the search. */
 export interface KeyPiece<Keys = readonly string[]> {
   readonly keys: Keys;
-  /** Undefined at the end of the search. */
+  /** The position at which the search continues. Undefined at its end. */
   readonly next: string | undefined;
-  /** Keys that were looked at and not wanted. */
+  /** The number of keys that were examined but not returned. */
   readonly skippedCount: number;
 }
 
@@ -69,7 +69,7 @@ export function readPiece(tx: Transaction, { search, count }: PieceRequest): Key
   return { keys, next: isOver ? undefined : next, skippedCount };
 }
 
-/** The KEYPIECE for a request, in the database of `asked`. */
+/** Builds the KEYPIECE command for a request, in the same database as `asked`. */
 export function pieceQuestion(asked: Argv, request: PieceRequest, slots: readonly number[] = []): Argv {
   const { low, high, isReverse, type, pattern } = request.search;
   const list = Buffer.allocUnsafe(2 * slots.length);
@@ -80,7 +80,7 @@ export function pieceQuestion(asked: Argv, request: PieceRequest, slots: readonl
   );
 }
 
-/** The reverse of `pieceQuestion`, with counts cut to what a leader gives. Undefined where the arguments make no sense. */
+/** Parses a KEYPIECE command, and caps its counts at LEADER_PIECE. Returns undefined if the arguments are invalid. */
 export function readPieceQuestion(argv: Argv): (PieceRequest & { readonly slots: readonly number[] }) | undefined {
   const type = argv.lengthOf(TYPE) === 0 ? undefined : readClampedInteger(argv, TYPE);
   const count = Math.min(readClampedInteger(argv, COUNT) ?? 0, LEADER_PIECE.keys);
@@ -93,12 +93,12 @@ export function readPieceQuestion(argv: Argv): (PieceRequest & { readonly slots:
   return { search: { ...bounds, isReverse: isWord(argv, 1, REVERSE), pattern, type }, count, maxSkipped, slots };
 }
 
-/** A reply of KEYPIECE up to the array of its keys. An empty `next` is the bound above all keys. */
+/** Encodes the part of a KEYPIECE reply that precedes the array of keys. The position END is encoded as an empty string. */
 export function encodePieceHead({ next, skippedCount }: KeyPiece<unknown>): string {
   return `*3\r\n${next === undefined ? "$-1\r\n" : encodeBulk(next === END ? "" : next)}:${skippedCount}\r\n`;
 }
 
-/** Reads a reply of KEYPIECE that is no error. */
+/** Parses a successful reply of KEYPIECE. */
 export function parsePiece(reply: Buffer, { isReverse }: KeySearch): KeyPiece {
   const nextAt = lineEnd(reply, 0);
   const nextBytes = headerNumber(reply, nextAt);

@@ -1,7 +1,7 @@
 /**
  * Pika's SCANX, PKSCANRANGE and PKRSCANRANGE: keys of one type in byte order.
- * What is executed here reads a whole slot at once, as an EXEC must. Outside of one, calls/multi-slot/key-range-walk.ts answers in steps.
- * In a table with ordered keys neither is used: see key-search.ts.
+ * This implementation reads a whole slot at once, as EXEC requires. Outside EXEC, calls/multi-slot/key-range-walk.ts runs the
+ * commands in steps. A table with ordered keys uses its index instead: see key-search.ts.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -20,12 +20,12 @@ const WITH_VALUES = "string_with_value";
 const record = new LiveRecord();
 
 export interface KeyRange extends NameRange {
-  /** As TYPE answers it. */
+  /** The name of the requested type, as TYPE replies it. */
   readonly type: string;
   readonly hasValues: boolean;
 }
 
-/** Reads any of the three commands; a text is the error. */
+/** Parses the arguments of SCANX, PKSCANRANGE or PKRSCANRANGE. Returns the range or an error text. */
 export function readKeyRange(argv: Argv): KeyRange | string {
   const name = argv.text(0).toLowerCase();
   const word = argv.lengthOf(1) > WITH_VALUES.length ? "" : argv.text(1).toLowerCase();

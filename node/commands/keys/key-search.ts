@@ -1,5 +1,5 @@
 /**
- * What KEYS, SCAN and Pika's range commands ask of the ordered index, and which slots that concerns.
+ * Turns KEYS, SCAN and Pika's range commands into searches of the ordered index, and finds the slots to search.
  * Keys and bounds are strings of one character for each byte, so `<` compares them in byte order.
  */
 
@@ -16,7 +16,7 @@ import { readKeyRange } from "./key-ranges.ts";
 import { readCursor, readScanOptions } from "./scan-options.ts";
 import { typeNamed } from "./type-name.ts";
 
-/** The bound above all keys: its character is no byte. */
+/** The bound above all keys. Its character code is 256, which is greater than any byte. */
 export const END = "\u0100";
 
 /** The keys `low <= key < high` that are not expired, and match the pattern and the type. */
@@ -24,19 +24,22 @@ export interface KeySearch {
   readonly low: string;
   readonly high: string;
   readonly isReverse: boolean;
-  /** Undefined where the bounds say all that the pattern does. */
+  /** The glob pattern that keys must match. Undefined if every key within the bounds matches. */
   readonly pattern: Buffer | undefined;
-  /** As in ScanOptions. */
+  /** The record type that keys must have. See `ScanOptions.type`. */
   readonly type: number | undefined;
 }
 
-/** A client's command. `count` is its COUNT or LIMIT. */
+/** A client's KEYS, SCAN or range command as a search of the ordered index. `count` is its COUNT or LIMIT. */
 export type OrderedScan =
   | { readonly kind: "keys"; readonly search: KeySearch }
   | { readonly kind: "scan"; readonly search: KeySearch; readonly count: number; readonly cursor: number }
   | { readonly kind: "range"; readonly search: KeySearch; readonly count: number; readonly hasValues: boolean };
 
-/** Undefined where the index does not answer the command in this table. A text is the command's error. */
+/**
+ * Parses a command as a search of the ordered index. Returns an error text for invalid arguments, and undefined if the index does
+ * not serve this command in this table.
+ */
 export function readOrderedScan(command: DataCommand, argv: Argv, reach: TableReach): OrderedScan | string | undefined {
   const { fanOut } = command;
   if (!reach.hasOrderedKeys || fanOut === undefined || fanOut.over === "matches") return undefined;
@@ -46,7 +49,7 @@ export function readOrderedScan(command: DataCommand, argv: Argv, reach: TableRe
   return { kind: "keys", search: searchOfPattern({ buf: argv.buf, start: argv.start(1), end: argv.end(1) }) };
 }
 
-/** The slots that may hold a key of the search. Those of a Range table come in the order of the search. */
+/** Returns the slots that may hold a key of the search. Those of a Range table come in the order of the search. */
 export function slotsOfSearch(layout: SlotLayout, search: KeySearch): number[] {
   if (search.low >= search.high) return [];
   const low = bytesOf(search.low);
@@ -56,7 +59,7 @@ export function slotsOfSearch(layout: SlotLayout, search: KeySearch): number[] {
   return search.isReverse ? slots.reverse() : slots;
 }
 
-/** As `slotOfCommand`, for a command within a transaction or script: a scan that meets only one slot has that slot. */
+/** Like `slotOfCommand`, for a command in a transaction or script. If an ordered scan covers only one slot, returns that slot. */
 export function slotInTransaction(command: DataCommand, argv: Argv, reach: TableReach): number {
   const slot = slotOfCommand(command, argv, reach);
   const scan = slot === ALL_SLOTS && !reach.isTogether ? readOrderedScan(command, argv, reach) : undefined;
@@ -66,7 +69,7 @@ export function slotInTransaction(command: DataCommand, argv: Argv, reach: Table
   return slots.length > 1 ? ALL_SLOTS : (slots[0] ?? NO_KEYS);
 }
 
-/** What is left of a search from a position on. Going backward, a position is the exclusive upper bound. */
+/** Returns the rest of a search from `position` on. In a reverse search, `position` is the exclusive upper bound. */
 export function searchFrom(search: KeySearch, position: string): KeySearch {
   return search.isReverse ? { ...search, high: position } : { ...search, low: position };
 }
@@ -105,7 +108,7 @@ function readRange(argv: Argv): OrderedScan | string {
   return { kind: "range", search, count, hasValues };
 }
 
-/** Whether the search covers less than all keys, as that of a pattern with a prefix does. */
+/** Whether the search has a lower or an upper bound, for example because its pattern has a literal prefix. */
 export function hasBounds({ low, high }: KeySearch): boolean {
   return low !== "" || high !== END;
 }
@@ -122,12 +125,18 @@ export function searchOfPattern(pattern: ByteRange | undefined): KeySearch {
   return { ...all, low, high, pattern: Buffer.from(buf.buffer, buf.byteOffset + start, end - start) };
 }
 
-/** No key reaches beyond the bytes that this keeps, so each compares with the result as with the whole argument. */
+/**
+ * Returns an argument as a bound, cut to one byte more than the longest key.
+ * The cut does not change how any key compares with it.
+ */
 function boundOf({ buf, start, end }: BufferRange): string {
   return buf.toString("latin1", start, Math.min(end, start + MAX_USER_KEY_BYTES + 1));
 }
 
-/** In a table that hashes its keys: the slot of a search for one key, or for keys that have the same hash tag. */
+/**
+ * For a hash layout, returns the only slot that a search covers, or undefined.
+ * A search covers one slot if it is for a single key, or for keys with the same hash tag.
+ */
 function findOnlySlot(layout: SlotLayout, { low, high }: KeySearch): number | undefined {
   if (high === `${low}\0`) return slotOf(bytesOf(low), 0, low.length, layout);
   const open = low.indexOf("{");

@@ -1,4 +1,4 @@
-/** The commands over keys of any type: existence, deletion, types. Databases, expiry, SCAN and the like: own files. */
+/** Commands for keys of any type, such as EXISTS, DEL and TYPE. The commands for databases, expiry and SCAN have their own files. */
 
 import { LiveRecord } from "../../datatypes/record.ts";
 import type { View } from "../../engine/transaction.ts";
@@ -16,7 +16,10 @@ import { scanCommands } from "./scan.ts";
 import { typeName } from "./type-name.ts";
 
 const record = new LiveRecord();
-/** Live keys that RANDOMKEY draws one of: enough that the gaps between hashes even out, few enough to be read at once. */
+/**
+ * RANDOMKEY picks among this many consecutive live keys: enough to even out the gaps between hashes, and few enough to read at
+ * once.
+ */
 const RANDOM_CANDIDATES = 32;
 
 function executeDelete({ argv, reply, tx }: DataContext): void {
@@ -40,8 +43,9 @@ function executeType({ argv, reply, tx }: DataContext): void {
 }
 
 /**
- * Takes some live keys in a row, by hash from a random one on and round the slot's end, and draws one of them: each
- * key of a small slot is as likely as any other, and in a large one no key is much likelier for the gap before it.
+ * Reads up to RANDOM_CANDIDATES live keys in hash order, and picks one. It starts at a random hash and wraps around at the slot's
+ * end. In a small slot, all keys are equally likely. In a large slot, a wide gap before a key's hash favours that key only a
+ * little.
  */
 function executeRandomkey({ reply, tx }: DataContext): void {
   const keys: Buffer[] = [];

@@ -1,4 +1,4 @@
-/** PIKA LOGS, whose replies at two moments show whether anybody has written to a table (docs/formats/import-state.md). */
+/** PIKA LOGS. Comparing two of its replies shows whether a table was written to in between (docs/formats/import-state.md). */
 
 import { LOG_COUNTS_LEVEL } from "../../meta/protocol-version.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";

@@ -1,6 +1,6 @@
 /**
- * MEMORY USAGE: what a key takes, estimated from its record and the sizes that its trees' descriptors give
- * (docs/formats/keys.md); nothing is sampled, nothing is read but the record. What MEMORY reports about the node is in memory-report.ts.
+ * MEMORY USAGE estimates a key's size from its record and the sizes in its tree descriptors (docs/formats/keys.md). It reads only
+ * the record, and samples nothing. The MEMORY subcommands about the node are in memory-report.ts.
  * Source: redis.io/docs/latest/commands/memory-usage.
  */
 
@@ -18,7 +18,7 @@ import { oneKey } from "../table/keys.ts";
 
 /** The overhead of a record or a page in the cache: its header, and its place in the index. */
 const ENTRY_BYTES = 48;
-/** Where a descriptor gives the next page number, and the bytes of its elements. */
+/** The offsets of two fields in a tree descriptor: the next page number, and the total size of the elements. */
 const NEXT_PAGE_OFFSET = 12;
 const SIZE_OFFSET = 26;
 
@@ -42,7 +42,8 @@ function executeUsage({ argv, reply, tx }: DataContext): void {
     const { buf, payloadStart, payloadEnd, type } = record;
     for (let at = payloadStart + descriptorsOffset(type); at + DESCRIPTOR_BYTES <= payloadEnd; at += DESCRIPTOR_BYTES) {
       const treeBytes = readU48(buf, at + SIZE_OFFSET);
-      // A capped stream has let go of most pages that it ever had, and write buffers reserve page numbers.
+      // Estimate the page count from the size if the next page number would overstate it.
+      // A capped stream has freed most of its pages, and a tree's write buffers reserve page numbers.
       const pageCount =
         type === RECORD_STREAM || treeMayHaveBuffers(buf, at)
           ? 1 + Math.floor(treeBytes / LEAF_MAX_BYTES)

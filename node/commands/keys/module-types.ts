@@ -1,6 +1,6 @@
 /**
- * The types that Redis has as modules, one record each. Their values are bytes that are stored as a string's are
- * (`storesBytes`), so the generic commands need to know nothing else about them.
+ * Describes the types that Redis implements as modules: JSON and Bloom filters.
+ * Their values are stored like strings (`storesBytes`), so a `ModuleType` is all that the generic commands need.
  */
 
 import type { RdbWriter } from "../../base/bytes/rdb-payload.ts";
@@ -21,18 +21,18 @@ import { BLOOM_TYPE_NAME, JSON_TYPE_NAME, MODULE_TYPES_LEVEL } from "../../meta/
 
 export interface ModuleType {
   readonly type: BytesType;
-  /** As TYPE replies it. */
+  /** The name that TYPE replies. */
   readonly name: string;
-  /** The module names of the payloads that `check` is given. */
+  /** RESTORE passes a payload to `check` if its module name is one of these. */
   readonly payloadNames: readonly string[];
   /** The feature level from which a log entry may create such a value. */
   readonly level: number;
-  /** About the size of the live value's payload, from its record alone. */
+  /** Estimates the size of the value's DUMP payload from its record alone. */
   readonly payloadBytes: (record: LiveRecord) => number;
   /** Writes the live value as a payload, without the footer. */
   readonly dump: (tx: Transaction, record: LiveRecord) => Steps<RdbWriter>;
   /**
-   * Checks a payload and changes nothing. Its result replaces whatever the record holds, and keeps `record.expireAtMs`.
+   * Checks a payload and changes nothing. Returns a function that replaces the record's value and keeps `record.expireAtMs`.
    * @throws RefusedPayload
    */
   readonly check: (reader: ModuleReader) => Steps<(tx: Transaction, record: LiveRecord) => Steps>;
@@ -59,7 +59,7 @@ export const MODULE_TYPES: readonly ModuleType[] = [
   },
 ];
 
-/** Undefined for one of Redis's own types. */
+/** Returns the record's module type, or undefined for one of Redis's built-in types. */
 export function moduleTypeOf(record: LiveRecord): ModuleType | undefined {
   return MODULE_TYPES.find(({ type }) => type === record.type);
 }

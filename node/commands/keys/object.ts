@@ -1,7 +1,7 @@
 /**
- * OBJECT: what Redis would say of a value's insides. Encodings are computed from the value by Redis 7.0's default
- * thresholds, not remembered: a string that APPEND made long is `embstr` or `int` here where Redis keeps saying `raw`.
- * Reference counts and idle times are not kept: 1 and 0. clients/dispatch/object-freq.ts turns some OBJECT FREQ into PIKA FREQ.
+ * OBJECT reports a value's internals as Redis would. Encodings are not stored, but computed from the value with Redis's default
+ * thresholds. For example, a string can be `embstr` or `int` after APPEND, where Redis says `raw`. The reference count is always
+ * 1, and the idle time always 0. clients/dispatch/object-freq.ts turns some calls of OBJECT FREQ into PIKA FREQ.
  */
 
 import { LiveRecord } from "../../datatypes/record.ts";
@@ -41,7 +41,7 @@ function executeSampledFreq({ argv, reply, tx, frequencyOf }: DataContext): void
   else reply.nil();
 }
 
-/** What Redis's DEBUG OBJECT reports, as far as it means something here. */
+/** DEBUG OBJECT. Only the encoding and the length are real, and the other fields are constants. */
 function executeDebug(context: DataContext): void {
   const { argv, reply, tx } = context;
   if (!record.findArgument(tx, argv, 2)) {

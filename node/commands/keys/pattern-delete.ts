@@ -25,7 +25,7 @@ import { typeNamed } from "./type-name.ts";
 
 /** The default and the largest `max`, as in Pika. */
 const MAX_DELETED_KEYS = 100;
-/** No type's name is longer. */
+/** An upper bound for the length of a type name. */
 const MAX_TYPE_BYTES = 16;
 const UNKNOWN_TYPE =
   "ERR invalid DB for 'pkpatternmatchdel': the type must be one that TYPE returns, such as string or hash";
@@ -45,7 +45,7 @@ export interface PatternDelete {
   readonly maxCount: number;
 }
 
-/** Reads the arguments of PKPATTERNMATCHDEL. A text is the error. */
+/** Parses the arguments of PKPATTERNMATCHDEL. Returns the request or an error text. */
 export function readPatternDelete(argv: Argv): PatternDelete | string {
   if (argv.count > 4) return ERRORS.syntax;
   const word = argv.count > 2 ? argv.view(2).toString("latin1", 0, MAX_TYPE_BYTES) : "";
@@ -57,7 +57,10 @@ export function readPatternDelete(argv: Argv): PatternDelete | string {
   return maxCount < 1 || maxCount > MAX_DELETED_KEYS ? BAD_MAX : { pattern: argv.view(1), type, maxCount };
 }
 
-/** The command that deletes keys of one slot, in the database of `asked`. With a type, it spares keys that have another by then. */
+/**
+ * Builds the command that deletes `keys` of one slot, in the same database as `asked`.
+ * If `type` is given, the command skips keys whose type has changed meanwhile.
+ */
 export function deletionOf(asked: Argv, type: number | undefined, keys: readonly Buffer[]): [DataCommand, Argv] {
   if (type === undefined) return [DEL, asked.derive("DEL", ...keys)];
   return [deleteOfTypeCommand, asked.derive("DELOFTYPE", type, ...keys)];
@@ -70,7 +73,10 @@ function refuseInSlot({ reply }: DataContext): void {
 /** The keys that the last execution of `typeFilter` has selected. */
 const selected: Buffer[] = [];
 
-/** Takes the arguments of DELOFTYPE, and writes no reply. Unlike TYPE, it counts no keyspace hit and announces no `keymiss`. */
+/**
+ * Fills `selected` with the keys of a DELOFTYPE that have the requested type, and writes no reply.
+ * Unlike TYPE, it counts no keyspace hit and announces no `keymiss`.
+ */
 const typeFilter: DataCommand = createRecord(
   {
     name: "deloftype",
@@ -93,7 +99,7 @@ function deleteOfType(run: CommandRunner, argv: Argv, reply: ReplyWriter): void 
   const mark = reply.length;
   run.call(typeFilter, argv, reply);
   const keys = selected.splice(0);
-  // The filter was refused, because this node has not yet learned of the cluster's feature level.
+  // The filter replies only if it was refused, which happens while this node has not yet learned the cluster's feature level.
   if (reply.length > mark) return;
   if (keys.length === 0) reply.integer(0);
   else assert(run.call(DEL, argv.derive("DEL", ...keys), reply), "the keys of DELOFTYPE are in its slot");

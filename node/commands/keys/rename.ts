@@ -1,4 +1,4 @@
-/** RENAME, RENAMENX and COPY: a value goes to another key of the same slot, its expiry with it. */
+/** RENAME, RENAMENX and COPY move or copy a value, with its expiry, to another key of the same slot. */
 
 import type { Argv } from "../../base/argv.ts";
 import type { Steps } from "../../base/steps.ts";
@@ -51,7 +51,7 @@ function executeRenamenx({ argv, reply, tx, forgetPolls }: DataContext): void {
   reply.integer(1);
 }
 
-/** Reads COPY's options, or answers the error text. */
+/** Parses the options of COPY. Returns them or an error text. */
 function readCopyOptions(argv: Argv, from: number, level: number): { isReplacing: boolean; to: number } | string {
   let isReplacing = false;
   let to = from;
@@ -67,7 +67,7 @@ function readCopyOptions(argv: Argv, from: number, level: number): { isReplacing
   return { isReplacing, to };
 }
 
-/** The holes of a string are not copied. */
+/** Returns the size of the tree data that COPY must copy. This excludes the holes of a string, which are not stored. */
 function storedBytesOf(record: LiveRecord): number {
   const hasByteTree = record.isTree && storesBytes(record.type);
   return hasByteTree ? storedBytesOfByteTree(record.buf, record.payloadStart) : treeBytesOf(record);
@@ -78,7 +78,7 @@ function* executeCopy(
   { source, target }: ReturnType<typeof makeRecords>,
 ): Steps {
   const from = tx.database;
-  // The entry's level decides, because an EXEC of level 1 was logged together with the COPY … DB that it refused.
+  // Use the log entry's feature level. An EXEC logged at level 1 can contain a refused COPY … DB, which a replay must refuse too.
   const options = readCopyOptions(argv, from, stamp?.level ?? NEW_COMMANDS_LEVEL);
   if (typeof options === "string") {
     reply.error(options);

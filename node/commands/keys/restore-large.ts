@@ -1,7 +1,9 @@
 /**
- * RESTORE of a large set, hash or sorted set: it sorts the elements and builds full pages, where inserting them in the
- * payload's order would descend the tree for each. The sort also finds duplicates. The pages differ from those that inserts
- * give, and so does the slot's size. So this is for entries of FULL_PAGES_LEVEL and above.
+ * The fast path of RESTORE for a large set, hash or sorted set. It sorts the elements and builds full pages, instead of
+ * descending the tree for each element. The sort also finds duplicates.
+ *
+ * The resulting pages and slot size differ from those of single inserts.
+ * Therefore only log entries of FULL_PAGES_LEVEL and above use this path.
  */
 
 import { assert, present } from "../../base/assert.ts";
@@ -17,40 +19,43 @@ import { Zset } from "../../datatypes/zset/zset.ts";
 import { RECORD_ZSET } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 
-/** So many different elements never fit the inline form. A constant of FULL_PAGES_LEVEL. */
+/** The minimum element count for the fast path. So many elements never fit the inline form. FULL_PAGES_LEVEL fixes this value. */
 const MIN_COUNT = 1024;
-/** What the sort, and then the order and the pages, take for an element of a set or a hash, beside its bytes. */
+/** The memory overhead per element of a set or hash: first for the sort, and later for the sorted order and the pages. */
 const ELEMENT_BYTES = 24;
 
 export interface RestoreTarget {
   readonly tx: Transaction;
-  /** Learns how much more memory is about to be taken, and may throw. */
+  /** Called before `sizeBytes` more memory is allocated. It may throw to refuse the command. */
   readonly checkRoom: (sizeBytes: number) => void;
 }
 
 /** A collection in a payload. */
 export interface PayloadCollection {
   readonly encoding: CollectionEncoding;
-  /** Stands before the collection. */
+  /** A reader positioned at the start of the collection. */
   readonly reader: RdbReader;
 }
 
-/** One that is well-formed, but may have duplicates. */
+/** A collection in a payload that is well-formed, but may still contain duplicates. */
 export interface CheckedCollection extends PayloadCollection {
   readonly count: number;
-  /** At least the bytes of all names. */
+  /** An upper bound for the total size of the elements' names. */
   readonly sizeBytes: number;
 }
 
-/** Gives the elements to a collection of their type that `openEmpty` has opened. */
+/** Adds the sorted elements to `collection`, which must have the matching type and be opened with `openEmpty`. */
 export type FillCollection = (collection: Collection) => Steps;
 
-/** Whether it is for `sortLarge`. Packed encodings are for small values, and lists are in order already. @throws RefusedPayload */
+/**
+ * Whether to restore the collection with `sortLarge`. This excludes packed encodings, which hold small values, and lists, which
+ * need no sort. @throws RefusedPayload
+ */
 export function isRestoredAsLarge({ encoding, reader }: PayloadCollection, level: number = FULL_PAGES_LEVEL): boolean {
   return level >= FULL_PAGES_LEVEL && encoding.readOne !== undefined && reader.fork().length() >= MIN_COUNT;
 }
 
-/** Changes nothing yet. @throws RefusedPayload where a name comes twice. */
+/** Sorts the elements, and returns a function that stores them. @throws RefusedPayload if a name occurs twice. */
 export function sortLarge(target: RestoreTarget, checked: CheckedCollection): Steps<FillCollection> {
   return checked.encoding.type === RECORD_ZSET ? sortMembers(target, checked) : sortElements(target, checked);
 }
@@ -62,7 +67,7 @@ function* sortMembers({ tx, checkRoom }: RestoreTarget, checked: CheckedCollecti
   yield* checked.encoding.walk(checked.reader, element, () =>
     members.add(name.buf, name.start, name.end, element.score),
   );
-  // That is more than the sort takes, and a refusal comes before the work.
+  // Check the memory for the trees now, so that a refusal comes before the sort. The sort itself needs less.
   members.checkRoomForTrees();
   const order = yield* orderByHash(tx.hashKey, members);
   refuseUnless(order !== undefined);
@@ -84,7 +89,7 @@ function* sortElements({ tx, checkRoom }: RestoreTarget, checked: CheckedCollect
   };
 }
 
-/** The elements where they lie in the payload. Each is read again when it is wanted, so no value is copied for the sort. */
+/** Random access to the elements in a payload. Each access parses the element again, so the sort copies no values. */
 class PayloadElements implements ValuedElements {
   readonly count: number;
   readonly element: ByteRange;
@@ -101,12 +106,12 @@ class PayloadElements implements ValuedElements {
     this.value = this.#read.value;
     this.#encoding = encoding;
     this.#readOne = present(encoding.readOne, "a way to read one element");
-    // The check has admitted the value's size. Reading an element twice must not count it twice.
+    // This reader has no size guard. Validation has already admitted the value's size, and a second read must not count again.
     this.#reader = new RdbReader({ buf: reader.buf, start: reader.at, end: reader.end }, () => {});
     this.#offsets = new Uint32Array(count + 1);
   }
 
-  /** Finds where each element begins: the first behind the count, and each other where the one before it ends. */
+  /** Records the offset of each element in the payload. */
   *locate(): Steps {
     const reader = this.#reader;
     const head = reader.fork();

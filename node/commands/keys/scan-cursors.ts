@@ -1,16 +1,16 @@
 /**
- * The cursors of a SCAN on the ordered index (docs/decisions/0046-ordered-scan-cursors.md). A number cannot hold a key, so it
- * names a place that the node which gave it out keeps in memory.
+ * The cursors of a SCAN on the ordered index (docs/decisions/0046-ordered-scan-cursors.md). A cursor is a number and cannot hold
+ * a key. It therefore identifies a "place": a scan position that the issuing node keeps in memory.
  *
  *     cursor = 2^46 + 1 + (tag × SERIALS + serial) × 8 + restarts
  *
- * `tag` comes from the node's id, `serial` counts on from a random start, and `restarts` says how often the walk has begun again.
+ * `tag` comes from the node's id, `serial` counts on from a random start, and `restarts` says how often the scan has restarted.
  *
  * Invariants
- * 1. A cursor lies above every hash cursor, and has 14 digits, which Lua's `tostring` keeps.
+ * 1. A cursor is greater than every hash cursor. It has 14 digits, so Lua's `tostring` does not round it.
  * 2. A place never changes, and is found only for its table, database and prefix.
- * 3. Places that were used are kept apart, only for a client that repeats a call. So a walk has one place among the others.
- * 4. Where room is short, the table that takes the most loses its oldest place.
+ * 3. A used place moves to a separate pool, in case the client repeats the call. So each scan has only one open place.
+ * 4. When a pool is full, the table that uses the most memory loses its oldest places.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -18,22 +18,22 @@ import type { NodeId } from "../../meta/ids.ts";
 const FIRST_CURSOR = 2 ** 46 + 1;
 const END_OF_CURSORS = 1e14;
 const TAGS = 64;
-/** A walk that has lost its place more often goes on with hash cursors, which need none. */
+/** How often a scan may restart after losing its place. After that it continues with hash cursors, which need no state. */
 export const MAX_RESTARTS = 7;
 const SERIALS = Math.floor((END_OF_CURSORS - FIRST_CURSOR) / TAGS / (MAX_RESTARTS + 1));
-/** What a place takes beside its key. It also bounds their number. */
+/** The memory charged for each place in addition to its key. This also limits the number of places. */
 export const PLACE_BYTES = 256;
-/** The memory for cursors that are open, and for cursors that were used. */
+/** The memory limits for the places of cursors that are not used yet (`open`), and of those already used. */
 export const ROOM_BYTES = { open: 16 * 1024 * 1024, used: 1024 * 1024 };
 
-/** What a walk goes over. */
+/** The set of keys that a scan covers. */
 export interface ScanScope {
   readonly table: number;
   readonly database: number;
   readonly prefix: string;
 }
 
-/** Where a call begins, and what its cursor will say of the walk. */
+/** The position at which a SCAN call begins, and how often the scan has restarted so far. */
 export interface ScanStart {
   readonly position: string;
   readonly restartCount: number;
@@ -42,7 +42,7 @@ export interface ScanStart {
 interface Place {
   readonly database: number;
   readonly prefixLength: number;
-  /** It begins with the prefix. */
+  /** The key at which the scan continues. It starts with the scan's prefix. */
   readonly position: string;
 }
 
@@ -50,17 +50,23 @@ export function isOrderedCursor(cursor: number): boolean {
   return cursor >= FIRST_CURSOR && cursor < END_OF_CURSORS;
 }
 
-/** The hash cursor with which a walk goes on without the index. The two orders have nothing in common, so it begins again. */
+/**
+ * Returns the cursor for continuing a scan without the ordered index.
+ * An ordered cursor becomes 0 and restarts the scan, because key order and hash order are unrelated.
+ */
 export function hashCursorOf(cursor: number): number {
   return isOrderedCursor(cursor) ? 0 : cursor;
 }
 
-/** Few nodes share a tag, and only one of them knows the cursor. */
+/** Whether the cursor has the tag of `node`. A few nodes may share a tag, but only the issuing node knows the cursor. */
 export function mayHaveIssued(node: NodeId, cursor: number): boolean {
   return Math.floor((cursor - FIRST_CURSOR) / (MAX_RESTARTS + 1) / SERIALS) === tagOf(node);
 }
 
-/** @param position of the cursor, where its place was found. @returns undefined where the call must walk by hash. */
+/**
+ * Returns where a SCAN call starts in the ordered index, or undefined if it must scan in hash order.
+ * @param position the position saved for the cursor, if it was found.
+ */
 export function startOfScan(cursor: number, scope: ScanScope, position: string | undefined): ScanStart | undefined {
   if (cursor === 0) return { position: scope.prefix, restartCount: 0 };
   if (!isOrderedCursor(cursor)) return undefined;
@@ -81,17 +87,20 @@ export class ScanCursors {
     this.#serial = ((random % SERIALS) + Number.parseInt(self.slice(-11, -2), 16)) % SERIALS;
   }
 
-  /** The cursor of a walk that goes on at `next`. */
+  /** Saves the position `next`, and returns a new cursor for it. */
   issue({ table, database, prefix }: ScanScope, next: ScanStart): number {
     this.#serial = (this.#serial + 1) % SERIALS;
     const cursor = FIRST_CURSOR + (this.#tag * SERIALS + this.#serial) * (MAX_RESTARTS + 1) + next.restartCount;
-    // A copy, since a slice would keep its whole piece in memory.
+    // Copy the string, because a slice would keep the whole KEYPIECE reply in memory.
     const position = Buffer.from(next.position, "latin1").toString("latin1");
     this.#open.add(table, cursor, { database, prefixLength: prefix.length, position });
     return cursor;
   }
 
-  /** The position of a cursor that this process gave out for the scope, unless it is forgotten. */
+  /**
+   * Returns the position saved for a cursor. Returns undefined if this process did not issue it for this scope, or has evicted
+   * it.
+   */
   resume({ table, database, prefix }: ScanScope, cursor: number): string | undefined {
     const place = this.#open.find(table, cursor) ?? this.#used.find(table, cursor);
     if (place?.database !== database || place.prefixLength !== prefix.length) return undefined;
@@ -104,12 +113,12 @@ export class ScanCursors {
 }
 
 interface TablePlaces {
-  /** The oldest first. */
+  /** The table's places, oldest first. */
   readonly byCursor: Map<number, Place>;
   sizeBytes: number;
 }
 
-/** Places within a limit that the tables share evenly when it is reached. */
+/** A pool of places with a memory limit. When it is full, it evicts from the table that uses the most. */
 class Places {
   readonly #tables = new Map<number, TablePlaces>();
   readonly #roomBytes: number;
@@ -139,7 +148,7 @@ class Places {
     if (own.byCursor.size === 0) this.#tables.delete(table);
   }
 
-  /** Drops a sixty-fourth of its places at once, so that the search for it is rare. */
+  /** Evicts the oldest 1/64 of the places of the table that uses the most memory. Batching keeps the search for that table rare. */
   #shrinkLargest(): void {
     const [table, { byCursor }] = [...this.#tables].reduce((a, b) => (b[1].sizeBytes > a[1].sizeBytes ? b : a));
     for (const cursor of byCursor.keys().take(Math.ceil(byCursor.size / 64))) this.remove(table, cursor);

@@ -1,4 +1,4 @@
-/** The options that SCAN, HSCAN, SSCAN and ZSCAN share: MATCH and COUNT; TYPE for SCAN and NOVALUES for HSCAN. And their cursors. */
+/** Parses the cursor and options of SCAN, HSCAN, SSCAN and ZSCAN. All take MATCH and COUNT. SCAN adds TYPE, and HSCAN NOVALUES. */
 
 import type { Argv } from "../../base/argv.ts";
 import { type ByteRange, matchesAll } from "../../datatypes/glob.ts";
@@ -15,13 +15,13 @@ const DEFAULT_COUNT = 10;
 const CURSOR = /^\d{1,20}$/;
 
 export interface ScanOptions {
-  /** How many elements to look at, from 1 on. */
+  /** How many elements to examine. At least 1. */
   readonly count: number;
-  /** Undefined where everything matches. */
+  /** The MATCH pattern. Undefined if every name matches. */
   readonly pattern: ByteRange | undefined;
-  /** The only type wanted: a record type, 0 for one that no value has; undefined for all. */
+  /** The record type that the TYPE option names, or 0 for an unknown name. Undefined without that option. */
   readonly type: number | undefined;
-  /** NOVALUES. */
+  /** Whether the NOVALUES option was given. */
   readonly omitsValues?: boolean;
 }
 
@@ -32,7 +32,7 @@ export interface ScanSyntax {
   readonly allowsNoValues?: boolean;
 }
 
-/** Reads the options; a text is the error. The pattern lies in the arguments' buffer. */
+/** Parses the options. Returns them or an error text. The pattern points into `argv.buf`. */
 export function readScanOptions(argv: Argv, syntax: ScanSyntax): ScanOptions | string {
   let count = DEFAULT_COUNT;
   let pattern: ByteRange | undefined;
@@ -57,7 +57,7 @@ export function readScanOptions(argv: Argv, syntax: ScanSyntax): ScanOptions | s
   return { count, pattern, type, omitsValues };
 }
 
-/** The cursor at argument `index`; undefined where it is none. One that was never given out is a number like any. */
+/** Returns the cursor in argument `index`, or undefined if it is not an unsigned 64-bit integer. It need not have been issued. */
 export function readCursor(argv: Argv, index: number): number | undefined {
   const usual = parseInteger(argv.buf, argv.start(index), argv.end(index));
   if (typeof usual === "number" && usual >= 0) return usual;

@@ -11,7 +11,10 @@ type Scan = Extract<OrderedScan, { kind: "scan" }>;
 
 /** A SCAN ends its page once it has skipped so many keys, or ten times its COUNT if that is more. */
 export const SCAN_SKIPPED_KEYS = 1000;
-/** Each call seeks in every slot of a hash table. Above `fromSlots`, a page grows with them, or a walk would be all seeks. */
+/**
+ * The minimum page size with a hash layout, where each SCAN call seeks in every slot.
+ * Above `fromSlots` slots, a page has at least one key per `slotsPerKey` slots. Otherwise the seeks would dominate the scan.
+ */
 const LEAST_PAGE = { fromSlots: 64, slotsPerKey: 8 };
 
 /** KEYS reads all keys. A range command reads its page, and the key that starts the next one. */
@@ -20,12 +23,12 @@ export function requestOf(scan: Exclude<OrderedScan, Scan>): PieceRequest {
   return { search: scan.search, count, maxSkipped: Number.POSITIVE_INFINITY };
 }
 
-/** Takes the key that starts the next page off the keys of a range command. It is empty after the last page. */
+/** Removes and returns the extra key that starts a range command's next page. Returns an empty string on the last page. */
 export function takeNextKey(keys: KeyList, limit: number): string {
   return keys.count > limit ? keys.pop() : "";
 }
 
-/** What a SCAN reads from a position on, and in which slots. */
+/** Returns the request for a SCAN call that starts at `position`, and the slots to read. */
 export function scanRequestOf(
   layout: SlotLayout,
   scan: Scan,

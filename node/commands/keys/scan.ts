@@ -1,9 +1,9 @@
 /**
- * KEYS and SCAN over the records of one slot. A client's cursor is `slot × 2^32 + hash` (docs/formats/keys.md); here
- * only the hash counts: SCAN on a slot takes the low 32 bits of its cursor and answers the hash to go on from, 0 at
- * the slot's end. scan-join.ts walks the slots. What exists during the whole scan is seen at least once, because the
- * order of records is that of their hashes and all records of one hash come in one call.
- * key-search.ts says which calls the ordered index answers instead.
+ * KEYS and SCAN over the records of one slot. A client's cursor is `slot × 2^32 + hash` (docs/formats/keys.md).
+ * This file uses only the hash, and replies with the next hash, or 0 at the slot's end. scan-join.ts moves from slot to slot.
+ *
+ * A key that exists during the whole scan is returned at least once. This holds because records are ordered by hash, and one call
+ * returns all records with the same hash. key-search.ts decides which calls use the ordered index instead.
  */
 
 import { type ByteRange, matchesAll, matchesGlob } from "../../datatypes/glob.ts";
@@ -20,14 +20,14 @@ const record = new LiveRecord();
 const TWO_32 = 2 ** 32;
 
 function executeKeys({ argv, reply, tx }: DataContext): void {
-  // After many deletions, the database would have to skip all that it has not compacted yet.
+  // Do not scan an empty database. After many deletions, the engine would have to skip all entries that it has not compacted yet.
   if (tx.recordCount() === 0) {
     reply.array(0);
     return;
   }
   const range = { buf: argv.buf, start: argv.start(1), end: argv.end(1) };
   const pattern = matchesAll(range) ? undefined : range;
-  // Written as they come: a list of the keys of a large slot would take far more room than the reply.
+  // Write each key straight into the reply. Collecting a large slot's keys in an array would take far more memory.
   const mark = reply.mark();
   let count = 0;
   tx.scanRecords(0, (key, value) => {
@@ -73,8 +73,8 @@ function executeScan({ argv, reply, tx }: DataContext): void {
 }
 
 /**
- * Looks at about `options.count` records from hash `fromHash` on: copies of the keys that are wanted, and the hash to
- * go on from, -1 at the end of the slot.
+ * Examines about `options.count` records from `fromHash` on. Returns copies of the matching keys, and the hash at which to
+ * continue, which is -1 at the end of the slot.
  */
 export function scanSlot(
   tx: Transaction,

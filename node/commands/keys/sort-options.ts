@@ -21,15 +21,15 @@ export class SortOptions {
   /** False after any BY without a `*`, even where another BY follows. */
   isSorted = true;
   offset = 0;
-  /** Negative for all. */
+  /** The count of LIMIT. A negative count means no limit. */
   count = -1;
-  /** The argument with the key to store into; 0 for none. */
+  /** The index of the argument that holds the STORE key, or 0 without STORE. */
   storeIndex = 0;
   by: SortPattern = { kind: "element" };
   readonly gets: SortPattern[] = [];
 }
 
-/** The options, or the error text. */
+/** Parses the options of SORT. Returns them or an error text. */
 export function readSortOptions(argv: Argv, mayStore: boolean): SortOptions | string {
   const options = new SortOptions();
   for (let at = 2; at < argv.count; at++) {
@@ -54,7 +54,10 @@ export function readSortOptions(argv: Argv, mayStore: boolean): SortOptions | st
   return options;
 }
 
-/** Options that are wrong name no keys: the command gives its error before it reads any. */
+/**
+ * Returns the functions that find SORT's keys and key prefixes. Invalid options add no keys, because SORT then fails before any
+ * read.
+ */
 function createFinder(mayStore: boolean) {
   const find = (argv: Argv): readonly number[] => {
     const options = readSortOptions(argv, mayStore);

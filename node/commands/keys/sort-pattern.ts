@@ -1,6 +1,6 @@
 /**
- * The patterns behind SORT's BY and GET, and what one gives for an element. `#` is the element itself. In `weight_*` the
- * first `*` stands for the element, and the result is a string's key. `user_*->age` is a field of a hash.
+ * Parses and evaluates the patterns of SORT's BY and GET. `#` is the element itself. In `weight_*`, the element replaces the
+ * first `*`, which gives the key of a string to read. `user_*->age` reads a field of a hash.
  * A key that is absent or of another type gives nothing, and so does a pattern without `*`.
  *
  * Whether all keys of a pattern lie in the command's slot is checked before it runs (table/key-slots.ts).
@@ -30,11 +30,11 @@ const NUMBER_SIGN = 35;
 
 const record = new LiveRecord();
 const hash = new Hash();
-/** The bytes of a key must stay until the transaction ends. */
+/** Holds the keys that are built from patterns. Their bytes must stay valid until the transaction ends. */
 const scratch = new Scratch();
 const key = new Argv();
 
-/** The parts lie in `bytes`. As in Redis, `#`, `*` and `->` mean nothing behind a zero byte. */
+/** Parses a pattern. The result points into `bytes`. As in Redis, `#`, `*` and `->` have no special meaning after a zero byte. */
 export function readPattern(bytes: Buffer): SortPattern {
   const text = bytes.includes(0) ? bytes.subarray(0, bytes.indexOf(0)) : bytes;
   const star = text.indexOf(STAR);
@@ -49,7 +49,7 @@ export function readPattern(bytes: Buffer): SortPattern {
   };
 }
 
-/** What the pattern gives for an element. It is valid until the next call. */
+/** Returns the value that `pattern` selects for `element`, or undefined. The result is valid until the next call. */
 export function lookUp(context: DataContext, pattern: SortPattern, element: BufferRange): BufferRange | undefined {
   if (pattern.kind !== "key") return pattern.kind === "element" ? element : undefined;
   const { prefix, suffix, field } = pattern;

@@ -1,8 +1,8 @@
 /**
  * SORT and SORT_RO. The result depends on the elements alone, never on how a set happens to be stored:
  * - ALPHA compares bytes, in no locale.
- * - Equal numbers are ordered by their elements. Equal texts of BY … ALPHA keep the order of a list, and are ordered by
- *   their elements in a set or a sorted set.
+ * - Ties between numeric weights are broken by comparing the elements.
+ *   With BY … ALPHA, ties keep their order in a list, and are broken by comparing the elements in a set or sorted set.
  * - A set has no order to keep, so `BY nosort` sorts it as ALPHA does.
  * With LIMIT, only `offset + count` elements are kept in memory.
  */
@@ -28,10 +28,10 @@ import { readSortOptions, SORT_KEYS, SORT_RO_KEYS, type SortOptions } from "./so
 import { lookUp, type SortPattern } from "./sort-pattern.ts";
 
 const NOT_DOUBLE = "ERR One or more scores can't be converted into double";
-/** C reports a smaller number as out of range. */
+/** The smallest normal double. C's `strtod` reports a smaller non-zero magnitude as out of range. */
 const MIN_NORMAL = 2.2250738585072014e-308;
 const ELEMENT_ALONE: readonly SortPattern[] = [{ kind: "element" }];
-/** What a stored element takes beside its bytes. */
+/** The estimated overhead per stored element. */
 const ELEMENT_BYTES = 8;
 
 const makeTools = () => ({
@@ -47,7 +47,7 @@ type Source = List | RedisSet | Zset;
 /** The elements of the result, before GET is applied to them. */
 interface Selection {
   readonly count: number;
-  /** The next of them, valid until the next call. */
+  /** Returns the next element, which is valid until the next call. */
   readonly next: () => BufferRange;
 }
 
@@ -69,20 +69,20 @@ function* executeSort(context: DataContext, tools: ReturnType<typeof makeTools>,
   else yield* replySelection(context, selection, options);
 }
 
-/** The positions of the ordered elements that LIMIT leaves. */
+/** Returns the positions of the ordered elements that LIMIT leaves. */
 function windowOf(source: Source, { offset, count }: SortOptions): PositionRange {
   const size = source.count();
   const from = Math.min(Math.max(offset, 0), size);
   return { from, to: count < 0 ? size : Math.min(from + count, size) };
 }
 
-/** Reads only the elements that are wanted. */
+/** Selects the elements in their stored order, without sorting. Reads only those within LIMIT. */
 function selectInOrder(source: Source, options: SortOptions): Selection {
   const { from, to } = windowOf(source, options);
   return { count: to - from, next: walk(source, { skippedCount: from, isBackward: options.isDescending }) };
 }
 
-/** Undefined where a weight is no number, even that of an element outside of LIMIT. */
+/** Sorts the elements and selects those within LIMIT. Returns undefined if any numeric weight is invalid, even outside LIMIT. */
 function* selectSorted(context: DataContext, source: Source, options: SortOptions): Steps<Selection | undefined> {
   const { from, to } = windowOf(source, options);
   const rows = new Shortlist({
@@ -114,7 +114,7 @@ function isByText({ isAlpha, by }: SortOptions): boolean {
   return isAlpha && by.kind === "key";
 }
 
-/** A missing weight is 0 among numbers, and comes before all texts. */
+/** Builds the row by which an element is sorted. A missing weight counts as 0 in a numeric sort, and sorts first with ALPHA. */
 function makeRow(
   options: SortOptions,
   element: BufferRange,
@@ -125,7 +125,7 @@ function makeRow(
   return score === undefined ? undefined : { score, name: element, payload: NO_BYTES, note: 0 };
 }
 
-/** More lenient than a score: spaces may come first, a zero byte ends the number, and the empty text is 0. */
+/** Parses a numeric weight. Unlike in a score, leading spaces are allowed, a zero byte ends the number, and an empty text is 0. */
 function parseWeight({ buf, start, end }: BufferRange): number | undefined {
   let last = start;
   while (last < end && buf[last] !== 0) last++;
@@ -177,7 +177,10 @@ function* replySelection(context: DataContext, selection: Selection, options: So
   }
 }
 
-/** The destination changes only at the end, so it may be the source or a key of a pattern. */
+/**
+ * Stores the result of SORT. The destination is replaced only at the end, so it may also be the source or a key that a pattern
+ * reads.
+ */
 function* storeSelection(
   context: DataContext,
   selection: Selection,
@@ -211,7 +214,7 @@ function makeSort(mayStore: boolean): DataCommand["execute"] {
   return inSteps(makeTools, (context, tools) => executeSort(context, tools, mayStore));
 }
 
-/** The keys of its patterns count too, but not the destination. */
+/** SORT emits `keymiss` for its source and for the keys that its patterns read, but not for its destination. */
 const sortMisses: MissRule = (run) => run.stories.filter((story) => story === run.at(1) || !run.keys().includes(story));
 
 export const sortCommands = defineCommands(

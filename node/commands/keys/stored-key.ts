@@ -1,4 +1,4 @@
-/** Reads a key from its record and pages as a database or a base copy has them, without the cache. */
+/** Reads a key's value from its record and pages as they are stored in a database or a base copy, bypassing the cache. */
 
 import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
@@ -33,11 +33,14 @@ export interface PageSource {
 
 export interface OpenValue extends DumpedKey {
   readonly key: Buffer;
-  /** The same value as it is at another time. */
+  /** Returns a transaction that reads this value with the clock set to `nowMs`. */
   readonly readAt: (nowMs: number) => Transaction;
 }
 
-/** Shows one record under every name, by default at a time when nothing has expired. It keeps no page, so a value may exceed memory. */
+/**
+ * A transaction that returns the same record for every key. Its default time is 0, so nothing has expired.
+ * It caches no pages, so it can read a value that is larger than memory.
+ */
 class RecordTransaction extends ReadOnlyTransaction {
   readonly #value: Buffer;
   readonly #pages: PageSource;
@@ -65,7 +68,7 @@ export function openStoredKey({ key, value }: StoredRecord, pages: PageSource): 
   return { key, tx, argv, record, readAt: (nowMs) => new RecordTransaction(value, pages, nowMs) };
 }
 
-/** The size of the value outside its record. The holes of a byte tree count. */
+/** Returns the total size of the value's trees, including the holes of a byte tree. Returns 0 for an inline value. */
 export function treeBytesOf(record: LiveRecord): number {
   if (!record.isTree) return 0;
   let sizeBytes = 0;
@@ -75,19 +78,19 @@ export function treeBytesOf(record: LiveRecord): number {
   return sizeBytes;
 }
 
-/** The value of a string that lies in its record. Undefined for any other record. */
+/** Returns the value of a string that lies in its record, or undefined for any other record. */
 export function inlineStringOf(value: Buffer): Buffer | undefined {
   const isInline = recordType(value, 0) === RECORD_STRING && !isRecordTree(value, 0);
   return isInline ? value.subarray(recordPayloadStart(value, 0)) : undefined;
 }
 
-/** The SET that creates the key, given its string. */
+/** Returns the SET that creates the key, given its string. */
 export function setCommandOf({ key, value }: StoredRecord, text: Buffer): (string | number | Buffer)[] {
   const expireAtMs = recordExpireAtMs(value, 0);
   return expireAtMs === 0 ? ["SET", key, text] : ["SET", key, text, "PXAT", expireAtMs];
 }
 
-/** The RESTORE that creates the key, given its DUMP. */
+/** Returns the RESTORE that creates the key, given its DUMP. */
 export function restoreCommandOf({ key, value }: StoredRecord, payload: Buffer): (string | number | Buffer)[] {
   return ["RESTORE", key, recordExpireAtMs(value, 0), payload, "REPLACE", "ABSTTL"];
 }

@@ -25,7 +25,7 @@ export function typeName(type: number): string {
   return NAMES[type] ?? "none";
 }
 
-/** The type of a name in any case; 0 where no value can have it. */
+/** Returns the record type for a case-insensitive type name, or 0 if the name is unknown. */
 export function typeNamed(name: string): number {
   const wanted = name.toLowerCase();
   for (const [type, known] of Object.entries(NAMES)) if (known.toLowerCase() === wanted) return Number(type);

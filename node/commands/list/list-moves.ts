@@ -1,6 +1,6 @@
 /**
- * LMOVE, RPOPLPUSH and their blocking forms: an element goes from an end of one list to an end of another, or of the
- * same. Both lists are checked before anything changes.
+ * LMOVE, RPOPLPUSH and their blocking forms. They pop an element from one list and push it onto another list, or onto the same
+ * one. Both lists are checked before anything changes.
  */
 
 import { List } from "../../datatypes/collections/list.ts";
@@ -29,7 +29,7 @@ interface Ends {
 
 const RIGHT_TO_LEFT: Ends = { isFromLeft: false, isToLeft: true };
 
-/** Reads LEFT or RIGHT twice, from argument 3 on; undefined where it is something else. */
+/** Parses LEFT or RIGHT in arguments 3 and 4. Returns undefined for any other word. */
 function readEnds({ argv }: DataContext): Ends | undefined {
   const isFromLeft = isWord(argv, 3, LEFT);
   const isToLeft = isWord(argv, 4, LEFT);
@@ -38,7 +38,10 @@ function readEnds({ argv }: DataContext): Ends | undefined {
   return { isFromLeft, isToLeft };
 }
 
-/** Moves an element of argument 1 to argument 2 and replies with it. False, with no reply, where there is none. */
+/**
+ * Moves an element from the list in argument 1 to the list in argument 2, and replies with it.
+ * Returns false without replying if the source does not exist.
+ */
 function move(context: DataContext, ends: Ends): boolean {
   const { argv, reply } = context;
   if (!openCollection(context, source)) return true;

@@ -1,6 +1,6 @@
 /**
- * LMPOP, and the pops that wait: BLPOP, BRPOP, BLMPOP. A blocking command that finds nothing answers BLOCK; who runs
- * it waits and runs it again, or replies the time-out.
+ * LMPOP and the blocking pops BLPOP, BRPOP and BLMPOP. A blocking command that finds no element returns BLOCK.
+ * The caller then waits and runs it again, or sends the timeout reply.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -27,11 +27,11 @@ interface PopRequest {
   readonly firstKey: number;
   readonly keyCount: number;
   readonly isLeft: boolean;
-  /** At most so many elements, in an array; 0: one, as it is. */
+  /** The maximum number of elements to pop, which are replied as an array. 0 means one element, without an array. */
   readonly count: number;
 }
 
-/** Reads `numkeys key [key …] LEFT|RIGHT [COUNT count]` from argument `from` on; a text is the error. */
+/** Reads `numkeys key [key …] LEFT|RIGHT [COUNT count]` from argument `from` on. Returns the request or an error text. */
 function readRequest(argv: Argv, from: number): PopRequest | string {
   const keyCount = readClampedInteger(argv, from);
   if (keyCount === undefined || keyCount < 1) return ERRORS.numkeysNotPositive;
@@ -47,7 +47,7 @@ function readRequest(argv: Argv, from: number): PopRequest | string {
   return argv.count > where + 3 ? ERRORS.syntax : { firstKey, keyCount, isLeft, count };
 }
 
-/** Pops from the first list that has elements. "nothing", and no reply, where none has; an error counts as a reply. */
+/** Pops from the first non-empty list. Returns "replied" after any reply, even an error, and "nothing" if all lists are empty. */
 function popFirst(context: DataContext, request: PopRequest): "replied" | "nothing" {
   const { argv, reply } = context;
   for (let i = request.firstKey; i < request.firstKey + request.keyCount; i++) {
@@ -92,7 +92,7 @@ function executeBlmpop(context: DataContext): typeof BLOCK | undefined {
   return executeBlocking(context, 1, readRequest(context.argv, 2));
 }
 
-/** BLMPOP reports a mistake in its other arguments before one in its timeout. */
+/** The blocking hooks of BLMPOP, which validates its timeout only after its other arguments. */
 const BLMPOP_WAIT: CommandExtras = {
   ...BLOCKING_MULTI_POP,
   timeoutMs: (argv) => {

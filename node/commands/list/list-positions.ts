@@ -1,4 +1,4 @@
-/** LPOS: where elements of a list are that are equal to a value. */
+/** LPOS finds the positions of the list elements that equal a value. */
 
 import type { BufferRange } from "../../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
@@ -15,19 +15,19 @@ import { oneKey } from "../table/keys.ts";
 const RANK = optionWord("rank");
 const COUNT = optionWord("count");
 const MAXLEN = optionWord("maxlen");
-/** A rank has a negative counterpart, as in Redis from 7.2 on. */
+/** RANK must be within ±MAX_RANK, so that it can be negated. Redis does the same from 7.2 on. */
 const MAX_RANK = 2n ** 63n - 1n;
 
 interface PositionRequest {
-  /** Which match is the first to be answered; negative: from the end of the list. */
+  /** The number of the first match to return, counted from 1. A negative rank searches from the end of the list. */
   rank: number;
-  /** How many matches are answered; 0: all. Undefined: one, and not in an array. */
+  /** How many matches to return, or 0 for all. If undefined, the reply is a single position instead of an array. */
   count: number | undefined;
-  /** At most so many elements are compared; 0: all. */
+  /** The maximum number of elements to compare, or 0 for no limit. */
   maxLength: number;
 }
 
-/** Reads the options from argument 3 on; a text is the error. */
+/** Parses the options from argument 3 on. Returns the request or an error text. */
 function readOptions({ argv }: DataContext): PositionRequest | string {
   const request: PositionRequest = { rank: 1, count: undefined, maxLength: 0 };
   for (let i = 3; i < argv.count; i += 2) {

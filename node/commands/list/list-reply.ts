@@ -1,16 +1,17 @@
-/** What the list commands share: replying with elements and taking them from an end. */
+/** Helpers of the list commands, which reply with elements and pop them from either end. */
 
 import type { List } from "../../datatypes/collections/list.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 
-/** Replies with the element that `list` stands on. */
+/** Replies with the list's current element. */
 export function replyElement(reply: ReplyWriter, list: List): void {
   const { buf, start, end } = list.element;
   reply.bulk(buf, start, end);
 }
 
 /**
- * Takes the first `count` elements, which the list has, replies with each (the caller opened the array), and closes.
+ * Pops the first `count` elements, replies with each, and closes the list. The list must have that many elements.
+ * The caller writes any array header.
  */
 export function popFirstElements(reply: ReplyWriter, list: List, count: number): void {
   if (count === 0) return;
@@ -19,7 +20,7 @@ export function popFirstElements(reply: ReplyWriter, list: List, count: number):
   list.close();
 }
 
-/** The same with the last `count` elements, from the end on. */
+/** Like `popFirstElements`, but pops from the tail. */
 export function popLastElements(reply: ReplyWriter, list: List, count: number): void {
   if (count === 0) return;
   const total = list.count();

@@ -1,4 +1,4 @@
-/** The list commands over one key. LMOVE and its kin, LMPOP and what blocks: list-moves.ts, list-pops.ts. */
+/** The single-key list commands. The LMOVE family is in list-moves.ts. LMPOP and the blocking pops are in list-pops.ts. */
 
 import type { Steps } from "../../base/steps.ts";
 import { List } from "../../datatypes/collections/list.ts";
@@ -67,7 +67,10 @@ function executeLength(context: DataContext): void {
   if (openCollection(context, list)) context.reply.integer(list.count());
 }
 
-/** First and last position of a range as given, or undefined, with the error replied, where they are no integers. */
+/**
+ * Returns the start and stop indexes in arguments 2 and 3. Replies with an error and returns undefined if either is not an
+ * integer.
+ */
 function readRange({ argv, reply }: DataContext): { first: number; last: number } | undefined {
   const first = readClampedInteger(argv, 2);
   const last = readClampedInteger(argv, 3);
@@ -76,7 +79,7 @@ function readRange({ argv, reply }: DataContext): { first: number; last: number 
   return undefined;
 }
 
-/** The part [from, to) of `count` elements that a range means; empty: from is not below to. */
+/** Converts a client's inclusive range to the positions [from, to) in a list of `count` elements. It is empty if `from >= to`. */
 function resolveRange(range: { first: number; last: number }, count: number): { from: number; to: number } {
   const from = Math.max(0, range.first < 0 ? count + range.first : range.first);
   const to = Math.min(count, (range.last < 0 ? count + range.last : range.last) + 1);

@@ -12,7 +12,7 @@ import type { DataCommand, FanOut } from "../table/command.ts";
 import { findKeyPositions } from "../table/keys.ts";
 import { sumOf } from "./leader-join.ts";
 
-/** For so many keys, searching their slots one by one is faster than a Map. */
+/** Up to this many keys, a linear search for a slot's group of keys is faster than a Map. */
 const FEW_KEYS = 16;
 
 /** The part of a command that goes to one slot. */
@@ -24,8 +24,8 @@ export interface SlotPart {
 }
 
 /**
- * One part for each slot, in the order in which the slots first appear. The parts lie in the command's own bytes.
- * Every part gets the arguments that follow the last key's, such as the path of JSON.MGET.
+ * Returns one part for each slot, in the order in which the slots first appear. The parts point into the command's buffer.
+ * Every part gets the command's trailing arguments, such as the path of JSON.MGET.
  */
 export function splitCommand({ keys }: DataCommand, argv: Argv, layout: SlotLayout): readonly SlotPart[] {
   const positions = findKeyPositions(keys, argv) ?? [];
@@ -81,13 +81,13 @@ export function joinParts(
   else joinArrays(parts, into);
 }
 
-/** JSON.MSET answers null if it has skipped a value. */
+/** Replies OK if all parts did, and null otherwise. A part of JSON.MSET replies null if it skipped a value. */
 function joinOks(parts: readonly AnsweredPart[], into: ReplyWriter): void {
   if (parts.every(({ reply }) => reply[0] === SIMPLE_STRING)) into.ok();
   else into.nil();
 }
 
-/** Each part has its elements in the order of their places, so every reply is read once from its start. */
+/** Merges the parts' arrays in the order of the command's keys. Each array is already in that order, so it is read only once. */
 function joinArrays(parts: readonly AnsweredPart[], into: ReplyWriter): void {
   const partOfPlace = new Uint32Array(parts.reduce((sum, { places }) => sum + places.length, 0));
   for (const [index, { places }] of parts.entries()) for (const place of places) partOfPlace[place] = index;

@@ -1,7 +1,8 @@
 /**
- * A blocking pop or a read of streams over several keys, taken apart into commands over one key each. Pure.
- * A command that takes something keeps its blocking form with the shortest timeout. So its reply is the client's as it is,
- * and it goes on at the next leader where that of one slot would.
+ * Splits a blocking pop or a stream read over several keys into single-key commands. Pure.
+ *
+ * A single-key command that consumes elements keeps its blocking form, with the shortest timeout. Its reply can therefore go to
+ * the client unchanged. After a change of leader, it also continues just as a single-slot blocking command would.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -27,26 +28,26 @@ export interface KeyPart {
 }
 
 export interface KeyByKey {
-  /** A read answers from all keys that have something, a pop from the first. */
+  /** True for a stream read, which replies from all keys that have data. False for a pop, which uses only the first such key. */
   readonly isRead: boolean;
-  /** How many elements it takes at most. 0 where it leaves them to others. */
+  /** The maximum number of elements that the command consumes. 0 for XREAD, which consumes nothing. */
   readonly appetite: number;
-  /** The READY (ready.ts) for a key. */
+  /** Builds the READY command (ready.ts) for a key. */
   ask(key: KeyPart, mode: "NOW" | "WAIT"): Argv;
-  /** The command over that key alone. */
+  /** Builds the client's command for `key` alone. */
   take(key: KeyPart, isWoken: boolean): Argv;
-  /** For XREADGROUP: the write that notes its consumer in a key that has nothing. */
+  /** For XREADGROUP: builds the write that registers the consumer in a stream that has nothing to deliver. */
   readonly note?: ((key: KeyPart) => Argv) | undefined;
-  /** For a pop: the write that undoes the one with this reply. */
+  /** For a pop: builds the write that restores the elements that were popped into `reply`. */
   putBack?(reply: Buffer): Argv;
 }
 
-/** Whether `splitKeyByKey` knows the command. */
+/** Whether `splitKeyByKey` supports the command. */
 export function goesKeyByKey(command: DataCommand): boolean {
   return command.overKey !== undefined;
 }
 
-/** The arguments must make sense, which `timeoutMs` of the command checks. */
+/** Splits a command into single-key commands. The arguments must be valid, which the command's `timeoutMs` hook checks. */
 export function splitKeyByKey(command: DataCommand, argv: Argv): KeyByKey {
   return command.reading === undefined ? splitPop(command, argv) : splitRead(argv, command.isWrite);
 }
@@ -66,7 +67,7 @@ function splitPop({ name, group }: DataCommand, argv: Argv): KeyByKey {
         : argv.derive(name, argv.view(position), SHORTEST_SECONDS),
     putBack: (reply) => {
       const [key, ...popped] = readTexts(reply) as [Buffer, ...Buffer[]];
-      // Backwards, a list gets its old order again, and each score stands before its member.
+      // Reversing the popped items restores a list's original order. For ZADD, it puts each score before its member.
       const head = group === "list" ? [isLeft ? "LPUSH" : "RPUSH", key] : ["ZADD", key, "NX"];
       const write = Argv.join([...head.map((word) => Buffer.from(word)), ...popped.reverse()]);
       write.database = argv.database;
@@ -96,7 +97,7 @@ function splitRead(argv: Argv, isOfGroup: boolean): KeyByKey {
   };
 }
 
-/** The bulk strings and doubles of a reply, out of their arrays. */
+/** Returns all bulk strings and doubles of a reply as one flat list. */
 function readTexts(reply: Buffer): Buffer[] {
   const texts: Buffer[] = [];
   for (let at = 0; at < reply.length; ) {

@@ -1,12 +1,12 @@
 /**
- * Merges the keys of a search from slots or from leaders, each of which gives its own in order, a piece at a time.
- * Pure: the merge is a generator that yields what to ask, and is given the answers.
+ * Merges the keys of an ordered search from several sources, which are slots or leaders. Each source returns its keys in order,
+ * one piece at a time. Pure: the merge is a generator that yields requests and receives their answers.
  *
  * Invariants
- * 1. Its result is a piece itself: it has all keys of all sources before its `next`. So merges can be stacked.
- * 2. A source is first asked for about its share of the page, and for twice as much each further time.
- * 3. Ranges are asked one after the other, each only once the page has reached it.
- * 4. Between two yields it handles a bounded number of keys.
+ * 1. The result is itself a piece: it has every key of every source before its `next`. So one merge can feed another.
+ * 2. The first request to a source asks for about its share of the page. Each further request asks for twice as many keys.
+ * 3. The slots of a Range table are read one after the other, each only once the page has reached it.
+ * 4. The merge handles a bounded number of keys between two yields.
  */
 
 import type { SlotLayout } from "../../meta/slot.ts";
@@ -15,28 +15,28 @@ import { KeyList } from "../keys/key-list.ts";
 import { type KeyPiece, LEADER_PIECE, type PieceRequest, SLOT_PIECE } from "../keys/key-piece.ts";
 import { END, type KeySearch, searchFrom } from "../keys/key-search.ts";
 
-/** What is asked of slots, or merged, without letting others run in between. */
+/** The limits on how much one step requests from slots or merges, before it lets other work run. */
 const STEP = { keys: 2048, bytes: 1024 * 1024, slots: 128 };
-/** A first round over 64 slots fits into one step. */
+/** The size of the first request to a slot at which one step can cover 64 slots. */
 const FIRST_SLOT_KEYS = STEP.keys / 64;
-/** What all slots of a merge may have read ahead, but at least four keys each. */
+/** The limit on the keys that all slots of a merge read ahead together. Each slot may still read at least four. */
 const READ_AHEAD_KEYS = 65_536;
 
 export interface MergeRequest extends PieceRequest {
   readonly layout: SlotLayout;
-  /** The page ends early where its keys take this much. */
+  /** The page ends early once its keys reach this size. */
   readonly maxBytes?: number;
 }
 
 export interface PieceQuestion extends PieceRequest {
-  /** One slot, or those of a leader. */
+  /** The slots to read: a single slot, or the slots of one leader. */
   readonly slots: readonly number[];
 }
 
-/** Takes the pieces in the order of the questions. Where it yields none, it only lets others run. */
+/** A merge in progress. It yields requests, and expects their pieces back in the same order. An empty yield is only a pause. */
 export type KeyMerge = Generator<readonly PieceQuestion[], KeyPiece<KeyList>, readonly KeyPiece[]>;
 
-/** @param slots as `slotsOfSearch` gives them. */
+/** Merges the keys of single slots. @param slots in the order that `slotsOfSearch` returns. */
 export function mergeSlots(request: MergeRequest, slots: readonly number[]): KeyMerge {
   const atOnce = request.layout.ranges === undefined ? Math.max(1, slots.length) : 1;
   const mostKeys = Math.min(SLOT_PIECE.keys, Math.max(4, Math.floor(READ_AHEAD_KEYS / atOnce)));
@@ -47,17 +47,23 @@ export function mergeSlots(request: MergeRequest, slots: readonly number[]): Key
   return new Merge(request, shares, { firstCount, mostKeys, areSlots: true }).run();
 }
 
-/** @param shares the slots by leader. In a Range table each is a run of neighbours, in the order of the search. */
+/**
+ * Merges the keys of several leaders.
+ * @param shares the slots, grouped by leader. In a Range table, each group holds adjacent slots, in the order of the search.
+ */
 export function mergeLeaders(request: MergeRequest, shares: readonly (readonly number[])[]): KeyMerge {
   const firstCount = (share: number) => Math.min(LEADER_PIECE.keys, Math.ceil(2 * share) + 32);
   return new Merge(request, shares, { firstCount, mostKeys: LEADER_PIECE.keys, areSlots: false }).run();
 }
 
 interface Sizing {
-  /** What to ask at first of a source that is expected to give `share` keys of the page. */
+  /** Returns the size of the first request to a source that is expected to contribute `share` keys to the page. */
   readonly firstCount: (share: number) => number;
   readonly mostKeys: number;
-  /** A slot counts the keys that it looks at, and works within the merge's step. A leader counts the keys that it gives. */
+  /**
+   * Whether the sources are slots rather than leaders. A slot runs within the merge's step, and its `count` limits the keys
+   * examined. A leader's `count` limits the keys returned.
+   */
   readonly areSlots: boolean;
 }
 
@@ -66,11 +72,11 @@ class Source {
   /** The keys from `at` on are not merged yet. */
   keys: readonly string[] = [];
   at = 0;
-  /** Where its next piece begins. Undefined after the last. */
+  /** The position at which the source's next piece begins. Undefined after its last piece. */
   next: string | undefined;
-  /** Its place in the heap. Nothing that it has left comes before this position. */
+  /** The source's sort key in the heap. None of its remaining keys comes before this position. */
   head: string;
-  /** What it was asked for last. 0 before its first piece. */
+  /** The number of keys in the latest request to this source. 0 before the first request. */
   askedCount = 0;
   isQueued = false;
 
@@ -87,7 +93,7 @@ class Merge {
   readonly #keys = new KeyList();
   /** The source with the first `head` is on top. */
   readonly #heap: Source[];
-  /** The sources to ask in the next rounds. Ranges are never queued. */
+  /** The sources to read in the next rounds. Always empty for a Range table. */
   readonly #queue: Source[];
   readonly #areRanges: boolean;
   readonly #slotCount: number;
@@ -123,7 +129,8 @@ class Merge {
         continue;
       }
       if (key !== undefined) yield [];
-      // It ends only after it has moved on, which takes a piece of every source that overlaps the start.
+      // End the page after too many skipped keys, but only if the position has advanced.
+      // That requires a piece from every source that overlaps the start.
       else if (this.#skippedCount >= maxSkipped && (this.#areRanges || top.askedCount > 0)) break;
       else yield* this.#ask(this.#areRanges ? [top] : this.#takeQueued());
       [stepCount, stepBytes] = [0, 0];
@@ -157,11 +164,11 @@ class Merge {
     const left = this.#request.count - this.#keys.count;
     if (askedCount > 0) return Math.min(2 * askedCount, mostKeys, areSlots ? mostKeys : left);
     const share = this.#areRanges ? left : (left * slots.length) / this.#slotCount;
-    // With one key more than the page takes, a slot shows whether the search ends there.
+    // Ask a slot for one more key than the page needs, to learn whether the search ends with this page.
     return Math.min(firstCount(share), areSlots ? left + 1 : left);
   }
 
-  /** A source is asked again before it is empty, so that one round serves many. */
+  /** Queues a source for its next request before it runs out of keys, so that one round can refill many sources. */
   #queueIfLow(source: Source): void {
     const isLow = 2 * (source.keys.length - source.at) < source.askedCount;
     if (!isLow || source.isQueued || source.next === undefined || this.#areRanges) return;
@@ -179,7 +186,10 @@ class Merge {
     return queue.splice(0, count);
   }
 
-  /** The source that has the next key or must be asked for it. Heads are brought up to date only here, on top of the heap. */
+  /**
+   * Returns the source that has the next key or must be read next. A source's `head` is updated lazily, when it is on top of the
+   * heap.
+   */
   #findTop(): Source | undefined {
     const heap = this.#heap;
     const { isReverse } = this.#request.search;
@@ -196,14 +206,17 @@ class Merge {
   }
 }
 
-/** Where a page ends. A source that stopped just before another one's key may still have that key's position as its `head`. */
+/**
+ * Returns the start of the next page, or undefined at the end of the search. This is normally `head`. But a source may have
+ * stopped just before the key `last`, which another source supplied. The next page must then skip that key.
+ */
 function findNext({ low, high, isReverse }: KeySearch, head: string, last: string | undefined): string | undefined {
   if (last === undefined || head !== (isReverse ? `${last}\0` : last)) return head;
   const next = isReverse ? last : `${last}\0`;
   return next === (isReverse ? low : high) ? undefined : next;
 }
 
-/** The position at which a source begins whose first slot this is. */
+/** Returns the start position of a source whose first slot is `slot`. */
 function startOf({ low, high, isReverse }: KeySearch, ranges: KeyRanges | undefined, slot: number): string {
   const range = ranges?.rangeOf(slot);
   const first = range?.firstKey.toString("latin1") ?? "";

@@ -11,7 +11,7 @@ import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
 import { createPage, isInRange, replyPage } from "../elements/name-range.ts";
 import type { KeyRange } from "../keys/key-ranges.ts";
 
-/** The records that one SCAN looks at. It fits into a piece of 1,024 that the engine reads from the database. */
+/** The number of records that one SCAN examines. They fit into one batch of 1,024 that the engine reads from the database. */
 export const STEP_RECORDS = 1000;
 
 export class KeyPage {
@@ -23,25 +23,25 @@ export class KeyPage {
     this.#page = createPage(range, checkReplyRoom);
   }
 
-  /** The SCAN that goes on in a slot, in the database of the client's command. */
+  /** Builds the SCAN that continues at `cursor` in a slot, in the database of the client's command. */
   question(asked: Argv, cursor: string): Argv {
     const { type, pattern } = this.#range;
     const match = pattern === undefined ? [] : ["MATCH", viewOf(pattern)];
     return asked.derive("SCAN", cursor, "TYPE", type, ...match, "COUNT", STEP_RECORDS);
   }
 
-  /** Takes the reply of a SCAN, and answers its cursor. */
+  /** Adds the keys of a SCAN reply, and returns its cursor. */
   addScan(reply: Buffer): string {
     return viewOf(this.#addKeys(reply)).toString("latin1");
   }
 
-  /** Takes what `write` has written for other slots. The key that would start their next page competes, too. */
+  /** Adds the keys of a page that `write` produced for other slots, including the key that starts their next page. */
   addPage(reply: Buffer): void {
     const next = this.#addKeys(reply);
     if (next.start < next.end) this.#offer(next);
   }
 
-  /** The keys of the page in their order, and behind them the one that starts the next page, if there is one. */
+  /** Returns the page's keys in order, followed by the key that starts the next page, if there is one. */
   keys(): Buffer[] {
     const page = this.#page;
     return Array.from(page.order(), (index) => {
@@ -55,7 +55,7 @@ export class KeyPage {
     replyPage(reply, { page: this.#page, limit: this.#range.limit });
   }
 
-  /** Both kinds of reply are `[head, [key…]]`. Answers the head. */
+  /** Adds the keys of a reply of the form `[head, [key…]]`. Returns `head`, which is a cursor or the first key of the next page. */
   #addKeys(reply: Buffer): BufferRange {
     const head = bulkAt(reply, lineEnd(reply, 0));
     for (let at = lineEnd(reply, head.end + 2); at < reply.length; ) {

@@ -7,7 +7,7 @@ import type { FanOut } from "../table/command.ts";
 /** How the replies of all leaders are joined. */
 export interface LeaderJoin {
   readonly join: Exclude<Extract<FanOut, { over: "leaders" }>["join"], "keyRange">;
-  /** In [0, 1): which of several values `anyValue` takes. */
+  /** A number in [0, 1) that selects which non-null reply the join `anyValue` returns. */
   readonly pick: number;
 }
 

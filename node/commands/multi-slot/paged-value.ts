@@ -1,6 +1,7 @@
 /**
- * PagedValue: cuts a value of a trial into the commands of staged-pages.ts, one piece at a time. It reads no element, and holds
- * only the piece that it is making. The value must not change meanwhile.
+ * PagedValue splits a large value into the commands of staged-pages.ts, one piece at a time. The value comes from the trial run
+ * of a multi-slot command, and must not change meanwhile. PagedValue copies pages without parsing their elements, and holds only
+ * the current piece in memory.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -19,7 +20,7 @@ import { PAGE_HEADER_BYTES } from "./staged-pages.ts";
 /** A piece ends with the page that takes it past this size. */
 export const PIECE_BYTES = 256 * 1024;
 
-/** About what the pages of a record's value take. Inline values and holes have none. */
+/** Estimates the total size of the pages of a record's value. Inline values and holes have no pages. */
 export function pageBytesOf(value: Buffer): number {
   let total = 0;
   visitTrees({ buf: value, start: 0, end: value.length }, (_, sizeBytes) => {
@@ -31,15 +32,18 @@ export function pageBytesOf(value: Buffer): number {
 export interface PieceSink {
   /** The name of the stage. */
   readonly stage: Buffer;
-  /** Is called before memory is taken for a page that is larger than a piece. */
+  /** Called before memory is allocated for a page that is larger than PIECE_BYTES. */
   readonly admitPage?: (sizeBytes: number) => void;
-  /** Gets each PUTPAGES, in memory of its own. No View of the transaction is in use then, and a pause follows. */
+  /**
+   * Receives each PUTPAGES command, which owns its buffer. No View of the transaction is in use during the call, and `cut` pauses
+   * after it.
+   */
   readonly put: (piece: Argv) => void;
 }
 
 export class PagedValue {
   readonly target: DatabaseKey;
-  /** An estimate. */
+  /** The estimated size of the value's pages. */
   readonly sizeBytes: number;
   readonly #tx: Transaction;
   readonly #value: Buffer;
@@ -74,7 +78,7 @@ export class PagedValue {
       }
       if (piece !== undefined) yield put(piece.finish());
       assert(offset > treeOffset, "every tree has a root page");
-      // The id means nothing in another slot.
+      // Clear the tree id, which has no meaning in another slot.
       writeU48(record, at, 0);
     }
     const last = Argv.of("SETPAGES", this.target.key, stage, offset, record);
@@ -100,7 +104,7 @@ class Piece {
     return this.#end - this.#start >= PIECE_BYTES;
   }
 
-  /** Returns by how many bytes the piece has grown. */
+  /** Appends a page, and returns the number of bytes added. */
   add(number: number, page: View): number {
     const at = this.#end;
     const length = page.end - page.start;

@@ -1,14 +1,14 @@
 /**
- * SCAN over the slots of a table, one slot after the other: which slot to ask next and with what, and the one reply
- * made of the slots' replies. Pure: the dispatcher asks the slots, here or at a peer.
+ * Runs a SCAN over a table's slots, one slot after the other. It builds the request for each slot, and joins their replies.
+ * Pure: the dispatcher asks the slots, here or at a peer.
  *
  *   const join = new ScanJoin(argv, table.slots);
  *   while (!join.isDone) { run `join.question()` on `join.slot`; join.add(its reply's bytes); }
  *   join.write(reply);
  *
- * `stop` ends it early after any answer (the slots of another node can wait for the client's next call). A slot's error
- * becomes the reply. A cursor that was never given out is taken as it is; beyond the last slot it ends the walk.
- * A cursor of the ordered index begins it again.
+ * `stop` can end the call after any reply, so that another node's slots wait for the client's next call. A slot's error becomes
+ * the reply. Any cursor is accepted, even if it was never issued. A cursor beyond the last slot ends the scan, and a cursor of
+ * the ordered index restarts it.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -20,7 +20,7 @@ import { readCursor, readScanOptions } from "../keys/scan-options.ts";
 
 const TWO_32 = 2 ** 32;
 const ERROR_REPLY = 45;
-/** So many empty slots are asked in one call at most, so that a call on a sparse table ends soon. */
+/** The maximum number of slots that one call reads, so that a call on a sparse table ends soon. */
 const MAX_SLOTS_PER_CALL = 512;
 
 export class ScanJoin {
@@ -28,7 +28,7 @@ export class ScanJoin {
   slot = 0;
   /** Whether the reply can be written. */
   isDone = false;
-  /** MATCH and TYPE as the client gave them last. */
+  /** The client's MATCH and TYPE options. If an option is repeated, the last one counts. */
   #filters: readonly string[] = [];
   readonly #slotCount: number;
   readonly #met: ReadonlySet<number> | undefined;
@@ -40,7 +40,11 @@ export class ScanJoin {
   #askedSlots = 0;
   #error: Buffer | string | undefined;
 
-  /** @param argv the client's SCAN, its arity checked; @param slotCount of the table; @param met no other slot is asked. */
+  /**
+   * @param argv the client's SCAN, whose arity has been checked.
+   * @param slotCount the number of slots in the table.
+   * @param met if given, only these slots are scanned.
+   */
   constructor(argv: Argv, slotCount: number, met?: ReadonlySet<number>) {
     this.#slotCount = slotCount;
     this.#met = met;
@@ -60,7 +64,7 @@ export class ScanJoin {
     this.isDone = this.slot >= slotCount;
   }
 
-  /** The SCAN for the slot to ask next: with the client's filters, from that slot's hash on, for what is still wanted. */
+  /** Builds the SCAN for `slot`, with the client's filters, the current hash as its cursor, and the remaining COUNT. */
   question(): Argv {
     const count = Math.max(1, this.#wanted - this.#keyCount);
     const question = Argv.ofWords(["SCAN", String(this.#hash), ...this.#filters, "COUNT", String(count)]);
@@ -68,7 +72,7 @@ export class ScanJoin {
     return question;
   }
 
-  /** Takes the reply (RESP bytes) of the slot that was to be asked. They must not change any more. */
+  /** Adds the RESP reply of `slot`. The bytes are not copied, so they must not change afterwards. */
   add(reply: Buffer): void {
     if (reply[0] === ERROR_REPLY) {
       this.#error = Buffer.from(reply);
@@ -89,7 +93,7 @@ export class ScanJoin {
     if (this.#hash !== 0 || isFull || this.slot >= this.#slotCount) this.isDone = true;
   }
 
-  /** Ends the call here: the client goes on at `slot` with its next one. */
+  /** Ends this call early. The client's next call continues at `slot`. */
   stop(): void {
     this.isDone = true;
   }

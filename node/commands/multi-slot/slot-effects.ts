@@ -1,10 +1,10 @@
 /**
- * What a command over keys of several slots does, as commands of one key each. Each slot's log is replayed by itself, so
- * these are what is executed and logged. The command itself has run in a trial before, which gave its reply and the keys
- * that it changes.
+ * Expresses the effects of a multi-slot command as single-key commands. Those commands are executed and logged, because each
+ * slot's log is replayed independently. The original command first runs in a trial, which yields its reply and the keys that it
+ * changes.
  *
- * A value that is replaced goes whole: by RESTORE, or as its stored pages if it is large (staged-pages.ts). Commands that change
- * a part of a collection need `effects` in their row, or their cost would grow with the collection.
+ * By default, a changed value is written whole: with RESTORE, or as its stored pages if it is large (staged-pages.ts). A command
+ * that changes only part of a collection needs an `effects` rule in its row. Otherwise its cost would grow with the collection.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -23,42 +23,42 @@ import type { EffectRule, Trial } from "../table/command.ts";
 import { PagedValue, PIECE_BYTES, pageBytesOf } from "./paged-value.ts";
 import { STAGED_PAGES_LEVEL } from "./staged-pages.ts";
 
-/** Where a descriptor has its count of elements and its size (docs/formats/keys.md). */
+/** The offsets of the element count and of the size in a tree descriptor (docs/formats/keys.md). */
 const COUNT_OFFSET = 16;
 const SIZE_OFFSET = 24;
-/** The payload, its command, the new value and the log's entry. */
+/** A restored value is in memory four times: as the payload, the RESTORE command, the new value and the log entry. */
 const COPIES = 4;
 
 export const blockingPopEffects: EffectRule = ({ command, argv, tx }) =>
   tx.changes.map(({ key }) => present(command.overKey, "the pop of one key")(argv, key));
 
-/** LMPOP and ZMPOP, whose options stand behind their keys. */
+/** The effect rule of LMPOP and ZMPOP: the same command with the same options, for only the key that changed. */
 export const numberedPopEffects: EffectRule = ({ argv, tx }) =>
   tx.changes.map(({ key }) =>
     argv.derive(argv.view(0), 1, key, ...viewsOf(argv, 2 + Number(argv.text(1)), argv.count)),
   );
 
 export interface Effects {
-  /** In memory of their own. */
+  /** The single-key commands. Each owns its buffer. */
   readonly commands: readonly Argv[];
-  /** One more key, whose commands are still to be made. They read the trial, so they come first. */
+  /** A large value whose commands are not built yet. Building them reads the trial's state, so they must come before `commands`. */
   readonly paged?: PagedValue | undefined;
 }
 
-/** What has the trial's effect. @throws MISS, LONG, or `CommandRefused` for want of memory. */
+/** Returns the commands that reproduce the trial's changes. @throws MISS, LONG, or `CommandRefused` if memory is short. */
 export function findEffects(trial: Trial): Effects {
   const commands = trial.command.effects?.(trial);
   return commands === undefined ? finishUnlessLong(replaceValues(trial)) : { commands };
 }
 
-/** The effects of a command that has no rule: pages, a DEL or a RESTORE for each key that it has changed. */
+/** Returns the default effects, for a command without an `effects` rule: staged pages, a DEL or a RESTORE for each changed key. */
 export function* replaceValues(trial: Omit<Trial, "mark">): Steps<Effects> {
   const mayPage = (trial.stamp?.level ?? STAGED_PAGES_LEVEL) >= STAGED_PAGES_LEVEL;
   const commands: Argv[] = [];
   let paged: PagedValue | undefined;
   for (const change of trial.tx.changes) {
     const { value } = change;
-    // A command needs one stage at most, so two commands never wait for each other's.
+    // Stage at most one value per command, so that two commands can never wait for each other's stage.
     if (mayPage && paged === undefined && value !== undefined && pageBytesOf(value) >= PIECE_BYTES) {
       paged = new PagedValue(trial.tx, { ...change, value });
     } else commands.push(yield* replaceValue(trial, change));
@@ -74,7 +74,8 @@ function* replaceValue(trial: Omit<Trial, "mark">, { database, key }: TrialChang
   removal.database = database;
   tx.database = database;
   if (!record.findArgument(tx, removal, 1)) return removal;
-  // A new leader can hold a value a moment before it hears of the level that brought it. The RESTORE would then fail.
+  // A new leader can briefly hold a value whose feature level it has not yet learned of.
+  // Refuse the command, as the RESTORE would fail.
   const level = restoreLevelOf(record);
   if (level > (stamp?.level ?? level)) refuseWork(reply, levelTooLowText(command.name, level));
   requireMemory(reply, command.name, COPIES * estimateBytes(record));
@@ -89,7 +90,10 @@ function* replaceValue(trial: Omit<Trial, "mark">, { database, key }: TrialChang
   );
 }
 
-/** Estimates the size of the value that `record` stands at. The count of a string's tree includes its holes, which a payload fills. */
+/**
+ * Estimates the size of the DUMP payload of `record`. For a string, the tree's count includes the holes, which the payload spells
+ * out.
+ */
 function estimateBytes(record: LiveRecord): number {
   if (!record.isTree) return record.payloadSize;
   const moduleType = moduleTypeOf(record);

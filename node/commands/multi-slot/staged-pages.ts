@@ -1,6 +1,6 @@
 /**
- * PUTPAGES and SETPAGES: how a large value enters a slot's log as its stored pages (docs/formats/staged-pages.md). Only logs
- * hold these commands. No client or script can send them.
+ * PUTPAGES and SETPAGES: how a large value enters a slot's log as its stored pages (docs/formats/staged-pages.md).
+ * Only logs hold these commands. No client or script can send them.
  *
  *     PUTPAGES stage offset tree pages     in the internal database: adds pages to one of the stage's trees
  *     SETPAGES key stage size record       makes the stage's trees the value of the key, and removes the stage
@@ -9,10 +9,11 @@
  * Example: page 1 with the chunk "hi" → 00000001 00000000000e 03 00 0000 0000000e 00000000 68 69.
  *
  * Invariants
- * 1. A stage is a record of the internal database that owns trees, so they are flushed, copied and collected as any others.
- *    It is no value: its trees are incomplete, and nothing may read them.
- * 2. The effect of both commands is the same at any time.
- * 3. `offset` and `size` count the `pages` that came before. A log that lacks a piece fails an assertion, and makes no value.
+ * 1. A stage is a record of the internal database that owns trees. They are flushed, copied and collected like any others.
+ *    A stage is not a value: its trees are incomplete, and nothing may read them.
+ * 2. Neither command depends on the clock.
+ * 3. `offset` and `size` count the bytes of all earlier `pages`. If the log lacks a piece, an assertion fails and no value is
+ *    created.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -32,38 +33,41 @@ import { OVERWRITE, UPDATE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
 
 export const STAGED_PAGES_LEVEL = 5;
-/** The stage of a command in steps, which lasts over many entries. A slot has one. */
+/** The key of the stage for a command that runs in steps. This stage spans many log entries, and each slot has only one. */
 export const RUN_STAGE = Buffer.from("stage:run");
-/** The stage of a transaction, which never outlasts its entry. */
+/** The key of the stage for a transaction. This stage never outlives the transaction's log entry. */
 export const ENTRY_STAGE = Buffer.from("stage:entry");
-/** As long as a page's key, so that a piece has the size that it adds to its slot. */
+/**
+ * The size of a page's header in PUTPAGES. It equals the size of a page's key, so a piece is as large as the data it adds to the
+ * slot.
+ */
 export const PAGE_HEADER_BYTES = 10;
-/** Where a descriptor has its kind, and the low 48 bits of its size (docs/formats/keys.md). */
+/** The offsets of two fields in a tree descriptor: its kind, and the low 48 bits of its size (docs/formats/keys.md). */
 const KIND_OFFSET = 7;
 const SIZE_OFFSET = 26;
 
 const stage = new LiveRecord();
 const target = new LiveRecord();
 
-/** Whether a stored record is a stage. Whoever reads all values of a slot must skip it. */
+/** Whether a stored record is a stage. Code that reads all values of a slot must skip stages. */
 export function isStage(database: number, key: Buffer): boolean {
   return database === INTERNAL_DATABASE && key.equals(RUN_STAGE);
 }
 
-/** The bytes of all pieces so far, given the payload of a stage. */
+/** Returns the bytes of all pieces so far, given the payload of a stage. */
 export function stagedBytesOf(descriptors: Buffer): number {
   let sizeBytes = 0;
   for (let at = 0; at < descriptors.length; at += DESCRIPTOR_BYTES) sizeBytes += treeSizeBytes(descriptors, at);
   return sizeBytes;
 }
 
-/** A copy of the payload of the stage that argument `index` names. It is empty if there is none. */
+/** Returns a copy of the payload of the stage that argument `index` names. It is empty if there is none. */
 function readStage(tx: Transaction, argv: Argv, index: number): Buffer {
   stage.findArgument(tx, argv, index);
   return Buffer.from(stage.buf.subarray(stage.payloadStart, stage.payloadEnd));
 }
 
-/** The pages in the last argument of a PUTPAGES, as views with their numbers. */
+/** Yields each page in the last argument of a PUTPAGES, as its number and a view of its bytes. */
 export function* readPages(pages: Buffer): Generator<[number, Buffer]> {
   for (let start = PAGE_HEADER_BYTES; start < pages.length; ) {
     const end = start + readU48(pages, start - PAGE_HEADER_BYTES + 4);
@@ -100,7 +104,7 @@ function executePutPages({ argv, reply, tx }: DataContext): void {
 
 function executeSetPages({ argv, reply, tx, forgetPolls }: DataContext): void {
   const sizeBytes = Number(argv.text(3));
-  // The commit copies all pieces of this entry to the cache, also in a replay.
+  // Check the memory, because the commit copies all pieces of this log entry into the cache, also in a replay.
   if (argv.view(2).equals(ENTRY_STAGE)) requireMemory(reply, "setpages", sizeBytes);
   tx.database = INTERNAL_DATABASE;
   const staged = readStage(tx, argv, 2);

@@ -30,10 +30,10 @@ import { allKeys, joinKeys, numberedKeys, oneKey } from "../table/keys.ts";
 type Operation = "intersection" | "union" | "difference";
 
 const LIMIT = optionWord("limit");
-/** What a page takes for a member, beside its bytes. */
+/** The overhead per member in a page. */
 const MEMBER_BYTES = 12;
 
-/** Opens the sets of arguments [from, to); undefined after replying WRONGTYPE. */
+/** Opens the sets in the arguments [from, to). Returns undefined after replying WRONGTYPE. */
 function* openSets(context: DataContext, from: number, to: number): Steps<MergeSource[] | undefined> {
   const streams = yield* openMergeSources(context, { from, to }, MemberStream.ofSet);
   if (streams === undefined) context.reply.error(ERRORS.wrongType);

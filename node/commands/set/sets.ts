@@ -1,6 +1,6 @@
 /**
- * The set commands that work on one set, and SMOVE. What combines sets is in set-algebra.ts.
- * SADD, SREM and SISMEMBER work on the bytes where they lie: no strings, closures or objects are made.
+ * The set commands that work on one set, and SMOVE. Commands that combine sets are in set-algebra.ts.
+ * SADD, SREM and SISMEMBER work on the bytes in place, and allocate no strings, closures or objects.
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
@@ -102,7 +102,10 @@ function replyAll(context: DataContext, all = set): void {
   for (let i = part.from; part.has(i) && all.next(); i++) replyElement(context, all);
 }
 
-/** The members of a set that Redis keeps as an intset. It lists these in ascending order, and programs come to rely on that. */
+/**
+ * Returns the members as integers if Redis would store the set as an intset, and undefined otherwise.
+ * Redis lists an intset in ascending order, and applications rely on that.
+ */
 function readIntegers(all: RedisSet): (number | bigint)[] | undefined {
   if (all.count() > INTSET_MAX_ENTRIES) return undefined;
   const integers: (number | bigint)[] = [];
@@ -193,7 +196,7 @@ function* popSeveral(context: DataContext, popped: RedisSet): Steps {
 }
 
 function* executeSrandmember(context: DataContext, picked: RedisSet): Steps {
-  // Redis refuses further arguments here before it reads the count, and after that for hashes and sorted sets.
+  // Redis's SRANDMEMBER rejects extra arguments before it parses the count. HRANDFIELD and ZRANDMEMBER parse the count first.
   if (context.argv.count > 3) context.reply.error(ERRORS.syntax);
   else yield* executeRandomPick(context, picked);
 }

@@ -1,7 +1,9 @@
 /**
- * The order in which a large write takes the elements of a hash, set or sorted set: by the hashes of their names, as its tree
- * has them, so that one leaf gets all its changes together. Equal names keep their order, so the reply and the content are
- * those of the arguments' order. The pages are not, so the whole command and its slices (write-slices.ts) use the same order.
+ * Reorders the elements of a large write to a hash, set or sorted set.
+ * They are sorted by the hashes of their names, like the tree, so that each leaf gets all its changes together.
+ *
+ * Equal names keep their relative order, so reordering changes neither the reply nor the content. It does change the page layout.
+ * A command must therefore use the same order whether it runs whole or in slices (write-slices.ts).
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -14,17 +16,17 @@ import type { DataCommand, DataContext, ElementSlicing } from "../table/command.
 import { levelOf } from "../table/levels.ts";
 import { UNMEASURED_BYTES } from "./work-memory.ts";
 
-/** Only a write with more arguments is reordered. This and the next two are constants of FULL_PAGES_LEVEL. */
+/** A write is reordered only if it has more arguments than this. FULL_PAGES_LEVEL fixes this constant and the next two. */
 const MAX_UNORDERED_ARGUMENTS = 2048;
-/** Each so many elements are sorted by themselves, which bounds the memory for it. */
+/** Elements are sorted in separate windows of this size, which bounds the sort's memory. */
 const WINDOW_ELEMENTS = 2 ** 21;
-/** Fewer different names may fit an inline hash, which shows its fields in the order of their arrival. */
+/** A window with fewer distinct hashes is not reordered. Its fields might fit an inline hash, which keeps the insertion order. */
 const MIN_DIFFERENT_HASHES = 1024;
-/** What an element takes while it is sorted, and an argument of the reordered command. */
+/** The memory per element during the sort, and the memory per argument of the reordered command. */
 const SORT_BYTES = 20;
 const ARGUMENT_BYTES = 8;
 
-/** The arguments from `first` on are `count` elements. */
+/** The elements in a command's arguments: `count` of them, starting at argument `first`. */
 export interface Elements {
   readonly argv: Argv;
   readonly slicing: ElementSlicing;
@@ -36,19 +38,19 @@ export function firstElement(slicing: ElementSlicing, argv: Argv): number {
   return slicing.findFirst?.(argv) ?? 2;
 }
 
-/** Undefined where the arguments are not several whole elements. */
+/** Locates the elements in a command's arguments. Returns undefined if there are fewer than two, or if the last is incomplete. */
 export function findElements(slicing: ElementSlicing, argv: Argv): Elements | undefined {
   const first = firstElement(slicing, argv);
   const count = (argv.count - first) / slicing.width;
   return Number.isInteger(count) && count > 1 ? { argv, slicing, first, count } : undefined;
 }
 
-/** Whether an entry of this feature level takes them in the order of `orderElements`. */
+/** Whether a log entry of this feature level applies the elements in the order of `orderElements`. */
 export function isReordered({ argv, slicing }: Elements, level: number): boolean {
   return slicing.nameOffset !== undefined && argv.count > MAX_UNORDERED_ARGUMENTS && level >= FULL_PAGES_LEVEL;
 }
 
-/** The first argument of each element, in the order in which they are taken. */
+/** Returns the index of each element's first argument, in the order in which the elements are to be applied. */
 export function* orderElements(key: HashKey, elements: Elements): Steps<Uint32Array> {
   const { first, count, slicing } = elements;
   reserve(Uint32Array.BYTES_PER_ELEMENT * count + SORT_BYTES * Math.min(count, WINDOW_ELEMENTS));
@@ -84,7 +86,7 @@ function* orderWindow(key: HashKey, { argv, slicing, first, count }: Elements, o
   for (let i = 0; i < count; i++) order[i] = first + width * (isSorted ? (indexes[i] as number) : i);
 }
 
-/** The `execute` and the `slicing` of a write that takes any number of named elements. */
+/** Returns `execute` and `slicing` for the row of a write such as HSET or SADD. A large command's elements are reordered first. */
 export function byNames(
   execute: (context: DataContext) => void,
   slicing: ElementSlicing & { readonly nameOffset: number },
@@ -105,11 +107,14 @@ function reorder(context: DataContext, slicing: ElementSlicing): DataContext {
   ordered.database = argv.database;
   for (let i = 0; i < elements.first; i++) ordered.push(argv.start(i), argv.end(i));
   for (const at of order) for (let i = at; i < at + slicing.width; i++) ordered.push(argv.start(i), argv.end(i));
-  // A wrong element that has come to the front may look like an option.
+  // An invalid element that was sorted to the front could be mistaken for an option. Keep the original order in that case.
   return firstElement(slicing, ordered) === elements.first ? { ...context, argv: ordered, isReordered: true } : context;
 }
 
-/** The cache gives way. Nothing is refused: the memory is of the size of the command, which the node has accepted. */
+/**
+ * Shrinks the cache to make room. It never refuses, because the need is proportional to a command that the node has already
+ * accepted.
+ */
 function reserve(sizeBytes: number): void {
   if (sizeBytes > UNMEASURED_BYTES) makeRoom(sizeBytes);
 }

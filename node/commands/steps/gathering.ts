@@ -1,7 +1,7 @@
 /**
- * Reads that look at many elements of one collection before they can answer, such as the ten nearest members.
- * They use the steps of a long reply (reply-part.ts): each step looks at the next elements of the key's snapshot and
- * writes nothing, and the last one answers. What was gathered so far lives as long as the part of that run does.
+ * Supports reads that must examine many elements of one collection before they can reply, such as a search for the ten nearest
+ * members. They run in steps like a long reply (reply-part.ts). Each step examines the next elements of the key's snapshot, and
+ * only the last step writes the reply. The intermediate results live as long as the run's `ReplyPart`.
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
@@ -18,23 +18,23 @@ interface WalkedCollection {
 }
 
 export interface Gathering {
-  /** The positions to look at. */
+  /** The ranges of element positions to examine. */
   readonly spans: readonly PositionRange[];
   readonly list: Shortlist;
-  /** Looks at the element that the collection stands on, and must not read anything else. False: that is enough. */
+  /** Examines the collection's current element, and must not read anything else. Returns false to end the search early. */
   readonly take: () => boolean;
 }
 
 interface Progress extends Gathering {
-  /** A step that misses goes on behind the elements that it has taken, so none is taken twice. */
+  /** The number of elements examined so far. After a cache miss, the step resumes here, so no element is examined twice. */
   takenCount: number;
 }
 
 const unfinished = new WeakMap<ReplyPart, Progress>();
 
 /**
- * Does this execution's share of the gathering that `begin` describes. Answers the list once it is complete. Until then
- * the command writes nothing, and is executed again.
+ * Runs one step of the search that `begin` creates. Returns the result list once it is complete.
+ * Until then it returns undefined: the command must write nothing, and will be executed again.
  */
 export function gather(
   context: Pick<DataContext, "reply" | "part">,
@@ -49,7 +49,7 @@ export function gather(
   return part.to === count ? progress.list : undefined;
 }
 
-/** The whole gathering, for a command that is made by `inSteps`. */
+/** Like `gather`, but runs the whole search as a generator, for a command that uses `inSteps`. */
 export function* gatherInSteps(collection: WalkedCollection, { spans, list, take }: Gathering): Steps<Shortlist> {
   for (const { from, to } of spans) {
     if (from < to) collection.seek(from);
@@ -61,7 +61,7 @@ export function* gatherInSteps(collection: WalkedCollection, { spans, list, take
   return list;
 }
 
-/** False where the gathering has had enough. */
+/** Examines elements until `takenCount` reaches `wantedCount`. Returns false if `take` ended the search early. */
 function takeUpTo(progress: Progress, collection: WalkedCollection, wantedCount: number): boolean {
   let countBefore = 0;
   for (const { from, to } of progress.spans) {

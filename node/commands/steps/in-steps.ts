@@ -15,7 +15,10 @@ import { LONG } from "./reply-part.ts";
 /** A command that can run in steps is tried in one go for this many pauses: about 4,096 elements, or 1 MiB. */
 const SHORT_PAUSES = 64;
 
-/** Runs in the transaction that commits a command which was prepared earlier. It corrects what depends on the time. */
+/**
+ * A hook that runs in the transaction that commits a command prepared earlier.
+ * It corrects time-dependent results, such as an expiry.
+ */
 export type AtCommit = (tx: Transaction) => void;
 
 export interface Stepping {
@@ -23,8 +26,8 @@ export interface Stepping {
   /** The command writes the header of its reply last, so no part of the reply may leave before the end. */
   readonly keepsReply: boolean;
   /**
-   * For a write with a time that counts from now, and that is stored in too many places for an AtCommit: the same command with
-   * the absolute time. That is what the log gets, because its entry has the time of the last step.
+   * Rewrites a command's relative time as an absolute time. The rewritten command is logged, because the log entry has the time
+   * of the last step. A write needs this if it stores the time in too many places for an `AtCommit` to correct.
    */
   readonly pinTime?: ((argv: Argv, nowMs: number) => Argv) | undefined;
 }
@@ -33,7 +36,7 @@ type SteppedExecute = DataCommand["execute"] & { readonly stepping?: Stepping };
 
 let pausesLeft = Number.POSITIVE_INFINITY;
 
-/** From here to `endShortTry`, work that turns out to be long throws LONG. */
+/** Begins a short try: until `endShortTry`, `finishUnlessLong` throws LONG once the work exceeds SHORT_PAUSES pauses. */
 export function beginShortTry(): void {
   pausesLeft = SHORT_PAUSES;
 }
@@ -42,7 +45,7 @@ export function endShortTry(): void {
   pausesLeft = Number.POSITIVE_INFINITY;
 }
 
-/** Does all the work now. @throws LONG within a short try, once that has used up its pauses. */
+/** Runs `steps` to the end without pausing. @throws LONG if a short try (`beginShortTry`) has used up its pauses. */
 export function finishUnlessLong<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const next = steps.next();
@@ -51,10 +54,10 @@ export function finishUnlessLong<Result>(steps: Steps<Result>): Result {
   }
 }
 
-/** For a command that makes all its objects itself. */
+/** The `makeTools` argument of `inSteps` for a command that needs no reusable objects. */
 export function noTools(): void {}
 
-/** The `execute` of a command's row. */
+/** Turns the generator `work` into a command's `execute` function, which can run in one go or in steps. */
 export function inSteps<Tools>(
   makeTools: () => Tools,
   work: (context: DataContext, tools: Tools) => Steps<AtCommit | void>,
@@ -75,7 +78,7 @@ export function inSteps<Tools>(
   return Object.assign(execute, { stepping });
 }
 
-/** Undefined for a command that was not made by `inSteps`. */
+/** Returns how to run the command in steps, or undefined if it does not use `inSteps`. */
 export function steppingOf(command: Pick<DataCommand, "execute">): Stepping | undefined {
   return (command.execute as SteppedExecute).stepping;
 }

@@ -1,20 +1,20 @@
 /**
- * ReplyPart: which elements of its reply a reading command writes in this execution. The same code of a command so
- * writes a whole reply, says that the reply is too long for one turn, or writes the next part of a long one:
+ * ReplyPart selects the elements that a read command writes in one execution. So the same code can write a whole reply, write the
+ * next part of a long reply, or throw LONG if the reply is too long for one turn:
  *
  *   const part = beginPart(context, collection, count);
  *   if (part.from === 0) reply.array(count);
  *   for (let i = part.from; part.has(i); i++) …
  *
- * Only a command that changes nothing and reads one key, its first argument, may do so.
+ * Only a command that changes nothing and reads one key, its first argument, may reply in parts.
  */
 
 import type { ReplyWriter } from "../../resp/reply.ts";
 
-/** Thrown through a command whose reply is too long for one turn. Like MISS it carries no stack and is no error. */
+/** Thrown out of a command whose reply is too long for one turn. Like MISS, it is a signal without a stack, not an error. */
 export const LONG: unique symbol = Symbol("long");
 
-/** The most elements and bytes of an execution. A step takes a millisecond or two, a short reply a few. */
+/** The maximum elements and bytes per execution, for each mode. A step takes 1 to 2 ms, and a short reply a few ms. */
 const LIMITS = {
   whole: { count: Number.POSITIVE_INFINITY, bytes: Number.POSITIVE_INFINITY },
   short: { count: 4096, bytes: 512 * 1024 },
@@ -22,11 +22,11 @@ const LIMITS = {
 } as const;
 
 export class ReplyPart {
-  /** The part is the elements, or the bytes of a string, at [from, to) of `count`. */
+  /** This part covers the positions [from, to) out of `count`. Positions count elements, or the bytes of a string. */
   from = 0;
   to = 0;
   count = 0;
-  /** Where the reply is one number over a long value: what the parts before this one have added up. */
+  /** The running total of the earlier parts, for a command such as BITCOUNT that computes one number over a long value. */
   tally = 0;
   readonly #limits: { readonly count: number; readonly bytes: number };
   #reply: { readonly length: number } = [];
@@ -37,19 +37,19 @@ export class ReplyPart {
     this.#limits = LIMITS[mode];
   }
 
-  /** Chooses among `count` elements that have about `sizeBytes` together. */
+  /** Sets the end of this part, for a reply of `count` elements with an estimated total size of `sizeBytes`. */
   chooseElements(reply: ReplyWriter, count: number, sizeBytes: number): this {
     const limits = this.#limits;
     const fitting = sizeBytes <= limits.bytes ? count : Math.ceil((count * limits.bytes) / sizeBytes);
     this.#reply = reply;
-    // The size is an estimate, and these elements may be much larger than the others.
+    // Also limit the bytes actually written, because this part's elements may be much larger than the estimate.
     this.#maxLength = reply.length + 2 * limits.bytes;
     this.count = count;
     this.#endAt(this.from + Math.min(fitting, limits.count));
     return this;
   }
 
-  /** Chooses among the bytes of a string. */
+  /** Sets the end of this part, for a string of `sizeBytes`. */
   chooseBytes(sizeBytes: number): this {
     this.count = sizeBytes;
     this.#endAt(this.from + this.#limits.bytes);
@@ -66,7 +66,7 @@ export class ReplyPart {
     return this.#limits.bytes;
   }
 
-  /** For a command that finds out by itself how far it gets: the part ends at `position` of `count`. */
+  /** Ends this part at `position` out of `count`, for a command that limits its own work. */
   chooseUpTo(position: number, count: number): this {
     this.count = count;
     this.#endAt(position);
@@ -85,10 +85,10 @@ export class ReplyPart {
   }
 }
 
-/** For executions that cannot be spread over turns. */
+/** The `ReplyPart` without limits, for executions that cannot be spread over several turns. */
 export const WHOLE_REPLY = new ReplyPart("whole");
 
-/** The part to write of a reply with `count` elements of a collection. */
+/** Returns the part that this execution should write, for a reply with `count` elements of `collection`. */
 export function beginPart(
   { reply, part = WHOLE_REPLY }: { readonly reply: ReplyWriter; readonly part?: ReplyPart },
   collection: { count(): number; sizeBytes(): number },

@@ -1,7 +1,8 @@
 /**
- * Refuses a command that is a few bytes long and would take more memory than the node has, such as BITOP NOT of a hole
- * of 512 MiB. What a node has is no part of a slot's state, so this must not be an error reply among those of an EXEC
- * that is logged. It ends the whole transaction as a reply that is too long does, and never ends a replay.
+ * Refuses short commands that would need more memory than the node has, such as BITOP NOT of a 512 MiB hole.
+ *
+ * Free memory differs between replicas, so the refusal must not be an ordinary error reply inside a logged EXEC.
+ * Instead it aborts the whole transaction, as an oversized reply does. A replay is never refused.
  */
 
 import { getHeapStatistics } from "node:v8";
@@ -13,20 +14,20 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
 import { findKeyPositions, type KeySpec } from "../table/keys.ts";
 
-/** Every node has room for so much, and measuring memory costs more than a small command. */
+/** Requests up to this size are not checked. Every node has that much room, and measuring memory costs more than a small command. */
 export const UNMEASURED_BYTES = 4 * 1024 * 1024;
-/** A command whose memory grows bit by bit asks for room each time that it has grown by so much. */
+/** A command whose memory grows gradually checks for room each time it has grown by this much. */
 export const GROWTH_BYTES = 2 * UNMEASURED_BYTES;
 
 /**
- * What a command takes of V8's heap for each key, as measured with 300,000 keys. MSET and DEL only write each key.
- * Others, such as MSETNX and SUNIONSTORE, hold all their keys at once to work out their effect.
+ * The V8 heap that a command uses per key, measured with 300,000 keys. `written` is for commands such as MSET and DEL, which only
+ * write each key. `held` is for commands such as MSETNX and SUNIONSTORE, which hold all their keys at once.
  */
 const KEY_OBJECT_BYTES = { written: 480, held: 1100 };
-/** V8 ends the process at the limit of its heap. */
+/** The limit on the heap for the keys of one call. It leaves a margin, because V8 kills the process at its heap limit. */
 export const MAX_KEY_OBJECT_BYTES = Math.floor(0.7 * getHeapStatistics().heap_size_limit);
 
-/** The memory that a command takes for its keys until it ends, beside their bytes. */
+/** Estimates the heap that a command holds for its keys until it ends, excluding the keys' own bytes. */
 export function countKeyObjectBytes({ keys, fanOut, isWrite, program }: DataCommand, argv: Argv): number {
   // A script's keys are only arguments. Its writes are counted as it makes them.
   const count = program === undefined ? countKeys(keys, argv) : 1;
@@ -44,14 +45,17 @@ export function refuseWork(reply: ReplyWriter, text: string): void {
   if (reply.isLimited) throw new OperatingError("CommandRefused", text);
 }
 
-/** Makes room for `sizeBytes` more, also in a replay. Otherwise it ends the command as `refuseWork` does, with `lackOfMemory`. */
+/**
+ * Makes room for `sizeBytes` more. If there is not enough memory, it aborts the command by throwing `lackOfMemory`.
+ * In a replay, it makes room but never throws.
+ */
 export function requireMemory(reply: ReplyWriter, name: string, sizeBytes: number): void {
   if (sizeBytes <= UNMEASURED_BYTES) return;
   if (!reply.isLimited) makeRoom(sizeBytes);
   else if (!replyLimit.hasRoom(sizeBytes)) throw lackOfMemory(`'${name}'`, sizeBytes);
 }
 
-/** `requireMemory` in the name of the running command, for a data type that knows only sizes. */
+/** Returns `requireMemory` bound to the running command, as a callback for data types, which know only sizes. */
 export function roomCheckOf({ argv, reply }: Pick<DataContext, "argv" | "reply">): (sizeBytes: number) => void {
   return (sizeBytes) => requireMemory(reply, argv.text(0).toLowerCase(), sizeBytes);
 }

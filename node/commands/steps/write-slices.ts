@@ -1,6 +1,7 @@
 /**
- * How a large write to one key is cut into small ones that make the same value: RPUSH of many elements into several
- * RPUSH, SET of a long string into appends. A command's row says so with `slicing`; shard/long-runs/drafted-write.ts runs the slices.
+ * Cuts a large write to one key into small writes (slices) that produce the same value. An RPUSH of many elements becomes several
+ * RPUSH commands, and a SET of a long string becomes appends. A command opts in with `slicing` in its row.
+ * shard/long-runs/drafted-write.ts runs the slices.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -17,34 +18,34 @@ import type { DataCommand, DataContext } from "../table/command.ts";
 import { type Elements, findElements, firstElement, isReordered, orderElements } from "./element-order.ts";
 import { WHOLE_REPLY } from "./reply-part.ts";
 
-/** A write with more arguments, or more bytes of them, takes several milliseconds. */
+/** A write counts as long if its arguments exceed this count or LONG_WRITE_BYTES. Such a write takes several milliseconds. */
 export const LONG_WRITE_ARGUMENTS = 2048;
 export const LONG_WRITE_BYTES = 512 * 1024;
-/** A slice begins again after each miss, so it is small. Its bytes fill whole pages of a string. */
+/** Slices are small, because a slice restarts after each cache miss. SLICE_BYTES is a whole number of string pages. */
 const SLICE_ELEMENTS = 64;
 const SLICE_BYTES = 16 * CHUNK_MAX_BYTES;
-/** Pauses of the sort that count as one slice. */
+/** While the elements are being sorted, one call of `executeNext` runs this many steps of the sort. */
 const SLICE_PAUSES = 4;
 const ERROR_MARK = "-".charCodeAt(0);
 
 const record = new LiveRecord();
 const sliceReply = new ReplyWriter();
 
-/** What the slices have made of the key. */
+/** The key's value after all slices have run. */
 export interface SlicedValue {
   /** The record's value; undefined where the key was deleted. */
   readonly value: Buffer | undefined;
   readonly isChanged: boolean;
-  /** Makes the value's trees those of the slot, and answers their descriptors there. */
+  /** Transfers the value's trees to the slot, and returns their new descriptors. */
   readonly adoptTrees: (descriptors: Buffer) => Buffer;
 }
 
 export interface WriteSlices {
-  /** Whether the slices change what the key holds. Otherwise they begin with an absent key. */
+  /** Whether the slices start from the key's current value. Otherwise they start from a missing key. */
   readonly needsOldValue: boolean;
   readonly isDone: boolean;
   /**
-   * Executes the next slice; after a MISS the same one again. False: the command has an error and must run as a whole.
+   * Executes the next slice, or repeats it after a MISS. Returns false on an error: the command must then run unsliced.
    * @param level the feature level of the write's entry, the same in all calls.
    */
   executeNext(tx: Transaction, level: number): boolean;
@@ -52,12 +53,15 @@ export interface WriteSlices {
   finish(context: DataContext, made: SlicedValue): void;
 }
 
-/** A long write folds no tree, so both limits are constants of LONG_RECORDS_LEVEL. */
+/**
+ * Whether a write exceeds either limit for long writes. LONG_RECORDS_LEVEL fixes both limits, because they affect the stored
+ * form: a long write never folds a tree back into the inline form.
+ */
 export function isLongWrite(argv: Argv): boolean {
   return argv.count > LONG_WRITE_ARGUMENTS || argv.sizeBytes() > LONG_WRITE_BYTES;
 }
 
-/** The slices of a command, or undefined where it is small or cannot be cut. */
+/** Returns the slices of a command, or undefined where it is small or cannot be cut. */
 export function sliceWrite(command: DataCommand, argv: Argv): WriteSlices | undefined {
   const { slicing } = command;
   if (slicing === undefined) return undefined;
@@ -96,7 +100,7 @@ class StringSlices implements WriteSlices {
     return true;
   }
 
-  /** The command itself decides by its options whether the string is stored. */
+  /** Runs the original command with the prepared string, so that its options decide whether the string is stored. */
   finish(context: DataContext, { value, adoptTrees }: SlicedValue): void {
     withPreparedString(
       () => adoptTrees(payloadOf(present(value, "the string that was appended to"))),
@@ -111,12 +115,12 @@ class ElementSlices implements WriteSlices {
   readonly #elements: Elements;
   readonly #slice = new Argv();
   #ordering: Steps<Uint32Array> | undefined;
-  /** See `orderElements`. Undefined for the order of the arguments. */
+  /** The result of `orderElements`. Undefined if the elements are applied in the order of the arguments. */
   #order: Uint32Array | undefined;
   /** How many elements are done. */
   #next = 0;
   #result = 0;
-  /** Of no use, but that the bytes are read. See `#fillSlice`. */
+  /** A sink for the bytes that `#fillSlice` reads to warm the CPU cache. The value is never used. */
   touched = 0;
 
   constructor(command: DataCommand, elements: Elements) {
@@ -139,7 +143,7 @@ class ElementSlices implements WriteSlices {
     }
     const { slicing, first } = this.#elements;
     const end = this.#fillSlice();
-    // A wrong element at the start of a slice may look like an option.
+    // An invalid element at the start of a slice could be mistaken for an option. Run the command unsliced in that case.
     if (firstElement(slicing, this.#slice) !== first) return false;
     sliceReply.rewind(0);
     this.#command.execute({
@@ -169,7 +173,7 @@ class ElementSlices implements WriteSlices {
     else reply.integer(this.#result);
   }
 
-  /** Makes `#slice` the command with the next elements only. Answers how many are done behind it. */
+  /** Fills `#slice` with the command for the next batch of elements. Returns how many elements will be done after that batch. */
   #fillSlice(): number {
     const { argv, slicing, first, count } = this.#elements;
     const slice = this.#slice;
@@ -185,7 +189,7 @@ class ElementSlices implements WriteSlices {
         sizeBytes += argv.lengthOf(at);
       }
     }
-    // Reordered elements lie all over a large buffer. In a loop as short as this one, the waits for memory overlap.
+    // Prefetch the elements, which reordering scatters over a large buffer. In so short a loop, the CPU's cache misses overlap.
     for (let i = first; i < slice.count; i++) this.touched ^= argv.buf[slice.start(i)] ?? 0;
     return next;
   }

@@ -1,10 +1,11 @@
 /**
- * When consumers last polled in vain, kept in the leader's memory so that most such polls need no entry in the log.
+ * Keeps the time of each stream consumer's last empty poll in the leader's memory, so that most empty polls need no log entry.
  *
  * Invariants
- * 1. A time here is less than UNLOGGED_MS after the consumer's stored time, so forgetting it costs at most that much.
- * 2. It counts only while that stored time is unchanged. No write depends on it, so all replicas stay equal.
- * 3. It is forgotten when another value is moved to its key, because a consumer of that stream may have the same stored time.
+ * 1. A remembered time is less than UNLOGGED_MS after the consumer's stored time. Losing it causes at most that much error.
+ * 2. A remembered time is used only while the stored time is unchanged. No write depends on it, so all replicas stay equal.
+ * 3. A key's polls are forgotten when another value moves to the key.
+ *    A consumer of the new stream could have the same stored time.
  */
 
 import { present } from "../../base/assert.ts";
@@ -12,9 +13,9 @@ import { SharedLimit } from "../../base/shared-limit.ts";
 
 /** An empty poll is logged if the consumer's stored time is at least this old. */
 export const UNLOGGED_MS = 10_000;
-/** About 20,000 consumers with short names. The polls beyond a table's share are logged. */
+/** The memory for remembered polls, enough for about 20,000 consumers with short names. Polls beyond a table's share are logged. */
 export const MAX_POLL_BYTES = 4 * 1024 * 1024;
-/** Counted for a consumer beside its name. */
+/** The memory charged per consumer, in addition to its name. */
 const POLL_BYTES = 150;
 
 interface Place {
@@ -33,13 +34,13 @@ function databaseNameOf({ table, database }: Place): string {
 }
 
 export class EmptyPolls {
-  /** The consumer that polled longest ago comes first. */
+  /** The last empty poll of each consumer, oldest first. */
   readonly #polls = new Map<string, Poll>();
   /** The names in `#polls`, by table and database, and then by key. */
   readonly #names = new Map<string, Map<string, Set<string>>>();
   readonly #room = new SharedLimit(MAX_POLL_BYTES);
 
-  /** Remembers a poll. False if it has to be logged instead. @param name identifies the consumer on this node. */
+  /** Remembers a poll. Returns false if it has to be logged instead. @param name identifies the consumer on this node. */
   note(name: string, poll: Poll): boolean {
     const ageMs = poll.polledMs - poll.storedMs;
     if (ageMs < 0 || ageMs >= UNLOGGED_MS) return false;
@@ -60,13 +61,13 @@ export class EmptyPolls {
     for (const names of sets) for (const name of names) this.#forget(name);
   }
 
-  /** The time of the consumer's last attempt, given the stored one. */
+  /** Returns the time of the consumer's last poll: the remembered time if it is still valid, and otherwise `storedMs`. */
   lastAttemptMs(name: string, storedMs: number): number {
     const poll = this.#polls.get(name);
     return poll?.storedMs === storedMs ? poll.polledMs : storedMs;
   }
 
-  /** Forgets only consumers that have stopped polling. */
+  /** Makes room by evicting consumers that have not polled for UNLOGGED_MS. Returns false if that is not enough. */
   #makeRoom(sizeBytes: number, { table, polledMs: nowMs }: Poll): boolean {
     while (!this.#room.hasRoom(table, sizeBytes)) {
       const [name, oldest] = this.#polls.entries().next().value ?? [];

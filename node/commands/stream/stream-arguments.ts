@@ -1,4 +1,4 @@
-/** What the stream commands read from their arguments alike: ids, intervals, and the key with its group. A text is the error. */
+/** Shared argument parsers of the stream commands: ids, intervals, and a key with its group. They return an error as a string. */
 
 import type { Argv } from "../../base/argv.ts";
 import type { StreamGroup } from "../../datatypes/stream/consumer-group.ts";
@@ -10,10 +10,10 @@ import type { DataContext } from "../table/command.ts";
 export const INVALID_ID = "ERR Invalid stream ID specified as stream command argument";
 
 const MAX_ID_TEXT_BYTES = 127;
-/** An error shows this much of a name: the whole of any key. */
+/** An error message shows at most this many bytes of an argument, which is enough for any key. */
 const MAX_SHOWN_BYTES = 65_536;
 
-/** Both ends belong to it. */
+/** An inclusive range of stream ids. */
 export interface IdInterval {
   readonly first: StreamId;
   readonly last: StreamId;
@@ -24,17 +24,17 @@ export function isSign(argv: Argv, index: number, sign: string): boolean {
   return argv.lengthOf(index) === 1 && argv.buf[argv.start(index)] === sign.charCodeAt(0);
 }
 
-/** The text of an argument that should be an id. It is empty where the argument is too long for one. */
+/** Returns the text of an id argument, or an empty string if the argument is too long to be an id. */
 export function readIdText(argv: Argv, index: number, extraBytes = 0): string {
   return argv.lengthOf(index) > MAX_ID_TEXT_BYTES + extraBytes ? "" : argv.text(index);
 }
 
-/** An id in digits. One without a sequence number is the first of its millisecond. */
+/** Parses a numeric id, whose sequence number defaults to 0. Returns undefined if it is invalid. */
 export function readStreamId(argv: Argv, index: number): StreamId | undefined {
   return parseId(readIdText(argv, index), 0n);
 }
 
-/** The ids from argument `first` on, up to the first argument that is none. */
+/** Parses ids from argument `first` on, and stops at the first argument that is not an id. */
 export function readStreamIds(argv: Argv, first: number): StreamId[] {
   const ids: StreamId[] = [];
   for (let i = first; i < argv.count; i++) {
@@ -45,13 +45,13 @@ export function readStreamIds(argv: Argv, first: number): StreamId[] {
   return ids;
 }
 
-/** An id, or `-` or `+` for the smallest and the largest. */
+/** Parses a numeric id, `-` (the smallest id) or `+` (the largest). Returns undefined for anything else. */
 export function readAnyId(argv: Argv, index: number, missingSequence: bigint): StreamId | undefined {
   if (isSign(argv, index, "-")) return 0n;
   return isSign(argv, index, "+") ? MAX_ID : parseId(readIdText(argv, index), missingSequence);
 }
 
-/** The first or the last id of an interval. `(` before an id leaves that id out. */
+/** Parses one end of an interval, which is exclusive if it starts with `(`. Returns the inclusive id or an error text. */
 export function readBound(argv: Argv, index: number, side: "start" | "end"): StreamId | string {
   const missingSequence = side === "start" ? 0n : MAX_ID_PART;
   const text = readIdText(argv, index, 1);
@@ -69,7 +69,7 @@ export function readInterval(argv: Argv, startIndex: number, endIndex: number): 
   return typeof last === "string" ? last : { first, last };
 }
 
-/** An argument as an error shows it. */
+/** Returns an argument's text, truncated for use in an error message. */
 export function showArgument(argv: Argv, index: number): string {
   return argv.view(index).toString("latin1", 0, MAX_SHOWN_BYTES);
 }
@@ -78,18 +78,18 @@ export function noKeyOrGroupText(argv: Argv, keyIndex: number, groupIndex: numbe
   return `NOGROUP No such key '${showArgument(argv, keyIndex)}' or consumer group '${showArgument(argv, groupIndex)}'`;
 }
 
-/** For a subcommand whose key, in argument 2, lacks the group in argument 3. */
+/** Returns the error for a subcommand whose stream (argument 2) has no such group (argument 3). */
 export function noGroupText(argv: Argv): string {
   return `NOGROUP No such consumer group '${showArgument(argv, 3)}' for key name '${showArgument(argv, 2)}'`;
 }
 
-/** Opens the key in argument 1, and finds its group in argument 2. */
+/** Opens the stream in argument 1. Returns its group that argument 2 names, or an error text. */
 export function openGroup({ argv, tx }: DataContext, stream: Stream): StreamGroup | string {
   if (!stream.open(tx, argv, 1)) return ERRORS.wrongType;
   return stream.findGroup(argv.view(2)) ?? noKeyOrGroupText(argv, 1, 2);
 }
 
-/** Makes a command of a function that either writes its reply or answers the text of an error. */
+/** Wraps `execute`, so that a string that it returns is written as an error reply. */
 export function withErrorText(execute: (context: DataContext) => string | void): (context: DataContext) => void {
   return (context) => {
     const error = execute(context);

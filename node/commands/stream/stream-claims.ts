@@ -1,6 +1,6 @@
 /**
- * XCLAIM and XAUTOCLAIM: pending entries go to another consumer. A pending entry that the stream no longer has is forgotten
- * instead.
+ * XCLAIM and XAUTOCLAIM transfer pending entries to another consumer.
+ * If an entry was deleted from the stream, they remove it from the pending list instead.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -45,16 +45,16 @@ const GROUP_INDEX = 2;
 const CONSUMER_INDEX = 3;
 const DEFAULT_COUNT = 100;
 const MAX_COUNT = (2n ** 63n - 1n) / 16n;
-/** XAUTOCLAIM looks at so many pending entries for each that it may claim. */
+/** XAUTOCLAIM examines at most COUNT times this many pending entries. */
 const LOOKS_A_CLAIM = 10;
 
-/** One command's claims for the consumer in argument 3. The fields are its options. */
+/** Claims entries for the consumer in argument 3 during one command. The public fields are the command's options. */
 class Claims {
   minIdleMs = 0;
   isIdOnly = false;
   isForced = false;
   deliveredMs: number;
-  /** Below 0 the deliveries are counted on. */
+  /** The RETRYCOUNT option. If it is negative, each entry continues its own delivery count. */
   deliveryCount = -1n;
   lastId: StreamId = 0n;
   readonly #context: DataContext;
@@ -69,7 +69,7 @@ class Claims {
     return this.minIdleMs <= 0 || this.#context.tx.nowMs - deliveredMs >= this.minIdleMs;
   }
 
-  /** Claims an entry of the stream and writes it to the reply. One that was not pending counts as delivered once. */
+  /** Claims an entry of the stream and writes it to the reply. An entry that was not pending starts with a delivery count of 1. */
   take(group: StreamGroup, id: StreamId, before: Pending | undefined): void {
     const { reply } = this.#context;
     this.#owner ??= visit(this.#context, group, { nameIndex: CONSUMER_INDEX, outcome: "active" });
@@ -80,7 +80,7 @@ class Claims {
     else replyEntryOf(reply, stream.entries, id);
   }
 
-  /** Notes the attempt if nothing was claimed, and saves the stream. */
+  /** Saves the stream's groups. If nothing was claimed, it first records the consumer's empty attempt. */
   finish(group: StreamGroup): void {
     const context = this.#context;
     if (this.#owner === undefined && levelOf(context) >= VISIT_LEVEL) {
@@ -92,7 +92,7 @@ class Claims {
   }
 }
 
-/** Reads XCLAIM's options from argument `first` on into `claims`. Answers the error, if there is one. */
+/** Reads XCLAIM's options from argument `first` on into `claims`. Returns an error text, or undefined. */
 function readClaimOptions({ argv, tx }: DataContext, first: number, claims: Claims): string | undefined {
   for (let at = first; at < argv.count; at++) {
     const hasValue = at + 1 < argv.count;
@@ -116,7 +116,7 @@ function readClaimOptions({ argv, tx }: DataContext, first: number, claims: Clai
   return undefined;
 }
 
-/** Answers how many were claimed. */
+/** Claims those of `ids` that the options allow, and returns how many it claimed. */
 function claimEach(group: StreamGroup, ids: readonly StreamId[], claims: Claims): number {
   let count = 0;
   for (const id of ids) {
@@ -153,7 +153,7 @@ function executeXclaim(context: DataContext): string | void {
 
 interface Sweep {
   readonly first: StreamId;
-  /** The limit for claimed and forgotten entries together. */
+  /** The limit for claimed and deleted entries together. */
   readonly maxCount: number;
 }
 
@@ -175,7 +175,10 @@ function readSweep(argv: Argv, claims: Claims): Sweep | string {
   return { first, maxCount };
 }
 
-/** Chooses without changing anything, since a change would end the walk. `next` is where the next call goes on, or 0. */
+/**
+ * Selects the pending entries to claim (`due`) and those deleted from the stream (`gone`).
+ * It changes nothing, because a change would invalidate the iterator. `next` is the cursor for the next call, or 0 at the end.
+ */
 function chooseSwept(group: StreamGroup, { first, maxCount }: Sweep, claims: Claims) {
   const due: Pending[] = [];
   const gone: Pending[] = [];

@@ -1,6 +1,8 @@
 /**
- * How reads and claims note their consumer. An attempt that gets nothing creates it too. Only Redis 7.4's replies show
- * when a known consumer last tried, so in other tables its polling writes nothing. In those of 7.4 it writes rarely (empty-polls.ts).
+ * Records a consumer's attempts to read or claim. Even an attempt that gets no entries creates the consumer.
+ *
+ * Only Redis 7.4's replies show when an existing consumer last tried.
+ * So its empty polls are written only in tables that act as Redis 7.4, and even there only rarely (empty-polls.ts).
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -10,7 +12,7 @@ import { noteVisit, type Visit } from "../../datatypes/stream/visits.ts";
 import type { DataContext } from "../table/command.ts";
 import { levelOf } from "../table/levels.ts";
 
-/** Answers the number of the consumer that is named in argument `nameIndex`. */
+/** Records an attempt of the consumer in argument `nameIndex`, creating the consumer if needed. Returns the consumer's number. */
 export function visit(
   context: DataContext,
   group: StreamGroup,
@@ -29,13 +31,16 @@ export function admitConsumer({ argv, reply, checkCeiling }: DataContext, stream
   checkCeiling?.(() => stream.findGroup(argv.view(groupIndex))?.findConsumer(argv.view(groupIndex + 1)) === undefined);
 }
 
-/** Where a command has the key of a stream and the name of a consumer. */
+/** The indexes of the arguments that hold a stream's key and a consumer's name. */
 interface ConsumerArguments {
   readonly keyIndex: number;
   readonly nameIndex: number;
 }
 
-/** Whether clients could tell that an empty attempt was not written. If only XINFO could, it is remembered for that. */
+/**
+ * Whether an empty attempt must be written, because clients would notice its absence.
+ * If only the times in XINFO are affected, it tries to remember the attempt in `emptyPolls` instead.
+ */
 export function showsEmptyVisit(context: DataContext, group: StreamGroup, at: ConsumerArguments): boolean {
   const { argv, reply, tx, emptyPolls } = context;
   const consumer = group.findConsumer(argv.view(at.nameIndex));
@@ -46,7 +51,7 @@ export function showsEmptyVisit(context: DataContext, group: StreamGroup, at: Co
   return !emptyPolls?.note(name, { ...place, storedMs: consumer.triedMs, polledMs: tx.nowMs });
 }
 
-/** When a consumer of the stream in argument 2, as XINFO has it, last tried to read or claim. */
+/** Returns when a consumer last tried to read or claim, including unlogged polls. The key must be argument 2, as in XINFO. */
 export function lastAttemptMs(context: DataContext, group: StreamGroup, { name, triedMs }: Consumer): number {
   return context.emptyPolls?.lastAttemptMs(pollNameOf(context, 2, [group.name, name]), triedMs) ?? triedMs;
 }
@@ -56,7 +61,7 @@ function pollNameOf({ table, argv }: DataContext, keyIndex: number, names: reado
   return [table, argv.database, ...texts.map(({ length }) => length), ...texts].join(" ");
 }
 
-/** The write that notes an empty attempt of XREADGROUP on one of its keys: a claim of an id that no entry has. */
+/** Builds the write that records an empty XREADGROUP on one key. It is an XCLAIM of the id 0-0, which no entry has. */
 export function emptyClaimOf(argv: Argv, groupIndex: number, keyIndex: number): Argv {
   return argv.derive("XCLAIM", argv.view(keyIndex), argv.view(groupIndex), argv.view(groupIndex + 1), 0, "0-0");
 }

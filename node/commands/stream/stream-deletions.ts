@@ -1,4 +1,4 @@
-/** XDELEX and XACKDEL of Redis 8.2: deletions of single entries with a policy, which answer for each id. */
+/** XDELEX and XACKDEL of Redis 8.2. They delete entries by id under a `DeletionPolicy`, and reply with a status for each id. */
 
 import type { Argv } from "../../base/argv.ts";
 import type { StreamGroup } from "../../datatypes/stream/consumer-group.ts";
@@ -19,7 +19,7 @@ import { type DeletionPolicy, readPolicy } from "./stream-policy.ts";
 
 const stream = new Stream();
 const IDS = optionWord("ids");
-/** The answers for an id. */
+/** The status codes in the reply, one per id. */
 const NOT_FOUND = -1;
 const DELETED = 1;
 const STILL_REFERENCED = 2;
@@ -30,7 +30,7 @@ interface Deletion {
   readonly idCount: number;
 }
 
-/** Reads `[policy] IDS count id…`, in either order, from argument `first` on. A text is the error. */
+/** Reads `[policy] IDS count id…`, in either order, from argument `first` on. Returns the request or an error text. */
 function readDeletion(argv: Argv, first: number): Deletion | string {
   let policy: DeletionPolicy | undefined;
   let ids: Omit<Deletion, "policy"> | undefined;
@@ -66,7 +66,10 @@ class Deleter {
     return DELETED;
   }
 
-  /** Only an id that is pending in the group counts. It counts as deleted also if its entry went earlier. */
+  /**
+   * Acknowledges and deletes one entry, and returns its status code. An id that is not pending in the group gives NOT_FOUND.
+   * A pending id can give DELETED even if its entry was deleted earlier.
+   */
   acknowledge(group: StreamGroup, id: StreamId): number {
     const pending = group.findPending(id);
     if (pending === undefined) return NOT_FOUND;

@@ -1,5 +1,5 @@
 /**
- * What XREADGROUP gives a consumer of one stream: entries that are new to the group, or its own pending ones again.
+ * Delivers one stream's entries for XREADGROUP: either entries that are new to the group, or the consumer's own pending entries.
  * All entries are read before the first is marked as pending, because a command starts again when it misses the cache.
  */
 
@@ -17,7 +17,7 @@ interface Recipient {
   readonly owner: number;
 }
 
-/** Replies the entries at some positions, at least one. They become pending unless they count as acknowledged. */
+/** Replies with the entries at the positions [from, to), which must not be empty. They become pending unless NOACK was given. */
 export function deliverNew(
   { reply, tx, stamp }: DataContext,
   { stream, group, owner }: Recipient,
@@ -41,7 +41,7 @@ export function deliverNew(
   group.store();
 }
 
-/** Replies the consumer's pending entries from an id on. Those that the stream still has count as delivered once more. */
+/** Replies with the consumer's pending entries from the id `first` on. Raises the delivery count of those still in the stream. */
 export function deliverAgain(
   { reply, tx }: DataContext,
   { stream, group, owner }: Recipient,

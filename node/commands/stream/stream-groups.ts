@@ -44,7 +44,7 @@ function readOptions(argv: Argv, takesMkstream: boolean): GroupOptions | string 
   return options;
 }
 
-/** The group, undefined where the stream lacks it, or the error. */
+/** Opens the stream and returns the group, or undefined if it has no such group. Returns an error text for a missing or wrong key. */
 function findGroup({ argv, tx }: DataContext): StreamGroup | string | undefined {
   if (!stream.open(tx, argv, 2)) return ERRORS.wrongType;
   return stream.exists ? stream.findGroup(argv.view(3)) : NO_KEY;

@@ -1,6 +1,6 @@
 /**
- * XINFO: what a stream, its groups and their consumers are like. There is no radix tree here: `radix-tree-keys` counts the
- * nodes that approximate trimming goes by, and `radix-tree-nodes` is one more.
+ * XINFO describes a stream, its groups and their consumers. Streams have no radix tree here. `radix-tree-keys` counts the blocks
+ * of entries ("nodes") that approximate trimming uses, and `radix-tree-nodes` is that count plus one.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -25,7 +25,7 @@ const FULL = optionWord("full");
 const COUNT = optionWord("count");
 const DEFAULT_FULL_COUNT = 10;
 
-/** Undefined is nil, and a function writes the value itself. */
+/** A value in an XINFO reply. Undefined is written as nil, and a function is called to write the value. */
 type Fact = number | bigint | string | Buffer | undefined | (() => void);
 
 function replyFacts(reply: ReplyWriter, facts: Readonly<Record<string, Fact>>): void {
@@ -64,7 +64,7 @@ function replyEntryOrNil(reply: ReplyWriter, rank: number): void {
   else reply.nil();
 }
 
-/** The count of the pending entries of a group or of one consumer, and the first `maxCount` of them. */
+/** Returns the XINFO fields for the pending entries of a group or of one consumer: their count, and the first `maxCount` of them. */
 function describePending(reply: ReplyWriter, group: StreamGroup, shown: { maxCount: number; owner?: number }) {
   const count = group.countPending(shown.owner);
   const pending = (): void => {
@@ -101,7 +101,7 @@ function replyFullGroup(context: DataContext, group: StreamGroup, maxCount: numb
   });
 }
 
-/** How many elements of each list `FULL [COUNT n]` shows, or the error. */
+/** Parses `FULL [COUNT n]`. Returns the maximum length of each list in the reply, or an error text. */
 function readFullCount(argv: Argv): number | string {
   const isWellFormed = isWord(argv, 3, FULL) && (argv.count === 4 || (argv.count === 6 && isWord(argv, 4, COUNT)));
   if (!isWellFormed) return wrongSubcommandText(argv.text(1), "XINFO");
@@ -155,7 +155,7 @@ function executeConsumers(context: DataContext): string | void {
   }
 }
 
-/** Makes a subcommand of a function that needs the stream in argument 2 open. */
+/** Wraps `execute`, so that it runs with the stream in argument 2 open. A missing key or a wrong type gets an error reply. */
 function overStream(execute: (context: DataContext) => string | void): (context: DataContext) => void {
   return withErrorText((context) => {
     if (!stream.open(context.tx, context.argv, 2)) return ERRORS.wrongType;

@@ -43,13 +43,13 @@ function executeXack({ argv, reply, tx }: DataContext): string | void {
 }
 
 interface Selection extends IdInterval {
-  /** 0 for all. */
+  /** The IDLE option. 0 selects entries with any idle time. */
   readonly minIdleMs: number;
   readonly maxCount: number;
   readonly consumer: Buffer | undefined;
 }
 
-/** Reads `[IDLE ms] start end count [consumer]`. Like Redis, it lets up to two arguments behind these pass. */
+/** Reads `[IDLE ms] start end count [consumer]`. Like Redis, it ignores up to two extra arguments. */
 function readSelection(argv: Argv): Selection | string {
   if (argv.count < 6 || argv.count > 9) return ERRORS.syntax;
   const hasIdle = isWord(argv, 3, IDLE);
@@ -90,7 +90,7 @@ function replySummary(reply: ReplyWriter, group: StreamGroup): void {
   });
 }
 
-/** Writes the chosen pending entries, and answers how many these are. */
+/** Writes the selected pending entries, and returns their number. */
 function replySelected({ reply, tx }: DataContext, group: StreamGroup, selection: Selection): number {
   const { first, last, minIdleMs, maxCount } = selection;
   const consumer = selection.consumer && group.findConsumer(selection.consumer);

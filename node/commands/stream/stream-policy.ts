@@ -1,9 +1,12 @@
-/** The option that says what a deletion of entries does about the groups that still refer to them. */
+/** Parses KEEPREF, DELREF and ACKED, which control the deletion of stream entries that consumer groups still refer to. */
 
 import type { Argv } from "../../base/argv.ts";
 import { isWord, optionWord } from "../argument-reader.ts";
 
-/** `keepref` leaves their pending entries, `delref` removes these too, and `acked` spares every entry that a group refers to. */
+/**
+ * `keepref` leaves a deleted entry in the groups' pending lists, and `delref` removes it there too.
+ * `acked` deletes only entries that no group refers to.
+ */
 export type DeletionPolicy = "keepref" | "delref" | "acked";
 
 const POLICIES = (["keepref", "delref", "acked"] as const).map((policy) => ({ policy, word: optionWord(policy) }));

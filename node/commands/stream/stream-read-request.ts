@@ -11,27 +11,27 @@ const BLOCK = optionWord("block");
 const COUNT = optionWord("count");
 const GROUP = optionWord("group");
 const NOACK = optionWord("noack");
-/** Our own option of XREAD, for one that has begun to wait and is asked again: a key of another type counts as absent. */
+/** An internal option that marks a blocked XREAD when it is sent again. With it, a key of another type counts as missing. */
 export const RESUMED = Buffer.from("resumed");
 const STREAMS = optionWord("streams");
 
 export interface ReadRequest {
-  /** Undefined without BLOCK, and 0 for ever. */
+  /** The timeout of BLOCK, where 0 means no limit. Undefined without BLOCK. */
   timeoutMs: number | undefined;
-  /** Where that timeout is. 0 without BLOCK. */
+  /** The index of the timeout argument, or 0 without BLOCK. */
   timeoutIndex: number;
-  /** The limit for each stream. 0 for all. */
+  /** The maximum number of entries per stream, or 0 for no limit. */
   maxCount: number;
-  /** Where the group's name is, with the consumer's behind it. 0 without GROUP. */
+  /** The index of the argument with the group's name, or 0 without GROUP. The next argument is the consumer's name. */
   groupIndex: number;
   isAcknowledged: boolean;
   isResumed: boolean;
   firstKey: number;
-  /** The id of a key is so many arguments behind it. */
+  /** The number of keys. The id for the key in argument `i` is in argument `i + keyCount`. */
   keyCount: number;
 }
 
-/** A text is the error. */
+/** Parses the arguments of XREAD or XREADGROUP. Returns the request or an error text. */
 export function readRequest(argv: Argv, isOfGroup: boolean, isRedis74 = false): ReadRequest | string {
   const request = {
     timeoutMs: undefined,
@@ -82,14 +82,14 @@ function readOption(argv: Argv, at: number, into: { request: ReadRequest; isOfGr
   return undefined;
 }
 
-/** The arguments of the option at `at`, its name included. 0 where it is none. */
+/** Returns the number of arguments of the option at `at`, including its name, or 0 for an unknown option. */
 function widthOfOption(argv: Argv, at: number): number {
   if (isWord(argv, at, BLOCK) || isWord(argv, at, COUNT)) return 2;
   if (isWord(argv, at, GROUP)) return 3;
   return isWord(argv, at, NOACK) || isWord(argv, at, RESUMED) ? 1 : 0;
 }
 
-/** Where `word` stands in the place of an option, or 0. A group or a key may have the same name. */
+/** Returns the index of the option `word`, or 0 if it is absent. A group or key with the same name does not match. */
 function findOption(argv: Argv, word: Uint8Array): number {
   for (let at = 1, width = 1; at < argv.count && width > 0; at += width) {
     if (isWord(argv, at, word)) return at;
@@ -102,7 +102,10 @@ export function hasBlockOption(argv: Argv): boolean {
   return findOption(argv, BLOCK) > 0;
 }
 
-/** The keys behind STREAMS. COMMAND INFO tells clients to look for that word from argument `searchFrom` on. */
+/**
+ * Returns the key spec for the keys after STREAMS. COMMAND INFO tells clients to look for that word from argument `searchFrom`
+ * on.
+ */
 export function streamsKeys<W extends boolean>(access: KeyAccess<W>, searchFrom: number): KeySpec<W> {
   const find = (argv: Argv): readonly number[] | undefined => {
     const first = findOption(argv, STREAMS) + 1;

@@ -1,7 +1,8 @@
 /**
- * XREAD and XREADGROUP. With BLOCK, one that finds nothing answers BLOCK and has changed nothing. Its consumer is
- * noted by writes of their own (`takeNotes`).
- * When a key of it is written, the same command runs over that key alone. For XREADGROUP that is what the log gets.
+ * XREAD and XREADGROUP. A blocking read that finds no entries returns BLOCK and changes nothing.
+ * Separate writes record its consumer's attempt (`takeNotes`).
+ *
+ * When one of the read's keys is written, the read runs again for that key alone. XREADGROUP is logged in this single-key form.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -28,7 +29,7 @@ import { hasBlockOption, RESUMED, type ReadRequest, readRequest, streamsKeys } f
 import { replyEntries } from "./stream-reply.ts";
 
 const stream = new Stream();
-/** What `>` stands for. Redis takes the largest id for the same. */
+/** The id that represents `>`. Redis also uses the largest id for this. */
 const UNDELIVERED = MAX_ID;
 /** A reader without COUNT that had to wait gets at most so many entries, as in Redis. */
 export const WOKEN_COUNT = 1000;
@@ -41,14 +42,17 @@ function notWithGroupText(sign: "$" | "+"): string {
 const UNDELIVERED_WITHOUT_GROUP =
   "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.";
 
-/** From the last execution that answered BLOCK: the ids after which it waits, if it had `$` or `+` among them. */
+/** The resolved start ids of the last read that returned BLOCK. Undefined unless that read used `$` or `+`. */
 let blockedStart: string | undefined;
-/** The notes of the same execution, until they are taken. */
+/** The writes that record the empty attempt of the last read that returned BLOCK. `takeNotes` clears them. */
 let blockedNotes: readonly Argv[] = [];
-/** From the last XREADGROUP: the positions of the keys in which it has only noted an attempt that its table does not show. */
+/**
+ * The positions of the keys in which the last XREADGROUP only recorded an empty attempt that clients cannot see.
+ * These keys need no effect in the log.
+ */
 let unshownKeys: ReadonlySet<number> = NO_KEYS;
 
-/** Checks the key at `keyIndex`, and answers the id that it is read behind, or the error. */
+/** Opens and checks the key at `keyIndex`. Returns the id after which to read, or an error text. */
 function readStart(
   { argv, reply, tx }: DataContext,
   request: Pick<ReadRequest, "groupIndex" | "keyCount" | "isResumed">,
@@ -68,7 +72,7 @@ function readStart(
   return isFromLast && stream.length > 0 ? stream.entries.idAt(stream.length - 1) - 1n : stream.lastId;
 }
 
-/** Writes the key of the open stream and its entries behind `start`. False, with nothing done, where it has none to give. */
+/** Writes the open stream's key and its entries after `key.start`. Returns false and does nothing if there are no new entries. */
 function serveStream(context: DataContext, request: ReadRequest, key: { index: number; start: StreamId }): boolean {
   const { argv, reply } = context;
   const group = request.groupIndex > 0 ? stream.findGroup(argv.view(request.groupIndex)) : undefined;
@@ -91,7 +95,10 @@ function serveStream(context: DataContext, request: ReadRequest, key: { index: n
   return true;
 }
 
-/** Replies, unless there is nothing to read. All keys are checked before any group is changed. */
+/**
+ * Writes the reply, or returns BLOCK if there is nothing to read, or an error text.
+ * It checks all keys before it changes any group.
+ */
 function serve(context: DataContext, request: ReadRequest): typeof BLOCK | string | undefined {
   const { argv, reply, tx } = context;
   const starts: StreamId[] = [];
@@ -127,7 +134,7 @@ function notesAttempts(context: DataContext, { groupIndex }: ReadRequest): boole
   return groupIndex > 0 && levelOf(context) >= VISIT_LEVEL;
 }
 
-/** Opens a stream of an XREADGROUP that has found all its groups. */
+/** Opens the stream at `keyIndex` again and returns its group, which must be known to exist. */
 function reopenGroup({ argv, tx }: DataContext, { groupIndex }: ReadRequest, keyIndex: number): StreamGroup {
   stream.open(tx, argv, keyIndex);
   return present(stream.findGroup(argv.view(groupIndex)), "a group that was checked");
@@ -173,14 +180,14 @@ function takeNotes(): readonly Argv[] {
   return notes;
 }
 
-/** The request of a command that has blocked. */
+/** Parses the arguments of a blocked read, which are known to be valid. */
 function requestOf(argv: Argv, isOfGroup: boolean): ReadRequest {
   const request = readRequest(argv, isOfGroup);
   assert(typeof request !== "string", "the arguments of a command that waits make sense");
   return request;
 }
 
-/** XREAD waits on while its key is absent or holds another type. */
+/** Retries a blocked XREAD. It keeps waiting if its key is missing or has another type. */
 function executeWokenRead(context: DataContext): typeof BLOCK | void {
   return serve(context, requestOf(context.argv, false)) === undefined ? undefined : BLOCK;
 }
@@ -192,15 +199,15 @@ function executeWokenGroupRead(context: DataContext): typeof BLOCK | void {
   reply.error(reply.isRedis74 ? result : lostGroupText());
 }
 
-/** Why a consumer cannot wait on for the open stream. */
+/** Returns the error for a blocked consumer whose stream or group no longer exists. */
 function lostGroupText(): string {
   if (!stream.exists) return "UNBLOCKED the stream key no longer exists";
   return "NOGROUP the consumer group this client was blocked on no longer exists";
 }
 
 /**
- * How many entries a read would find in the key at `keyIndex`, whose id is the next argument, and behind which id. A read of
- * a consumer's history always answers, so it counts 1. A text is the error.
+ * Returns how many entries a read would find in the key at `keyIndex`, and its resolved start id, or an error text.
+ * The argument after the key is the id. A read of a consumer's pending entries never blocks, so its count is 1.
  */
 export function countReadable(
   context: DataContext,
@@ -214,7 +221,7 @@ export function countReadable(
   return { count, start: formatId(start) };
 }
 
-/** The options that only XREADGROUP has. */
+/** Returns the request's GROUP and NOACK options as arguments. */
 function optionsOf(argv: Argv, { groupIndex, isAcknowledged }: ReadRequest): (string | Buffer)[] {
   const group = groupIndex > 0 ? ["GROUP", argv.view(groupIndex), argv.view(groupIndex + 1)] : [];
   return isAcknowledged ? [...group, "NOACK"] : group;
@@ -236,7 +243,7 @@ function overKey(argv: Argv, key: Buffer, isOfGroup: boolean): Argv {
   );
 }
 
-/** The arguments of a read that is resumed behind other ids, which `start` has with a space between them. */
+/** Builds the XREAD that resumes a blocked read. `start` holds the resolved ids, separated by spaces. */
 function withStart(argv: Argv, start: string): Argv {
   const ids = start.split(" ");
   const kept = Array.from({ length: argv.count - ids.length - 1 }, (_, i) => argv.view(i + 1));
@@ -269,7 +276,7 @@ const readGroupsEffects: EffectRule = ({ argv, tx }) => {
   if (typeof request === "string") return [];
   const { firstKey, keyCount } = request;
   const changed = new Set(tx.changes.map(({ key }) => key.toString("latin1")));
-  // Without BLOCK, because an effect may only note an empty attempt.
+  // Omit BLOCK, because an effect that finds no entries must still record the empty attempt.
   const head = [argv.view(0), ...optionsOf(argv, request), "COUNT", request.maxCount, "STREAMS"];
   return viewsOf(argv, firstKey, firstKey + keyCount).flatMap((key, i) =>
     changed.has(key.toString("latin1")) && !unshownKeys.has(firstKey + i)

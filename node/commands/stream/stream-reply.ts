@@ -19,7 +19,7 @@ export function replyEntryAt(reply: ReplyWriter, { key, value }: TreeCursor): vo
   replyFields(reply, value);
 }
 
-/** The array of the entries at the positions [from, to). */
+/** Writes the array of the entries at the positions [from, to). */
 export function replyEntries(reply: ReplyWriter, entries: StreamEntries, { from, to }: Positions): void {
   reply.array(to - from);
   for (let rank = from; rank < to; rank++) {
@@ -34,7 +34,7 @@ export interface Positions {
   readonly to: number;
 }
 
-/** The entry of an id. Answers false where it was deleted, and its fields are nil then. */
+/** Writes the entry with this id. If the entry was deleted, writes nil for its fields and returns false. */
 export function replyEntryOf(reply: ReplyWriter, entries: StreamEntries, id: StreamId): boolean {
   const isThere = entries.find(id, found);
   reply.array(2);
@@ -44,7 +44,7 @@ export function replyEntryOf(reply: ReplyWriter, entries: StreamEntries, id: Str
   return isThere;
 }
 
-/** Writes an array whose length is what `writeItems` answers. */
+/** Writes an array of unknown length. `writeItems` writes the items and returns their count. */
 export function replyCounted(reply: ReplyWriter, writeItems: () => number): void {
   const mark = reply.mark();
   const count = writeItems();

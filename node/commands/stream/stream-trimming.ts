@@ -13,7 +13,7 @@ import { type DeletionPolicy, readPolicy } from "./stream-policy.ts";
 const MAXLEN = optionWord("maxlen");
 const MINID = optionWord("minid");
 const LIMIT = optionWord("limit");
-/** What `~` removes at most where no LIMIT is given. */
+/** The maximum number of entries that approximate trimming (`~`) removes if no LIMIT is given. */
 const DEFAULT_LIMIT = 100 * NODE_ENTRIES;
 
 export class Trimming {
@@ -21,11 +21,11 @@ export class Trimming {
   #maxLength: number | undefined;
   #minId: StreamId | undefined;
   #isApproximate = false;
-  /** 0 for no limit. */
+  /** The LIMIT option, where 0 means no limit. */
   #limit: number | undefined;
   readonly #knowsPolicies: boolean;
 
-  /** @param level of the log entry. To 0.2.0 a policy is an error, and at its level it must be one here too. */
+  /** @param level the log entry's feature level. Version 0.2.0 rejects deletion policies, so entries of its level must too. */
   constructor(level: number) {
     this.#knowsPolicies = level >= AFTER_REDIS_7_0_LEVEL;
   }
@@ -34,7 +34,7 @@ export class Trimming {
     return this.#maxLength !== undefined || this.#minId !== undefined;
   }
 
-  /** Reads the option at `index`. Answers the argument behind it, `index` where it is none of these, or an error. */
+  /** Parses the option at `index`. Returns the index after it, or an error text. Returns `index` if it is not a trimming option. */
   readOption(argv: Argv, index: number): number | string {
     if (this.#knowsPolicies && this.policy === undefined) {
       this.policy = readPolicy(argv, index);
@@ -61,7 +61,7 @@ export class Trimming {
     return this.#maxLength < 0 ? "ERR The MAXLEN argument must be >= 0." : at + 1;
   }
 
-  /** The error where the options do not go together. */
+  /** Returns an error text if the combination of options is invalid, and otherwise undefined. */
   check(isRequired: boolean): string | undefined {
     if (!this.isAsked && this.#limit) {
       return "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy";
@@ -71,7 +71,7 @@ export class Trimming {
     return "ERR syntax error, LIMIT cannot be used without the special ~ option";
   }
 
-  /** Answers how many entries it has removed. */
+  /** Trims the stream, and returns the number of removed entries. */
   apply(stream: Stream): number {
     const excess =
       this.#maxLength === undefined
@@ -80,7 +80,7 @@ export class Trimming {
     const limit = this.#isApproximate ? (this.#limit ?? DEFAULT_LIMIT) : 0;
     const count = limit === 0 ? excess : Math.min(excess, limit);
     if (count === 0 || (this.policy ?? "keepref") === "keepref") return stream.trim(count, this.#isApproximate);
-    // As in Redis, these two policies go entry by entry, so `~` only limits them.
+    // As in Redis, DELREF and ACKED trim entry by entry. For them, `~` only enables the LIMIT.
     const references = new StreamReferences(stream);
     if (this.policy === "acked")
       return references.trimFree(count, this.#maxLength === undefined ? excess : stream.length);

@@ -23,7 +23,7 @@ const NOMKSTREAM = optionWord("nomkstream");
 const ENTRIESADDED = optionWord("entriesadded");
 const MAXDELETEDID = optionWord("maxdeletedid");
 
-/** `*`, `ms-*`, or a whole id. */
+/** The id argument of XADD: `*` (any), `<ms>-*` (inMs), or a complete id (exact). */
 type WantedId = { readonly form: "any" } | { readonly form: "inMs" | "exact"; readonly id: StreamId };
 
 const ANY_ID: WantedId = { form: "any" };
@@ -66,7 +66,7 @@ function readAddition(argv: Argv, level: number): Addition | string {
   return { trimming, mayCreate, wanted, firstField: at + 1 };
 }
 
-/** The id of the next entry, or the error. */
+/** Returns the id of the next entry, or the error. */
 function chooseId(wanted: WantedId, lastId: StreamId, nowMs: number): StreamId | string {
   if (lastId === MAX_ID) return "ERR The stream has exhausted the last possible ID, unable to add more items";
   const least = wanted.form === "any" ? makeId(BigInt(nowMs), 0n) : wanted.id;
@@ -126,7 +126,7 @@ function executeXdel({ argv, reply, tx }: DataContext): string | void {
 interface Counters {
   readonly lastId: StreamId;
   entriesAdded?: bigint;
-  /** 0 leaves it as it is. */
+  /** The MAXDELETEDID option. 0 keeps the stream's current value. */
   maxDeletedId: StreamId;
 }
 

@@ -31,7 +31,7 @@ function executeXlen({ argv, reply, tx }: DataContext): string | void {
   reply.integer(stream.exists ? stream.length : 0);
 }
 
-/** The last COUNT behind an interval, or the error. */
+/** Returns the value of the last COUNT option, infinity if there is none, or an error text. */
 function readMaxCount(argv: Argv): number | string {
   let maxCount: number | undefined = Number.POSITIVE_INFINITY;
   for (let at = 4; at < argv.count; at += 2) {

@@ -16,7 +16,10 @@ import { defineCommands } from "../table/command-rows.ts";
 import { READ } from "../table/key-access.ts";
 import { keyRange } from "../table/keys.ts";
 
-/** Redis's table has four bytes in each cell, and may be as large as a string. Here this limit bounds the time. */
+/**
+ * The limit on the cells of the LCS table, as in Redis, whose 4-byte cells must fit the maximum string size.
+ * Here it bounds the time.
+ */
 const MAX_CELLS = MAX_STRING_BYTES / 4;
 
 const NOT_STRINGS = "ERR The specified keys must contain string values";
@@ -52,11 +55,11 @@ function executeLcs({ argv, reply, tx }: DataContext): void {
     reply.error(TOO_LONG);
     return;
   }
-  // Beside an empty string the other one need not be read.
+  // If one string is empty, the other need not be read.
   if (firstSize === 0 || secondSize === 0) firstSize = secondSize = 0;
   // LEN keeps no table, only a row for each different byte.
   const rowCount = options.hasLen ? Math.min(firstSize, 256) : firstSize;
-  // The strings lie in their pages, in the cache and in a copy.
+  // Each string is in memory three times: in its pages, in the cache, and as one contiguous copy.
   requireMemory(reply, "lcs", 3 * (firstSize + secondSize) + tableBytes(rowCount, secondSize));
   const first = readString(tx, firstRecord, firstSize);
   const second = readString(tx, secondRecord, secondSize);

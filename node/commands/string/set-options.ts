@@ -1,8 +1,9 @@
 /**
- * The options of SET, MSETEX and GETEX and which of them exclude each other, as Redis reads them: from left to right, the
- * first that does not fit what came before is a syntax error. One object is reused, so that SET makes no garbage.
- * `VX old` is Pika's. It is a condition with a reply of its own, so it excludes NX, XX and GET. IFEQ and its like
- * exclude NX, XX, VX and each other.
+ * Parses the options of SET, MSETEX and GETEX from left to right, as Redis does.
+ * An option that conflicts with an earlier one is a syntax error. One object is reused, so that SET allocates nothing.
+ *
+ * Pika's condition `VX old` has its own reply, so it excludes NX, XX and GET.
+ * IFEQ, IFNE, IFDEQ and IFDNE exclude NX, XX, VX and each other.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -35,13 +36,13 @@ export class SetOptions {
   get = false;
   keepTtl = false;
   persist = false;
-  /** How the expiry is given; undefined without one. */
+  /** The unit of the EX, PX, EXAT or PXAT option. Undefined if there is no such option. */
   unit: TimeUnit | undefined;
-  /** The argument with the expiry's number. */
+  /** The index of the argument that holds the expiry time. */
   amountIndex = 0;
-  /** The argument with the value that VX expects; 0 without VX. */
+  /** The index of the argument that holds the value VX expects, or 0 without VX. */
   expectedIndex = 0;
-  /** IFEQ or one of its like, and the argument that it compares with. */
+  /** The IFEQ, IFNE, IFDEQ or IFDNE option. `conditionIndex` is the index of the argument to compare with. */
   condition: ValueCondition | undefined;
   conditionIndex = 0;
 
@@ -51,7 +52,7 @@ export class SetOptions {
     this.expectedIndex = 0;
   }
 
-  /** Reads SET's options from argument `first` on. False: a syntax error. */
+  /** Reads SET's options from argument `first` on. Returns false for a syntax error. */
   readForSet(argv: Argv, first = 3): boolean {
     this.clear();
     for (let i = first; i < argv.count; i++) {
@@ -68,12 +69,12 @@ export class SetOptions {
     return this.expectedIndex === 0 || !(this.nx || this.xx || this.get);
   }
 
-  /** Reads MSETEX's options from argument `first` on. False: a syntax error. */
+  /** Reads MSETEX's options from argument `first` on. Returns false for a syntax error. */
   readForMsetex(argv: Argv, first: number): boolean {
     return this.readForSet(argv, first) && !this.get && this.expectedIndex === 0 && this.condition === undefined;
   }
 
-  /** Reads GETEX's options from argument 2 on. False: a syntax error. */
+  /** Reads GETEX's options from argument 2 on. Returns false for a syntax error. */
   readForGetex(argv: Argv): boolean {
     this.clear();
     for (let i = 2; i < argv.count; i++) {
@@ -106,7 +107,7 @@ export class SetOptions {
   }
 }
 
-/** How a command gives an expiry that must be positive. */
+/** Describes a command's expiry argument, whose value must be positive. */
 export interface ExpiryArgument {
   readonly index: number;
   readonly unit: TimeUnit;
@@ -114,7 +115,7 @@ export interface ExpiryArgument {
   readonly name: string;
 }
 
-/** The absolute time that an argument of SET, SETEX, PSETEX or GETEX says, or the error text. */
+/** Parses the expiry argument of SET, SETEX, PSETEX or GETEX. Returns the time in ms since 1970, or an error text. */
 export function readExpireAt(argv: Argv, argument: ExpiryArgument, nowMs: number): number | string {
   const amount = readInteger(argv, argument.index);
   if (amount === undefined) return ERRORS.notInteger;

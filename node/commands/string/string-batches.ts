@@ -74,13 +74,13 @@ const setPairsEffects: EffectRule = ({ argv }) =>
   Array.from({ length: argv.count >>> 1 }, (_, i) => argv.derive("SET", argv.view(2 * i + 1), argv.view(2 * i + 2)));
 
 interface Pairs {
-  /** The argument behind the last value. */
+  /** The index of the argument after the last value. */
   readonly end: number;
-  /** 0 for never. */
+  /** The expiry of all keys in ms since 1970, or 0 for never. */
   readonly expireAtMs: number;
 }
 
-/** Reads MSETEX, with its options into `options`. A text is the error. */
+/** Parses MSETEX, and leaves its options in the shared `options`. Returns the pairs or an error text. */
 function readMsetex(argv: Argv, nowMs: number): Pairs | string {
   const count = readClampedInteger(argv, 1) ?? 0;
   if (count < 1 || count > MAX_PAIRS) return "ERR invalid numkeys value";
@@ -98,7 +98,7 @@ function executeMsetex({ argv, reply, tx }: DataContext): void {
   else reply.integer(storeAllOrNone(tx, argv, request) ? 1 : 0);
 }
 
-/** False where NX or XX fails for one of the keys. */
+/** Stores all pairs. If NX or XX fails for any key, stores none and returns false. */
 function storeAllOrNone(tx: Transaction, argv: Argv, { end, expireAtMs }: Pairs): boolean {
   for (let i = 2; i < end && (options.nx || options.xx); i += 2) {
     if (record.findArgument(tx, argv, i) === options.nx) return false;
@@ -113,7 +113,7 @@ function storeAllOrNone(tx: Transaction, argv: Argv, { end, expireAtMs }: Pairs)
   return true;
 }
 
-/** All slots of a transaction have the same time, so a relative expiry may stay relative. */
+/** Turns MSETEX into one SET per key. A relative expiry can stay relative, because all slots of a transaction use the same time. */
 const msetexEffects: EffectRule = ({ argv }) => {
   const end = 2 + 2 * Number(argv.text(1));
   options.readForMsetex(argv, end);

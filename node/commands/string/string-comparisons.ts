@@ -16,7 +16,7 @@ import { equalsArgument, meetsCondition, readCondition } from "./value-condition
 
 const record = new LiveRecord();
 
-/** Looks up the key, and answers whether it is to be deleted. A text is the error. */
+/** Looks up the key. Returns whether to delete it, or an error text. */
 type Decision = (context: DataContext) => boolean | string;
 
 const decideDelex: Decision = (context) => {

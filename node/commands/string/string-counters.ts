@@ -21,7 +21,7 @@ import { oneKey } from "../table/keys.ts";
 const record = new LiveRecord();
 const scratch = new Scratch();
 const MAX_DIGITS = 20;
-/** Redis reads no longer text as a float. */
+/** Redis parses a text as a float only if it is shorter than this. */
 const MAX_FLOAT_BYTES = 5 * 1024;
 
 function executeIncr(context: DataContext): void {

@@ -9,7 +9,10 @@ import type { Transaction } from "../../engine/transaction.ts";
 
 export const DIGEST_LENGTH = 16;
 
-/** The package's index would load two dozen other hashes. It makes a hasher only asynchronously, so there is one for all. */
+/**
+ * Load only XXH3, because the index of hash-wasm would load two dozen other hashes.
+ * All commands share one hasher, because creating one is asynchronous.
+ */
 const xxh3: { createXXHash3: typeof createXXHash3 } = createRequire(import.meta.url)(
   "hash-wasm/dist/xxhash3.umd.min.js",
 );
@@ -19,14 +22,17 @@ function add(buf: Buffer, start: number, end: number): void {
   hasher.update(buf.subarray(start, end));
 }
 
-/** The digest of the string that `record` has found. */
+/** Returns the digest of the string in `record`. */
 export function digestOf(tx: Transaction, record: LiveRecord): string {
   hasher.init();
   visitString(tx, { record, start: 0, end: stringSize(record) }, add);
   return hasher.digest();
 }
 
-/** As `digestOf`, with pauses in which others may use the hasher. */
+/**
+ * Like `digestOf`, but in steps. It saves the shared hasher's state across each pause, in which other commands may use the
+ * hasher.
+ */
 export function* digestInSteps(tx: Transaction, record: LiveRecord): Steps<string> {
   if (!record.isTree) return digestOf(tx, record);
   hasher.init();

@@ -6,13 +6,13 @@ import { SetOptions } from "./set-options.ts";
 
 const options = new SetOptions();
 
-/** @param expire when to publish that event. Redis publishes it first for MSETEX, and last for the other commands. */
+/** @param expire when to publish the `expire` event. Redis publishes it first for MSETEX, and last for the other commands. */
 export function emitSet(run: CommandEvents, expire: "first" | "last" | "never", story = run.stories[0]): void {
   if (story?.wasLive === false) run.made(story);
   if (expire === "first") run.emit("g", "expire", story);
   run.emit("$", "set", story);
   if (expire === "last") run.emit("g", "expire", story);
-  // A value that has already expired is not stored, so nothing else would publish its event.
+  // Emit `expired` here for a value whose time has already passed. It is never stored, so the expirer will not see it.
   if (story?.isLive === false) run.emit("x", "expired", story);
 }
 

@@ -7,7 +7,7 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { WHOLE_REPLY } from "../steps/reply-part.ts";
 import type { DataContext } from "../table/command.ts";
 
-/** Replies with the whole string that `record`, which exists and is a string, holds. */
+/** Replies with the whole value of `record`, which must be an existing string. */
 export function replyString(tx: Transaction, reply: ReplyWriter, record: LiveRecord): void {
   if (record.isTree) replyStringRange({ tx, reply }, { record, start: 0, end: stringSize(record) });
   else reply.bulk(record.buf, record.payloadStart, record.payloadEnd);
@@ -20,7 +20,7 @@ export interface StringRange {
   readonly end: number;
 }
 
-/** Replies with a range of a string, or with as much of that as the context's part allows. */
+/** Replies with a range of a string. For a long string, it writes only the bytes that `part` allows in this execution. */
 export function replyStringRange(
   { tx, reply, part = WHOLE_REPLY }: Omit<DataContext, "argv">,
   { record, start, end }: StringRange,

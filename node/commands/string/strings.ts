@@ -1,6 +1,6 @@
 /**
- * The string commands that read or write one whole value: GET, SET and their kin, among them Pika's PKSETEXAT and DELVX.
- * GET and SET without options are the hottest commands of all: they make no strings, closures or objects.
+ * The string commands that read or write one whole value: GET, SET and their variants, including Pika's PKSETEXAT and DELVX.
+ * GET and SET without options are the hottest commands of all: they allocate no strings, closures or objects.
  */
 
 import { isPast, MILLISECONDS, SECONDS, type TimeUnit } from "../../datatypes/expiry.ts";
@@ -35,7 +35,7 @@ import { equalsArgument, meetsCondition, type ValueCondition } from "./value-con
 
 const record = new LiveRecord();
 const options = new SetOptions();
-/** Pika keeps times in 32 bits, and refuses this one and all later ones. */
+/** Pika stores times in 32 bits, and refuses any time from this Unix time on. */
 const PIKA_END_SECONDS = 0x7fff_ffff;
 
 const SET_VX: LaterOption = {
@@ -52,7 +52,10 @@ function executeGet(context: DataContext): void {
   else reply.bulk(record.buf, record.payloadStart, record.payloadEnd);
 }
 
-/** For writes: looks up argument 1 and replies with its whole value, nil or WRONGTYPE. False after WRONGTYPE. */
+/**
+ * Replies with the current value of the key in argument 1, or nil, for writes such as GETSET.
+ * Returns false after replying WRONGTYPE.
+ */
 function replyCurrent({ argv, reply, tx }: DataContext): boolean {
   if (!record.findArgument(tx, argv, 1)) {
     reply.nil();
@@ -115,7 +118,7 @@ function executeSetWithOptions(context: DataContext): void {
   if (!options.get) reply.ok();
 }
 
-/** Answers the error, if there is one. */
+/** Runs a SET with a condition such as IFEQ. Returns an error text, or undefined after it has replied. */
 function setOnCondition(context: DataContext, condition: ValueCondition, expireAtMs: number): string | undefined {
   const { argv, reply, tx } = context;
   if (levelOf(context) < AFTER_REDIS_7_0_LEVEL) {
@@ -135,16 +138,16 @@ function setOnCondition(context: DataContext, condition: ValueCondition, expireA
 }
 
 /**
- * To 0.1.0, VX is a syntax error, and at its level it must be one here too. Such a node forwards the command unchecked,
- * and has logged it where it failed within an EXEC.
+ * Whether the log entry's feature level supports SET … VX. Version 0.1.0 treats VX as a syntax error, so entries of its level
+ * must too. Such a node forwards the command unchecked, and its log can hold an EXEC in which the command failed.
  */
 function knowsVx({ stamp }: DataContext): boolean {
   return stamp === undefined || stamp.level >= SET_VX.level;
 }
 
 /**
- * Looks up argument 1 and compares its string with argument `index`. Replies as Pika does: 1 where they are equal, -1
- * where they are not, 0 without the key. True after 1.
+ * Looks up argument 1 and compares its string with argument `index`.
+ * Replies as Pika does: 1 if they are equal, -1 if they differ, and 0 if the key is missing. Returns whether they are equal.
  */
 function replyComparison(context: DataContext, index: number): boolean {
   const { argv, reply, tx } = context;
@@ -178,7 +181,10 @@ function executePksetexat(context: DataContext): void {
   reply.ok();
 }
 
-/** Stores argument `valueIndex` in the record looked up last; a time that has come (0: never) deletes it instead. */
+/**
+ * Stores argument `valueIndex` under the key that was looked up last. If `expireAtMs` has passed, it deletes the key instead.
+ * An `expireAtMs` of 0 means no expiry.
+ */
 function storeUntil({ argv, tx }: DataContext, valueIndex: number, expireAtMs: number): void {
   if (expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs)) {
     record.delete(tx);
@@ -249,7 +255,7 @@ function executeGetex({ argv, reply, tx }: DataContext): void {
     expireAtMs = read;
   } else if (options.persist) expireAtMs = 0;
   replyString(tx, reply, record);
-  // Giving a key the expiry that it has is a write too, for WATCH and for notifications.
+  // With a time option, write even if the expiry is unchanged. It counts as a write for WATCH and for notifications.
   if (options.unit === undefined && expireAtMs === record.expireAtMs) return;
   if (expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs)) record.delete(tx);
   else record.writeExpiry(tx, expireAtMs);

@@ -9,9 +9,9 @@ import { DIGEST_LENGTH, digestOf } from "./string-digest.ts";
 
 export interface ValueCondition {
   readonly word: Uint8Array;
-  /** Its argument is the digest of a value. */
+  /** Whether the condition compares digests instead of values. */
   readonly isOfDigest: boolean;
-  /** It holds where the value is another one, or the key is absent. */
+  /** True for IFNE and IFDNE, which hold if the value differs or the key is missing. */
   readonly isNegated: boolean;
 }
 
@@ -27,7 +27,7 @@ export function readCondition(argv: Argv, index: number): ValueCondition | undef
   return undefined;
 }
 
-/** Whether the string that `record` has found equals argument `index`. */
+/** Whether the string in `record` equals argument `index`. */
 export function equalsArgument({ argv, tx }: DataContext, record: LiveRecord, index: number): boolean {
   let isEqual = stringSize(record) === argv.lengthOf(index);
   let at = argv.start(index);
@@ -39,7 +39,7 @@ export function equalsArgument({ argv, tx }: DataContext, record: LiveRecord, in
   return isEqual;
 }
 
-/** Whether the string that `record` has found meets a condition, whose argument is at `index`. A text is the error. */
+/** Returns whether the string in `record` meets `condition`, or an error text. Argument `index` is the value or digest to compare. */
 export function meetsCondition(
   context: DataContext,
   record: LiveRecord,

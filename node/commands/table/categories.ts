@@ -32,17 +32,17 @@ const OF_GROUP: Readonly<Record<CommandGroup, Category | undefined>> = {
 interface Classified {
   readonly group: CommandGroup;
   readonly flags: readonly CommandFlag[];
-  /** The categories of the row. A command that names a data type here is not in `keyspace` by its group. */
+  /** The categories that the command's row adds. If they include a data type, the group's own category (`keyspace`) is dropped. */
   readonly added: readonly Category[];
 }
 
 const DATA_TYPES: readonly Category[] = ["set", "sortedset", "list", "hash", "string"];
 
-/** In the order of `CATEGORIES`. */
+/** Returns a command's ACL categories, in the order of `CATEGORIES`. */
 export function findCategories({ group, flags, added }: Classified): readonly Category[] {
   const isAdmin = flags.includes("admin") || added.includes("admin");
   const has: Partial<Record<Category, boolean>> = {
-    // What a script reads or writes is up to the commands that it calls.
+    // A command that runs a script is in neither `read` nor `write`. That depends on the commands that the script calls.
     read: flags.includes("readonly") && group !== "scripting",
     write: flags.includes("write") && !(group === "scripting" && flags.includes("movablekeys")),
     admin: isAdmin,

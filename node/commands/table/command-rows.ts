@@ -1,10 +1,10 @@
 /**
- * How a command is written down: as one row, from which its record (command.ts) is made when the program starts.
+ * Each command is declared as one row, from which its record (command.ts) is built at startup.
  *
  *     { name: "sadd", arity: -3, flags: ["write", "denyoom", "fast"], keys: oneKey(INSERT), execute: executeSadd,
  *       events: when(counted, "s", "sadd"), docs: "1.0.0 | O(1) for each member | Adds members to a set." }
  *
- * The row of a write does not compile unless its keys say what it changes, and it names its keyspace events.
+ * The row of a write compiles only if it has `events`, and if its `keys` declare write access.
  */
 
 import { activityCodeOf } from "../../base/activity.ts";
@@ -14,7 +14,7 @@ import type { CommandDocs, DataCommand, ElementSlicing } from "./command.ts";
 import type { CommandFlag, CommandGroup, CommandTrait } from "./flags.ts";
 import { type KeySpec, NO_KEYS } from "./keys.ts";
 
-/** The fields that only some commands have. A new one is named here and copied in `createRecord`. */
+/** The fields that only some commands have. Add a new field both here and in `createRecord`. */
 export type CommandExtras = Pick<
   DataCommand,
   | "fanOut"
@@ -30,7 +30,7 @@ export type CommandExtras = Pick<
   | "effects"
 >;
 
-/** The extras of a write that takes any number of elements. */
+/** Returns the `slicing` field for a write that takes any number of elements, each with `width` arguments. */
 export function byElements(width: 1 | 2, reply: ElementSlicing["reply"]): CommandExtras {
   return { slicing: { width, reply } };
 }
@@ -64,7 +64,7 @@ interface ReadFields {
 
 export type DataRow = Row<DataCommand["execute"]> & CommandExtras & (WriteFields | ReadFields);
 
-/** The records of data commands that belong to one group, and came with one feature level. */
+/** Builds the records for data commands of one group. `level` is the feature level that introduced them. */
 export function defineCommands(group: CommandGroup, rows: readonly DataRow[], level = 1): readonly DataCommand[] {
   return rows.map((row) => createRecord(row, { scope: "data", group, level }));
 }
@@ -76,8 +76,8 @@ interface RowFacts<Scope> {
 }
 
 /**
- * The record of a row. Every record comes from this one literal and has every field, so V8 gives them all the same
- * hidden class, and the code that reads them for each request stays monomorphic.
+ * Returns the record of a row. Every record comes from this one literal and has every field, so V8 gives them all the same hidden
+ * class, and the code that reads them for each request stays monomorphic.
  */
 export function createRecord<const Scope extends "data" | "session", Execute>(
   row: Row<Execute> & CommandExtras & Pick<DataCommand, "events">,

@@ -1,6 +1,6 @@
 /**
- * What a command is: one declarative record that the dispatcher, the router, COMMAND and the generated
- * reference all read. A family's file makes a list of these from rows (command-rows.ts); registry.ts joins the lists.
+ * The types that describe a command. Each command is one declarative record that the dispatcher, the router, COMMAND and the
+ * generated reference all read. A family's file makes a list of these from rows (command-rows.ts); registry.ts joins the lists.
  * Syntax, options and error texts are those of Redis 7 (redis.io/docs/latest/commands).
  */
 
@@ -18,9 +18,9 @@ import type { KeySpec } from "./keys.ts";
 
 /** How a command whose keys lie in several slots, or that has none, is split over leaders and joined. */
 export type FanOut =
-  /** Split by key (each key with the `step - 1` arguments behind it). */
+  /** The command is split by key. Each key keeps the `step - 1` arguments that follow it. */
   | { readonly over: "keys"; readonly join: "array" | "ok"; readonly neverFails?: false }
-  /** The same for a command that has no error for any key. A transaction then needs no trial before it runs the parts. */
+  /** The command is split by key, and cannot fail for any key. A transaction can therefore run its parts without a trial run. */
   | { readonly over: "keys"; readonly join: "sum" | "ok"; readonly neverFails: true }
   /** Sent to every leader of the table, run on each slot that it leads. `arrays` joins lists of keys, and `rows` other lists. */
   | { readonly over: "leaders"; readonly join: "arrays" | "rows" | "sum" | "sums" | "ok" | "anyValue" }
@@ -28,12 +28,12 @@ export type FanOut =
   | { readonly over: "leaders"; readonly join: "keyRange" }
   /** PKPATTERNMATCHDEL: the client's node finds and deletes keys in steps, so no transaction can contain it. */
   | { readonly over: "matches" }
-  /** SCAN: asked of one slot after the other, see scan-join.ts. */
+  /** SCAN: sent to one slot after the other, see scan-join.ts. */
   | { readonly over: "cursor" };
 
 /** The end of a slot's log, and how many entries of each kind of housekeeping this replica has made as the leader. */
 export interface LogCounts {
-  /** The term in which it leads. */
+  /** The term in which this replica leads the slot. */
   readonly term: number;
   readonly index: number;
   readonly noops: number;
@@ -41,33 +41,40 @@ export interface LogCounts {
   readonly evictions: number;
 }
 
-/** What a data command works with. One object serves all commands; nothing may keep it. */
+/** The inputs and the output of a data command. One object is reused for all commands, so do not keep a reference to it. */
 export interface DataContext {
   readonly argv: Argv;
   readonly reply: ReplyWriter;
   readonly tx: Transaction;
-  /** How much of a long reply is written; all of it where this is absent. */
+  /** The part of a long reply to write in this execution. If it is absent, the whole reply is written. */
   readonly part?: ReplyPart;
   /**
-   * The feature level of the log entry that is being made or replayed; the highest where this is absent. It is absent in
-   * the steps of a long read, which must not depend on it.
+   * The feature level of the log entry that is being made or replayed. If it is absent, the highest level applies.
+   * It is absent in the steps of a long read, which must not depend on it.
    */
   readonly stamp?: { readonly level: number };
-  /** The elements come in the order of their tree (element-order.ts), so a write buffer would gain nothing. */
+  /** True if the elements were sorted into tree order (element-order.ts). The tree's write buffers would then gain nothing. */
   readonly isReordered?: boolean;
   /** The arguments are one slice of a long write (write-slices.ts). */
   readonly isSlice?: boolean;
-  /** How often the key at that argument was used lately, from 0 to 255. Absent where no commands are sampled. */
+  /** Returns how often the key in argument `position` was used recently, from 0 to 255. Absent if commands are not sampled. */
   readonly frequencyOf?: (position: number) => number;
-  /** Absent where commands run without a log. */
+  /** Returns a slot's log counters, for PIKA LOGS. Absent if commands run without a log. */
   readonly logCountsOf?: (slot: number) => LogCounts | undefined;
-  /** The table of `tx`, and the node's unlogged polls of stream consumers. Absent where every poll is logged. */
+  /**
+   * `table` is the id of the transaction's table. `emptyPolls` holds the node's unlogged polls of stream consumers.
+   * Both are absent if every poll is logged.
+   */
   readonly table?: number;
   readonly emptyPolls?: EmptyPolls;
-  /** For a command that moves a value to this key, or without a key replaces the whole database. */
+  /**
+   * Forgets the unlogged polls of stream consumers for a key. Call it when a value moves to that key.
+   * Call it without a key when the whole database is replaced.
+   */
   readonly forgetPolls?: ((database: number, key?: Buffer) => void) | undefined;
   /**
-   * For a write whose growth depends on the data. Only a table with a quota asks `wouldGrow`. A replay must not call this.
+   * Checks the quota for a write that grows the table only in some cases. `wouldGrow` is called only if the table has a quota.
+   * A replay must not call this.
    * @throws `CommandRefused` if the write would grow a table that is above its hard ceiling. That ends the whole transaction.
    */
   readonly checkCeiling?: (wouldGrow: () => boolean) => void;
@@ -83,33 +90,35 @@ export type ScriptHost = Readonly<
 >;
 
 /**
- * What a command that calls others runs them with: all of them are one transaction. Whatever `call` throws but UNFINISHED,
- * MISS included, must end the program and be thrown on. Nothing is kept then, and the program may be run again.
+ * The interface through which a program, such as a script, runs data commands as one transaction.
+ *
+ * If `call` throws anything other than UNFINISHED, the program must stop and rethrow it. This includes MISS.
+ * All changes are then discarded, and the program may be run again.
  */
 export interface CommandRunner {
   /** The id of the table. */
   readonly table: number;
-  /** The time of all commands, ms since 1970. */
+  /** The time that all commands of the transaction see, in ms since 1970. */
   readonly nowMs: number;
   readonly seed: number;
   readonly hasWrites: boolean;
   readonly reach: SlotLayout & { readonly isTogether: boolean };
   readonly scripts: ScriptHost;
   /**
-   * Runs a data command and writes its reply. One that would block replies as at a time-out. `argv` must stay unchanged until
-   * the transaction ends. False, without a reply, where its keys are of slots that this transaction cannot have.
+   * Runs a data command and writes its reply. A command that would block gives its timeout reply. `argv` must stay unchanged
+   * until the transaction ends. Returns false without replying if the keys are in slots that this transaction cannot use.
    */
   call(command: DataCommand, argv: Argv, reply: ReplyWriter): boolean;
   /**
-   * A script begins. Gives the error where its table is full and the script may not run then.
-   * @param flags its declared flags; undefined for a script without any, and for one that cannot write.
+   * Called when a script starts. Returns an error text if the table is full and the script may not run on a full table.
+   * @param flags the script's declared flags. Undefined if it declares none, or if it cannot write.
    */
   beginScript?(flags: readonly string[] | undefined): string | undefined;
-  /** Calls `run` once the changes are kept, which is before their turn is in the log. */
+  /** Calls `run` once the transaction's changes are applied. The turn's entries are not in the log yet at that point. */
   afterCommit(run: () => void): void;
 }
 
-/** An option that is younger than its command. */
+/** An option that needs a higher feature level than its command. */
 export interface LaterOption {
   /** The command and the option, for the error. */
   readonly name: string;
@@ -117,15 +126,15 @@ export interface LaterOption {
   readonly isUsed: (argv: Argv) => boolean;
 }
 
-/** A write whose elements, given to it a few at a time, have the same effect as all at once. */
+/** Describes how to slice a write by its elements. Applying them in batches must have the same effect as applying all at once. */
 export interface ElementSlicing {
-  /** Arguments of one element. */
+  /** The number of arguments per element. */
   readonly width: 1 | 2 | 3;
   /** The command's reply: the sum of the slices' integers, the last of them, or OK. */
   readonly reply: "sum" | "last" | "ok";
-  /** The argument at which the elements begin, where that is not 2. The count of arguments where they cannot be cut. */
+  /** Returns the index of the first element's argument, or `argv.count` if the command cannot be sliced. The default is 2. */
   readonly findFirst?: (argv: Argv) => number;
-  /** Which of an element's arguments is its name, where the order of different names has no effect. Set by `byNames`. */
+  /** The offset of the name among an element's arguments. `byNames` sets it for writes whose elements may be reordered by name. */
   readonly nameOffset?: number;
 }
 
@@ -141,28 +150,31 @@ export const BLOCK: unique symbol = Symbol("block");
  */
 export const UNFINISHED: unique symbol = Symbol("unfinished");
 
-/** How a read of streams waits. Unlike a pop, it may find nothing in a key from which the next waiter is served. */
+/** The blocking hooks of a stream read. Unlike with a pop, a key can have nothing for one waiter and still serve the next waiter. */
 export interface BlockingRead {
   /** Whether these arguments ask to wait at all. */
   readonly asksToWait: (argv: Argv) => boolean;
-  /** Runs what `overKey` gives, for a waiter whose key was touched. It changes what the command itself would change. */
+  /** Runs the single-key command from `overKey` when a waiter's key has changed. It has the same effects as the original command. */
   readonly executeWoken: DataCommand["execute"];
-  /** Takes what `overKey` returns. If one waiter of a key finds nothing, so do all that get the same name here. */
+  /** Returns a queue name for the single-key command from `overKey`. If one waiter finds nothing in a key, so do all in its queue. */
   readonly queueOf: (argv: Argv) => string;
-  /** Set for a command that may say "from now on", which must keep its meaning when the command is run again. */
+  /** Set for XREAD, whose start can be relative, such as `$`. The start must resolve to the same id when the command runs again. */
   readonly start: OpenStart | undefined;
-  /** Whether the waiter takes nothing itself, but will send a command that does. Then the others of its queue wait on. */
+  /**
+   * Whether the waiter consumes nothing itself, but will send a command that does.
+   * The other waiters in its queue then keep waiting.
+   */
   readonly announcesTaker?: (argv: Argv) => boolean;
-  /** The writes that record the attempt that has just answered BLOCK. They run once, without a reply. */
+  /** Returns the writes that record the empty attempt of the read that just returned BLOCK. They run once, without a reply. */
   readonly takeNotes?: () => readonly Argv[];
-  /** Whether the wait ends when its key does, although the command is no write. */
+  /** Whether the wait must end when its key disappears, even though the command is not a write. */
   readonly needsKey?: (argv: Argv) => boolean;
 }
 
 export interface OpenStart {
-  /** What "now" was in the execution that has just answered BLOCK, as one line. Undefined where it did not say so. */
+  /** Returns the resolved start ids of the read that just returned BLOCK, as one line. Returns undefined if none was relative. */
   readonly resolved: () => string | undefined;
-  /** The arguments that begin there. */
+  /** Returns the command with its start ids replaced by `resolved`. */
   readonly apply: (argv: Argv, resolved: string) => Argv;
 }
 
@@ -172,7 +184,7 @@ export type CommandDocs = `${number}.${number}.${number} | ${string} | ${string}
 interface CommandBase {
   /** Lower case; a subcommand's is `container|sub`. */
   readonly name: string;
-  /** As in COMMAND INFO: n exactly, or -n at least, the name included. */
+  /** The number of arguments including the name, as in COMMAND INFO: `n` means exactly n, and `-n` at least n. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
   readonly keys: KeySpec;
@@ -185,38 +197,41 @@ interface CommandBase {
   readonly traits: readonly CommandTrait[];
   readonly categories: readonly Category[];
 
-  // The rest follows from the fields above. It is worked out once, because it is asked for each request.
-  /** See base/activity.ts. */
+  // The remaining fields are derived from those above. They are precomputed, because every request reads them.
+  /** The number that identifies this command as an activity (base/activity.ts). */
   readonly activityCode: number;
   readonly isWrite: boolean;
   readonly isBlocking: boolean;
   readonly isNoAuth: boolean;
   readonly isAdmin: boolean;
   readonly isExec: boolean;
-  /** It reads or writes the table's keys or functions. */
+  /** Whether the command reads or writes the table's keys or functions. */
   readonly usesData: boolean;
   readonly isPausedAsWrite: boolean;
   readonly isWaiting: boolean;
   readonly isTransactionControl: boolean;
-  /** Not what has passwords in it; and an EXEC is noted by who knows what it ran. */
+  /**
+   * Whether the command can enter SLOWLOG directly. False for commands that may carry passwords.
+   * Also false for EXEC, which is logged by the code that knows its queued commands.
+   */
   readonly isSlowLogged: boolean;
-  /** As in Redis, MONITOR leaves out what is administrative. */
+  /** Whether MONITOR shows the command. As in Redis, it omits administrative commands. */
   readonly isMonitored: boolean;
 }
 
-/** A command over keys of several slots that has run in a trial and has changed something there. */
+/** The result of a trial run of a multi-slot command that changed at least one key. */
 export interface Trial {
   readonly command: DataCommand;
   readonly argv: Argv;
   readonly tx: TrialTransaction;
-  /** Its reply begins at `mark`. */
+  /** Holds the command's reply, starting at the offset `mark`. */
   readonly reply: ReplyWriter;
   readonly mark: number;
-  /** As in DataContext. */
+  /** The feature level of the log entry. See `DataContext.stamp`. */
   readonly stamp?: DataContext["stamp"];
 }
 
-/** The commands of one key each that have the trial's effect. See multi-slot/slot-effects.ts. */
+/** Returns single-key commands that reproduce the trial's changes. See multi-slot/slot-effects.ts. */
 export type EffectRule = (trial: Trial) => Argv[];
 
 /**
@@ -229,43 +244,46 @@ export interface DataCommand extends CommandBase {
   readonly execute: (context: DataContext) => typeof BLOCK | void;
   /** Runs in place of `execute`. The log gets the writes that it calls, and never the command itself. */
   readonly program?: ((run: CommandRunner, argv: Argv, reply: ReplyWriter) => void) | undefined;
-  /** See write-slices.ts. */
+  /** How a large write is cut into small ones. See write-slices.ts. */
   readonly slicing?: Slicing | undefined;
   readonly laterOption?: LaterOption | undefined;
-  /** A blocking command's timeout in ms (0 for ever), or the error to reply. */
+  /** Returns a blocking command's timeout in ms (0 for no limit), or an error text. */
   readonly timeoutMs?: ((argv: Argv) => number | string) | undefined;
-  /** Returns a valid blocking command with another timeout, in whole ms above 0. */
+  /** Returns a copy of a valid blocking command with a new timeout. `timeoutMs` must be a positive integer. */
   readonly withTimeout?: ((argv: Argv, timeoutMs: number) => Argv) | undefined;
   /**
    * Narrows a blocking command with several keys to the key that has data now. A command
    * without this waits for its first key.
    */
   readonly overKey?: ((argv: Argv, key: Buffer) => Argv) | undefined;
-  /** Writes a blocking command's reply at its timeout (and of EXEC, where it may not wait). */
+  /** Writes a blocking command's timeout reply. EXEC uses it too, because a command cannot block there. */
   readonly replyTimeout?: ((reply: ReplyWriter) => void) | undefined;
   readonly reading?: BlockingRead | undefined;
   /** The keyspace events of a write that has succeeded. */
   readonly events?: EventRule | undefined;
-  /** The keys whose absence is a `keymiss`. Without it, all keys of a read and none of a write. */
+  /** Selects the keys that get a `keymiss` event if they are missing. The default is all keys for a read, and none for a write. */
   readonly misses?: MissRule | undefined;
-  /** For a write that changes parts of several keys. Without it, whole values are logged when the keys are in different slots. */
+  /**
+   * Splits a write into single-key commands when its keys are in different slots.
+   * Without this rule, changed values are logged whole.
+   */
   readonly effects?: EffectRule | undefined;
 
-  // Worked out once, like those of every command.
-  /** It calls other commands, whose keys may be any. */
+  // The remaining fields are derived and precomputed, like those in `CommandBase`.
+  /** Whether the command calls other commands, which may use any keys. */
   readonly isProgram: boolean;
-  /** Its work does not grow with the size of a collection. */
+  /** Whether the command's work is independent of the size of a collection. */
   readonly isQuick: boolean;
-  /** It reads all keys of the table in steps, which a task does even where the table has one slot. */
+  /** Whether the command scans all keys of the table in steps. It then runs as a task, even if the table has only one slot. */
   readonly isWalk: boolean;
   readonly hasOneKey: boolean;
-  /** It draws from the entry's seed. */
+  /** Whether the command may draw random numbers from the log entry's seed. */
   readonly isRandom: boolean;
-  /** Refused while the disk or a quota is full. */
+  /** Whether the command is refused while the disk or a quota is full. */
   readonly isLimited: boolean;
-  /** Refused above a quota's hard ceiling, also inside a script. Every limited command is. */
+  /** Whether the command is refused above a quota's hard ceiling, even inside a script. `isLimited` implies this. */
   readonly canGrow: boolean;
-  /** Its lookups count as hits and misses of the keyspace, as in Redis. */
+  /** Whether the command's lookups count as keyspace hits and misses, as in Redis. */
   readonly countsLookups: boolean;
 }
 
@@ -274,8 +292,8 @@ export type LaterReply = (reply: ReplyWriter) => void;
 
 /**
  * A command of the connection or the node. `Session` is the port that clients/ implements
- * (clients/commands/session.ts). It writes its reply, or gives a promise of what writes it: the connection waits for it,
- * and `reply` must then not be touched. The promise must not reject.
+ * (clients/commands/session.ts). `execute` either writes its reply, or returns a promise of a function that writes it.
+ * The connection waits for that promise, and the command must not touch `reply` meanwhile. The promise must not reject.
  */
 export interface SessionCommand<Session = unknown> extends CommandBase {
   readonly scope: "session";
@@ -284,7 +302,7 @@ export interface SessionCommand<Session = unknown> extends CommandBase {
 
 export type Command<Session = unknown> = DataCommand | SessionCommand<Session>;
 
-/** Whether it is a write whatever its arguments are. A script may only read. */
+/** Whether the command is always a write. False for scripts, which might only read. */
 export function isPlainWrite({ isWrite, traits }: DataCommand): boolean {
   return isWrite && !traits.includes("script");
 }

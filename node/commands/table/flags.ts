@@ -1,9 +1,14 @@
-/** The words that classify a command: its flags and group as in Redis, and the traits that only this program asks for. */
+/** The words that classify a command: its flags and group as in Redis, and the traits that are specific to this server. */
 
 /**
- * `write`: may change data (its log entry is made when the overlay is not empty). `random`: draws from the entry's seed.
- * `denyoom`: refused when the disk or a quota is full. `blocking`: may wait for data. `noauth`: allowed before AUTH.
- * `nomulti`: refused inside MULTI. `admin`: wants the admin user. The rest is what COMMAND INFO shows.
+ * The flags that affect execution are below. The others only appear in COMMAND INFO.
+ * - `write`: may change data. A log entry is made if the overlay is not empty.
+ * - `random`: draws random numbers from the log entry's seed.
+ * - `denyoom`: refused when the disk or a quota is full.
+ * - `blocking`: may wait for data.
+ * - `noauth`: allowed before AUTH.
+ * - `nomulti`: refused inside MULTI.
+ * - `admin`: requires the admin user.
  */
 export type CommandFlag =
   | "write"
@@ -21,31 +26,34 @@ export type CommandFlag =
   | "movablekeys"
   | "allowBusy";
 
-/** What a part of the node must know of a command, and Redis has no flag for. Clients do not see these. */
+/** Internal properties of a command for which Redis has no flag. Clients do not see them. */
 export type CommandTrait =
-  /** Its work does not grow with the data here, although Redis does not call it fast: values are freed in the background. */
+  /**
+   * A command without Redis's flag `fast` whose work does not grow with the data here, because values are freed in the
+   * background.
+   */
   | "quick"
-  /** A write that answers what was there, so its lookups count as hits and misses of the keyspace. */
+  /** A write that returns the old value, so its lookups count as keyspace hits and misses. */
   | "countsLookups"
-  /** A read that only asks about a key, so its lookups do not count. */
+  /** A read that only inspects a key, and whose lookups do not count as keyspace hits or misses. */
   | "uncountedLookups"
-  /** It only asks about a key, which does not count as a use of it for eviction. */
+  /** The command only inspects a key, which does not count as a use for eviction. */
   | "noTouch"
   /** A read that no follower answers, even after READONLY. */
   | "leaderOnly"
-  /** In a table of Redis 7.4 it shows when consumers last polled, which only the leader knows exactly. */
+  /** In a table that acts as Redis 7.4, the reply shows when consumers last polled. Only the leader knows those times exactly. */
   | "showsPolls"
-  /** It may write a key in another database than its own. */
+  /** The command may write a key outside the selected database. */
   | "acrossDatabases"
   /** A write without `denyoom` that can grow a table without bound. It is refused above the table's hard ceiling. */
   | "grows"
-  /** It creates the stream consumer that it names. Above the table's hard ceiling, it is refused for a new one. */
+  /** The command creates its stream consumer if that is missing. Above the table's hard ceiling, new consumers are refused. */
   | "addsConsumer"
-  /** It empties databases, which tracking clients are notified of. */
+  /** The command empties databases, so clients that use CLIENT TRACKING are notified. */
   | "flush"
   /** A blocking command that may not be sent to a new leader again, as it would move a second element. */
   | "unrepeatable"
-  /** It runs a script, so the keys that it reads are known only where it runs. */
+  /** The command runs a script, so only the executing node knows which keys it reads. */
   | "script"
   /** A data command that Redis 7.0 refuses in scripts. */
   | "notInScripts"
@@ -57,33 +65,36 @@ export type CommandTrait =
   | "usesData"
   /** A session command that makes other nodes or the managers work, so it counts against `maxOpsPerSecond`. */
   | "counted"
-  /** CLIENT PAUSE WRITE holds it, because Redis may pass it on to replicas. */
+  /** CLIENT PAUSE WRITE delays the command, because Redis may propagate it to replicas. */
   | "pausedAsWrite"
   /** Allowed while a connection of RESP2 has subscriptions. */
   | "forSubscribers"
-  /** It waits for as long as its client wants, and that time is no work. */
+  /** The command waits for as long as its client asks. That time does not count as work. */
   | "waits"
-  /** It runs in an open transaction instead of being queued. */
+  /** Inside MULTI, the command runs at once instead of being queued. */
   | "transactionControl"
-  /** A connection says with it who it is. Until it sends something else, it is no table's client. */
+  /**
+   * A handshake command, with which a connection identifies itself. A connection counts as a table's client only after another
+   * command.
+   */
   | "introduction"
-  /** Allowed where the connection's table is gone: it enters an open one, or ends what was begun. */
+  /** Allowed after the connection's table is gone: the command enters an open table, or ends a transaction or watch. */
   | "withoutTable"
   /** Allowed while a script is busy, like a command with the flag `allowBusy`. */
   | "whileBusy"
-  /** Its first argument is a channel, which a user's rules must allow. */
+  /** The first argument is a channel, which the user's ACL rules must allow. */
   | "usesChannel"
-  /** So are all its arguments. */
+  /** All arguments are channels, which the user's ACL rules must allow. */
   | "usesChannels"
-  /** Its arguments are patterns of channels, each of which a user's rules must have literally. */
+  /** All arguments are channel patterns. Each must appear literally in the user's ACL rules. */
   | "usesChannelPatterns"
   /** A session command that shows keys which it does not name, so a user needs the right to read all keys. */
   | "showsAnyKey"
-  /** It deletes keys that it does not name, so a user needs the right to write all keys. */
+  /** The command deletes keys that it does not name, so a user needs the right to write all keys. */
   | "deletesAnyKey"
-  /** No rule allows it to a user, who could give itself more rights with it. */
+  /** The command changes users. No ACL rule allows it, because a user could then raise its own rights. */
   | "changesUsers"
-  /** MONITOR shows it, although it is in the category `admin`. */
+  /** MONITOR shows the command, although it is in the category `admin`. */
   | "monitored";
 
 export type CommandGroup =

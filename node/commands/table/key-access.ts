@@ -10,15 +10,15 @@ type DataFlag = "access" | "update" | "insert" | "delete";
 type KeyFlag = "RO" | "RW" | "OW" | "RM" | "not_key" | "variable_flags" | DataFlag;
 
 export interface KeyAccess<ForWrite extends boolean = boolean> {
-  /** As COMMAND INFO shows them. */
+  /** The key's flags, as COMMAND INFO shows them. */
   readonly flags: readonly KeyFlag[];
   /** The user's data is returned or copied, which needs `%R`. */
   readonly needsRead: boolean;
   /** The user's data is changed, which needs `%W`. */
   readonly needsWrite: boolean;
-  /** Only the row of a write may have it, and each such row has one. */
+  /** Whether this access is reserved for write commands. The row of every write must have such an access. */
   readonly isForWrite: ForWrite;
-  /** The access with these arguments, where it depends on them. */
+  /** Returns the actual access for these arguments. Undefined if the access does not depend on them. */
   readonly narrow: ((argv: Argv) => KeyAccess) | undefined;
 }
 
@@ -28,9 +28,9 @@ function define<const ForWrite extends boolean>(isForWrite: ForWrite, ...flags: 
 }
 
 export const READ = define(false, "RO", "access");
-/** Reads only a length, a type or whether something exists. Any pattern that matches the key allows it. */
+/** Reads only a length, a type or whether something exists. Any ACL pattern that matches the key allows it. */
 export const INSPECT = define(false, "RO");
-/** PFCOUNT, which in Redis stores its result in the value. */
+/** The access of PFCOUNT, which in Redis caches its result in the value. */
 export const READ_AND_CACHE = define(false, "RW", "access");
 /** A shard channel, which is routed like a key. */
 export const CHANNEL = define(false, "not_key");
@@ -47,7 +47,7 @@ export const READ_AND_INSERT = define(true, "RW", "access", "insert");
 export const READ_AND_UPDATE = define(true, "RW", "access", "update");
 export const READ_AND_DELETE = define(true, "RW", "access", "delete");
 
-/** The access of a write that depends on its arguments. @param shown what COMMAND INFO says, which knows no arguments. */
+/** Returns a write access that depends on the command's arguments. @param shown the fixed access that COMMAND INFO reports. */
 export function byArguments(narrow: (argv: Argv) => KeyAccess, shown = READ_AND_UPDATE): KeyAccess<true> {
   return { ...shown, flags: [...shown.flags, "variable_flags"], narrow };
 }

@@ -8,20 +8,20 @@ import type { DataCommand } from "./command.ts";
 import type { KeySpec } from "./keys.ts";
 import { findKeyPositions } from "./keys.ts";
 
-/** Answers of `slotOfKeys` beside slots. */
+/** The negative constants here are special results of `slotOfKeys` and `slotOfCommand`. */
 export const NO_KEYS = -1;
 export const SEVERAL_SLOTS = -2;
-/** The arguments make no sense: the command gives its own error, on any slot. */
+/** The keys cannot be found because the arguments are invalid. The command can run on any slot, and gives its own error. */
 export const UNCLEAR_KEYS = -3;
-/** A key is longer than a record's can be: refused before anything runs. */
+/** A key is longer than MAX_USER_KEY_BYTES. The command is refused before it runs. */
 export const LONG_KEY = -4;
 
-/** Only of `slotOfCommand`: it has no keys, and goes over the whole table. */
+/** The command has no keys and covers the whole table. Only `slotOfCommand` returns this. */
 export const ALL_SLOTS = -5;
 
 const NO_PREFIXES: readonly Buffer[] = [];
 
-/** The slot of all keys, or one of the answers above. */
+/** Returns the slot that holds all keys of a command, or NO_KEYS, SEVERAL_SLOTS, UNCLEAR_KEYS or LONG_KEY. */
 export function slotOfKeys(keys: KeySpec, argv: Argv, layout: SlotLayout): number {
   if (keys.kind === "range" && keys.first === keys.last) return slotOfKey(argv, keys.first, layout);
   const slot = slotOfArguments(keys, argv, layout);
@@ -32,39 +32,40 @@ export function slotOfKeys(keys: KeySpec, argv: Argv, layout: SlotLayout): numbe
   return slot;
 }
 
-/** The slot of argument `index`, or LONG_KEY. */
+/** Returns the slot of argument `index`, or LONG_KEY. */
 export function slotOfKey(argv: Argv, index: number, layout: SlotLayout): number {
   if (argv.lengthOf(index) > MAX_USER_KEY_BYTES) return LONG_KEY;
   return layout.slots === 1 ? 0 : slotOfArgument(argv, index, layout);
 }
 
-/** How the names begin of the keys that a command reads beside those in its arguments. */
+/** Returns the prefixes of keys that a command reads without naming them, as with SORT's BY and GET patterns. */
 export function findKeyPrefixes(keys: KeySpec, argv: Argv): readonly Buffer[] {
   return (keys.kind === "find" && keys.findPrefixes?.(argv)) || NO_PREFIXES;
 }
 
-/** The keys in the arguments, which share their memory. */
+/** Returns the command's keys as views into its argument buffer. */
 export function findKeys(keys: KeySpec, argv: Argv): Buffer[] {
   return findKeyPositions(keys, argv)?.map((index) => argv.view(index)) ?? [];
 }
 
-/** A table, as far as its transactions depend on it. */
+/** The properties of a table that determine which keys one transaction can use. */
 export interface TableReach extends SlotLayout {
-  /** Whether its replicas are to keep an ordered index of their keys. A replica may still be building it. */
+  /** Whether the table's replicas keep an ordered index of their keys. A replica may still be building it. */
   readonly hasOrderedKeys: boolean;
-  /** Whether its slots lead together, so that one transaction may have keys of all of them. */
+  /** Whether one node leads all slots of the table, so that a transaction may use keys of any slot. */
   readonly isTogether: boolean;
 }
 
-/** As `slotOfKeys`, and ALL_SLOTS for a command over the whole table. */
+/** Like `slotOfKeys`, but returns ALL_SLOTS for a command over the whole table. */
 export function slotOfCommand({ keys, fanOut }: DataCommand, argv: Argv, layout: SlotLayout): number {
   const slot = slotOfKeys(keys, argv, layout);
   return slot === NO_KEYS && fanOut !== undefined ? ALL_SLOTS : slot;
 }
 
 /**
- * Whether one transaction may have the keys of `slot`, an answer of `slotOfCommand`, beside those that it has in the slot
- * `home`, or NO_KEYS while it has none. Otherwise its client gets CROSSSLOT.
+ * Whether a transaction may add a command for `slot`. If not, the client gets CROSSSLOT.
+ * @param home the slot of the transaction's keys so far, or NO_KEYS.
+ * @param slot the command's result of `slotOfCommand`.
  */
 export function mayRunTogether(reach: TableReach, home: number, slot: number): boolean {
   if (reach.isTogether || reach.slots === 1) return true;
@@ -72,7 +73,10 @@ export function mayRunTogether(reach: TableReach, home: number, slot: number): b
   return slot < 0 || home < 0 || slot === home;
 }
 
-/** The keys of the internal database lie in slot 0. Where keys are hashed, their hash tag sees to that. */
+/**
+ * Returns the slot of the key in argument `index`. Keys of the internal database are always in slot 0.
+ * With a hash layout, their hash tag ensures that.
+ */
 function slotOfArgument(argv: Argv, index: number, layout: SlotLayout): number {
   if (layout.ranges !== undefined && argv.database === INTERNAL_DATABASE) return 0;
   return slotOf(argv.buf, argv.start(index), argv.end(index), layout);

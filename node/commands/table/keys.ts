@@ -1,6 +1,7 @@
 /**
- * Which arguments of a command are keys, and what it does to each. Routing, locks, ACL rules and COMMAND all read this.
- * A command must touch no other keys than those, and those of `findPrefixes`. Programs call other commands instead.
+ * Which arguments of a command are keys, and what it does to each. Routing, locks, ACL rules and COMMAND all read this. A command
+ * may touch only its declared keys and keys with a prefix from `findPrefixes`.
+ * Programs such as scripts touch keys only by calling other commands.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -11,27 +12,30 @@ import type { KeyAccess } from "./key-access.ts";
 /** Keys that are used in the same way: one key specification of COMMAND INFO. */
 export interface KeyGroup {
   readonly access: KeyAccess;
-  /** Position of the first key. Of a `count`, the position of the number of keys. Of a `keyword`, where the search begins. */
+  /**
+   * The position of the first key. If `search` is "count", it is the position of `numkeys`.
+   * For a keyword, the search begins here.
+   */
   readonly first: number;
-  /** Counted from the first key, or from the end of the command if it is negative. */
+  /** The position of the last key, relative to the first. A negative value counts from the end of the command. */
   readonly last: number;
   readonly step: number;
-  /** `unknown`: only the command itself can find these keys. */
+  /** How clients find the keys. `unknown` means that only the command's own parser can find them. */
   readonly search: "index" | "count" | "unknown" | { readonly keyword: string };
 }
 
 interface KeyFinder {
-  /** Positions of the keys, or undefined where the arguments make no sense (the command then gives its own error). */
+  /** Returns the positions of the keys, or undefined for invalid arguments. The command then gives its own error. */
   readonly find: (argv: Argv) => readonly number[] | undefined;
-  /** How the names begin of further keys that it reads, and that depend on data: those of SORT's patterns. */
+  /** Returns the prefixes of further keys that the command reads depending on the data, as with SORT's patterns. */
   readonly findPrefixes?: (argv: Argv) => readonly Buffer[];
 }
 
 /** Where the keys are: argument positions as in COMMAND INFO (last < 0 counts from the end), or a function. */
 export type KeySpec<ForWrite extends boolean = boolean> = {
-  /** In the order of their positions. */
+  /** The groups of keys, in the order of their positions. */
   readonly groups: readonly KeyGroup[];
-  /** Whether it declares what a write changes. */
+  /** Whether this is the key spec of a write command. */
   readonly isForWrite: ForWrite;
 } & (
   | { readonly kind: "none" }
@@ -50,7 +54,7 @@ export const WHOLE_TABLE: KeySpec<true> = { kind: "none", groups: [], isForWrite
 
 interface Places {
   readonly first: number;
-  /** Negative: counted from the end. */
+  /** The position of the last key. A negative value counts from the end. */
   readonly last: number;
   readonly step?: number;
 }
@@ -64,12 +68,15 @@ export function oneKey<W extends boolean>(access: KeyAccess<W>, position = 1): K
   return keyRange(access, { first: position, last: position });
 }
 
-/** All arguments from `first` on. */
+/** Returns a key spec in which all arguments from `first` on are keys. */
 export function allKeys<W extends boolean>(access: KeyAccess<W>, first = 1): KeySpec<W> {
   return keyRange(access, { first, last: -1 });
 }
 
-/** `numkeys key [key …]`, with the count at `countIndex`. A count below 1, or beyond the arguments, names no keys. */
+/**
+ * Returns the key spec for `numkeys key [key …]`, with `numkeys` at `countIndex`.
+ * It finds no keys if `numkeys` is below 1 or exceeds the arguments.
+ */
 export function numberedKeys<W extends boolean>(access: KeyAccess<W>, countIndex: number, step = 1): KeySpec<W> {
   const find = (argv: Argv): readonly number[] | undefined => {
     const count = countIndex < argv.count ? readClampedInteger(argv, countIndex) : undefined;
@@ -80,7 +87,7 @@ export function numberedKeys<W extends boolean>(access: KeyAccess<W>, countIndex
   return { kind: "find", find, groups: [group], isForWrite: access.isForWrite };
 }
 
-/** One key of a write, and behind it keys that are used in another way. */
+/** Joins the spec of one key with the spec of the keys after it, such as a destination and its sources. */
 export function joinKeys(head: KeySpec<true>, rest: KeySpec): KeySpec<true>;
 export function joinKeys(head: KeySpec, rest: KeySpec<true>): KeySpec<true>;
 export function joinKeys(head: KeySpec, rest: KeySpec): KeySpec<true> {
@@ -104,7 +111,7 @@ interface SearchedGroup<W extends boolean> extends Pick<KeyGroup, "first" | "sea
   readonly last?: number;
 }
 
-/** Keys that only the command's own parser can find. The last group decides whether they are those of a write. */
+/** Returns the spec for keys that only the command's own parser can find. The last group's access determines `isForWrite`. */
 export function searchedKeys<W extends boolean>(
   finder: KeyFinder,
   groups: readonly [...SearchedGroup<boolean>[], SearchedGroup<W>],
@@ -113,7 +120,7 @@ export function searchedKeys<W extends boolean>(
   return { kind: "find", ...finder, groups: groups.map((group) => ({ last: 0, step: 1, ...group })), isForWrite };
 }
 
-/** Positions of the keys; undefined where the arguments make no sense: too few, or a key of MSET has no value. */
+/** Returns the positions of a command's keys. Returns undefined for invalid arguments: too few, or an MSET key without a value. */
 export function findKeyPositions(keys: KeySpec, argv: Argv): readonly number[] | undefined {
   if (keys.kind === "none") return [];
   if (keys.kind === "find") return keys.find(argv);
@@ -125,13 +132,13 @@ export function findKeyPositions(keys: KeySpec, argv: Argv): readonly number[] |
   return positions;
 }
 
-/** What the command does to the key at `position`. */
+/** Returns what the command does to the key at `position`. */
 export function accessAt({ groups }: KeySpec, argv: Argv, position: number): KeyAccess {
   const { access } = present(groups.findLast(({ first }) => first <= position) ?? groups[0], "a group of keys");
   return access.narrow?.(argv) ?? access;
 }
 
-/** Each key with its access; undefined where the arguments make no sense, and the command will touch no key. */
+/** Returns each key's position and access. Returns undefined for invalid arguments, with which the command touches no key. */
 export function keyUses({ keys }: { readonly keys: KeySpec }, argv: Argv): readonly KeyUse[] | undefined {
   return findKeyPositions(keys, argv)?.map((position) => ({ position, access: accessAt(keys, argv, position) }));
 }

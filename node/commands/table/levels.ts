@@ -6,7 +6,7 @@ import type { DataContext } from "./command.ts";
 /** The level of the commands and options that came after Redis 7.0. */
 export const AFTER_REDIS_7_0_LEVEL = 3;
 
-/** That of the log entry which is being made or replayed. */
+/** Returns the feature level of the log entry that is being made or replayed. Without a stamp, it is the highest level. */
 export function levelOf({ stamp }: Pick<DataContext, "stamp">): number {
   return stamp?.level ?? MAX_FEATURE_LEVEL;
 }

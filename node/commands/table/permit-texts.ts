@@ -1,4 +1,4 @@
-/** How a denial is worded in Redis 7.0 or 7.4. Clients match these texts. */
+/** The texts of ACL denials, as Redis 7.0 and 7.4 word them. Clients match these texts. */
 
 import type { Argv } from "../../base/argv.ts";
 import { noPermissionText } from "../../resp/error-texts.ts";
@@ -26,7 +26,7 @@ const AT_EXEC = {
   channel: "no permission to access one of the channels used as arguments",
 };
 
-/** The error for a client's command. */
+/** Returns the error for a client's command. */
 export function denialText(denied: DeniedCommand, isRedis74: boolean): string {
   const { denial, name } = denied;
   if (denial.reason === "option") return `ERR ${optionText(denial.option, name)}`;
@@ -35,7 +35,7 @@ export function denialText(denied: DeniedCommand, isRedis74: boolean): string {
   return `NOPERM this user has no permissions to access one of the ${denial.reason}s used as arguments`;
 }
 
-/** The error for a command that a script calls. */
+/** Returns the error for a command that a script calls. */
 export function scriptDenialText(denied: DeniedCommand, isRedis74: boolean): string {
   const { denial, name } = denied;
   if (denial.reason === "option") return `ERR ${optionText(denial.option, name)}`;
@@ -43,13 +43,13 @@ export function scriptDenialText(denied: DeniedCommand, isRedis74: boolean): str
   return `ERR The user executing the script ${IN_SCRIPT[denial.reason]}`;
 }
 
-/** The error in the place of a queued command that EXEC does not run. */
+/** Returns the error that EXEC gives for a queued command that is no longer allowed. */
 export function execDenialText({ denial, name }: DeniedCommand): string {
   if (denial.reason === "option") return `ERR ${optionText(denial.option, name)}`;
   return `NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. This command is no longer allowed for the following reason: ${AT_EXEC[denial.reason]}`;
 }
 
-/** The answer of ACL DRYRUN, one character a byte. */
+/** Returns the reply of ACL DRYRUN, as a latin1 string. */
 export function dryRunText(denied: DeniedCommand, isRedis74: boolean): string {
   const { denial, login, name } = denied;
   if (denial.reason === "option") return optionText(denial.option, name);
@@ -57,7 +57,7 @@ export function dryRunText(denied: DeniedCommand, isRedis74: boolean): string {
   return `${isRedis74 ? `User ${login}` : "This user"} has no permissions to ${verb} the '${objectOf(denied)}' ${denial.reason}`;
 }
 
-/** The command, key or channel that was denied, one character a byte. */
+/** Returns the name of the denied command, key or channel, as a latin1 string. */
 export function objectOf({ denial, name, argv }: DeniedCommand): string {
   return "position" in denial ? argv.view(denial.position).toString("latin1", 0, MAX_OBJECT_BYTES) : name;
 }

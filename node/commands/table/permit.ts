@@ -1,10 +1,10 @@
 /**
- * The one check of what a user of a table may run. The dispatcher, EXEC, scripts and ACL DRYRUN all ask it. Pure.
+ * The ACL check for a table's users. The dispatcher, EXEC, scripts and ACL DRYRUN all use it. Pure.
  *
  * Invariants
  * 1. A command is allowed if one selector allows it with all its keys and channels. Selectors do not add up.
- * 2. No rule gives an administrator's command, a change of users, or another table.
- * 3. A name that takes too long to match is refused.
+ * 2. No rule allows an admin command, a change of users, or access to another table.
+ * 3. A key or channel that takes too long to match is refused.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -19,7 +19,7 @@ import type { Command } from "./command.ts";
 import { CHANNEL } from "./key-access.ts";
 import { keyUses } from "./keys.ts";
 
-/** For one key or channel and all patterns of a selector: a few milliseconds. */
+/** The limit on glob steps for matching one key or channel against all patterns of a selector. It equals a few milliseconds. */
 const MAX_MATCH_STEPS = 1_000_000;
 
 export interface Caller {
@@ -30,16 +30,16 @@ export interface Caller {
 
 export type Denial =
   | { readonly reason: "command" }
-  /** `position` is the argument that names it. */
+  /** `position` is the index of the argument with the denied key or channel. */
   | { readonly reason: "key" | "channel"; readonly position: number }
   /** The option returns values of keys that the command does not name, so it needs the right to read all keys. */
   | { readonly reason: "option"; readonly option: string };
 
 const COMMAND_DENIED: Denial = { reason: "command" };
-/** As in Redis, the selector that came furthest gives the reason. */
+/** The order of the checks. As in Redis, the reported denial is that of the selector that passed the most checks. */
 const PROGRESS: Readonly<Record<Denial["reason"], number>> = { command: 0, key: 1, channel: 2, option: 3 };
 
-/** Undefined if the user may run the command. Its number of arguments must have been checked. */
+/** Returns the reason why the user may not run the command, or undefined if it may. The arity must have been checked. */
 export function permit(caller: Caller, command: Command<never>, argv: Argv): Denial | undefined {
   if (command.isNoAuth) return undefined;
   if (isBeyondUsers(caller, command, argv)) return COMMAND_DENIED;
@@ -53,7 +53,10 @@ export function permit(caller: Caller, command: Command<never>, argv: Argv): Den
   return furthest;
 }
 
-/** Whether the command changes or stops the node. A CONFIG SET of the table's own parameter does not. */
+/**
+ * Whether the command needs an administrator, because it changes or stops the node.
+ * A CONFIG SET of only EVENTS_PARAMETER does not, because that parameter belongs to the table.
+ */
 export function needsAdministrator(command: Command<never>, argv: Argv): boolean {
   if (!command.isAdmin || command.name !== "config|set") return command.isAdmin;
   for (let i = 2; i < argv.count; i += 2) if (argv.text(i).toLowerCase() !== EVENTS_PARAMETER) return true;
@@ -88,7 +91,7 @@ function allowsCommand(selector: SelectorPermissions, command: Command<never>, a
 
 function checkKeys({ keys }: SelectorPermissions, command: Command<never>, argv: Argv): Denial | undefined {
   if (keys === undefined) return undefined;
-  // Where the positions are unclear, the command gives its error and touches no key.
+  // If invalid arguments hide the keys, no key is checked. The command will fail without touching any.
   for (const { position, access: use } of keyUses(command, argv) ?? []) {
     if (use === CHANNEL) continue;
     const access = (use.needsRead ? READ : 0) | (use.needsWrite ? WRITE : 0);
@@ -106,7 +109,7 @@ function coversAll(keys: readonly Pattern[], access: number): boolean {
   return keys.some((pattern) => (pattern.access & access) !== 0 && matchesAll(pattern));
 }
 
-/** The option by which the command reads values of keys that it does not name. */
+/** Returns the name of the option with which the command reads keys that it does not name, or undefined. */
 function findUnboundedRead(command: Command<never>, argv: Argv): string | undefined {
   const { keys } = command;
   if (keys.kind === "find" && keys.findPrefixes !== undefined && keys.findPrefixes(argv).length > 0) {

@@ -1,7 +1,7 @@
 /**
- * ZUNION, ZINTER, ZDIFF, their STORE forms and ZINTERCARD, over sorted sets and sets (whose scores are 1).
- * Members are merged in the order of (hash, member); replies and results want them by score, so they are gathered
- * once, packed, and sorted.
+ * ZUNION, ZINTER, ZDIFF, their STORE forms and ZINTERCARD, over sorted sets and sets (whose scores are 1). Members are merged in
+ * the order of (hash, member). The result must be ordered by score, so the members are then collected in a packed buffer and
+ * sorted.
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
@@ -44,7 +44,7 @@ interface Request {
   readonly sources: readonly MergeSource[];
   readonly aggregate: Aggregate;
   readonly hasScores: boolean;
-  /** 0 for none. */
+  /** The LIMIT of ZINTERCARD, or 0 for no limit. */
   readonly limit: number;
 }
 
@@ -54,7 +54,7 @@ const WITHSCORES = optionWord("withscores");
 const LIMIT = optionWord("limit");
 const AGGREGATES = (["sum", "min", "max"] as const).map((name) => ({ name, word: optionWord(name) }));
 
-/** Reads all arguments and opens the sources; the error to reply where something is wrong. */
+/** Parses all arguments and opens the sources. Returns the request or an error text. */
 function* readRequest(context: DataContext, form: Form): Steps<Request | string> {
   const { argv } = context;
   const countIndex = form.purpose === "store" ? 2 : 1;

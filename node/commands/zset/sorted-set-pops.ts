@@ -1,6 +1,6 @@
 /**
- * ZPOPMIN, ZPOPMAX, ZMPOP and their blocking forms: members taken from an end of a sorted set.
- * A blocking command that finds nothing answers BLOCK; who runs it waits and runs it again, or replies the time-out.
+ * ZPOPMIN, ZPOPMAX, ZMPOP and their blocking forms. A blocking command that finds no member returns BLOCK.
+ * The caller then waits and runs it again, or sends the timeout reply.
  */
 
 import { finishSteps, isPauseDue, type Steps } from "../../base/steps.ts";
@@ -26,7 +26,7 @@ const COUNT = optionWord("count");
 
 type End = "min" | "max";
 
-/** Takes `count` members, which the opened set has, from an end, and replies with them. */
+/** Pops `count` members from one end of the open set, and replies with them. The set must have that many members. */
 function* pop(
   context: DataContext,
   popped: Zset,
@@ -102,7 +102,7 @@ interface SeveralRequest {
   readonly count: number;
 }
 
-/** Reads `numkeys key [key …] MIN|MAX [COUNT count]` from argument `from` on; a text is the error. */
+/** Reads `numkeys key [key …] MIN|MAX [COUNT count]` from argument `from` on. Returns the request or an error text. */
 function readSeveral({ argv }: Pick<DataContext, "argv">, from: number): SeveralRequest | string {
   const keyCount = readClampedInteger(argv, from);
   if (keyCount === undefined || keyCount < 1) return ERRORS.numkeysNotPositive;
@@ -121,7 +121,7 @@ function readSeveral({ argv }: Pick<DataContext, "argv">, from: number): Several
   return { firstKey: from + 1, keyCount, end: isMin ? "min" : "max", count };
 }
 
-/** Pops from the first set that is not empty. False, with no reply, where all are. */
+/** Pops from the first non-empty set. Returns false without replying if all sets are empty. */
 function popSeveral(context: DataContext, request: SeveralRequest): boolean {
   const { argv, reply } = context;
   const { firstKey, keyCount, end } = request;
@@ -155,7 +155,7 @@ function executeBzmpop(context: DataContext): typeof BLOCK | undefined {
   return popSeveral(context, request) ? undefined : BLOCK;
 }
 
-/** BZMPOP reports a mistake in its other arguments before one in its timeout. */
+/** The blocking hooks of BZMPOP, which validates its timeout only after its other arguments. */
 const BZMPOP_WAIT: CommandExtras = {
   ...BLOCKING_MULTI_POP,
   timeoutMs: (argv) => {

@@ -30,7 +30,7 @@ import { DELETE_FROM, OVERWRITE, READ } from "../table/key-access.ts";
 import { joinKeys, oneKey } from "../table/keys.ts";
 import { levelOf } from "../table/levels.ts";
 
-/** For the commands that do not pause. */
+/** The `Zset` shared by the commands that never yield. */
 const shared = new Zset();
 const WITHSCORES = optionWord("withscores");
 const LIMIT = optionWord("limit");
@@ -40,11 +40,11 @@ const BYLEX = optionWord("bylex");
 
 type RangeKind = "index" | "score" | "name";
 
-/** What a command of the ZRANGE family leaves to its options, or fixes. */
+/** The settings that the name of a ZRANGE-family command implies. */
 interface RangeForm {
-  /** Undefined: BYSCORE and BYLEX say it. */
+  /** The kind of bounds. Undefined if the options BYSCORE and BYLEX choose it. */
   readonly by: RangeKind | undefined;
-  /** Undefined: REV says it. */
+  /** The direction. Undefined if the option REV chooses it. */
   readonly isReverse: boolean | undefined;
   readonly isStore: boolean;
 }
@@ -54,17 +54,17 @@ interface RangeRequest {
   readonly isReverse: boolean;
   readonly hasScores: boolean;
   readonly offset: number;
-  /** -1 for all. */
+  /** The count of LIMIT, or -1 for no limit. */
   readonly limit: number;
 }
 
-/** A range that is understood but not looked up: its bounds, already in the order low, high. */
+/** The parsed bounds of a range, lower bound first, before they are resolved to positions. */
 type Bounds =
   | { readonly by: "index"; readonly first: number; readonly last: number }
   | { readonly by: "score"; readonly min: ScoreBound; readonly max: ScoreBound }
   | { readonly by: "name"; readonly min: NameBound; readonly max: NameBound };
 
-/** Reads what follows the bounds, from argument `from` on; the error to reply where it is wrong. */
+/** Parses the options from argument `from` on. Returns the request or an error text. */
 function readRequest(argv: Argv, from: number, form: RangeForm): RangeRequest | string {
   let { by, isReverse } = form;
   let hasScores = false;
@@ -90,7 +90,7 @@ function readRequest(argv: Argv, from: number, form: RangeForm): RangeRequest | 
   return { by, isReverse: isReverse ?? false, hasScores, offset, limit };
 }
 
-/** Reads the bounds at arguments `low` and `high`; the error to reply where they are wrong. */
+/** Parses the bounds in the arguments `at.low` and `at.high`. Returns them or an error text. */
 function readBounds(argv: Argv, by: RangeKind, at: { low: number; high: number }): Bounds | string {
   const { low, high } = at;
   if (by === "index") {
@@ -109,14 +109,14 @@ function readBounds(argv: Argv, by: RangeKind, at: { low: number; high: number }
   return min === undefined || max === undefined ? ERRORS.lexRangeInvalid : { by, min, max };
 }
 
-/** The positions in the opened set that bounds mean. */
+/** Resolves `bounds` to positions in the open set. */
 function findRange(zset: Zset, bounds: Bounds): PositionRange {
   if (bounds.by === "index") return findIndexRange(zset.count(), bounds.first, bounds.last);
   if (bounds.by === "score") return findScoreRange(zset, bounds.min, bounds.max);
   return findNameRange(zset, bounds.min, bounds.max);
 }
 
-/** Cuts a range by LIMIT; of a reversed one the end is the beginning. */
+/** Narrows a range by LIMIT. For a reverse read, the offset counts from the range's end. */
 function applyLimit(range: PositionRange, { offset, limit, isReverse }: RangeRequest): PositionRange {
   const { from, to } = range;
   const count = to - from;
@@ -129,7 +129,7 @@ function applyLimit(range: PositionRange, { offset, limit, isReverse }: RangeReq
 
 /**
  * Opens the key of a command of the ZRANGE family in `zset`, and returns the positions that it asks for.
- * Undefined after an error reply.
+ * Returns undefined after an error reply.
  */
 function readRange(
   context: DataContext,
@@ -144,7 +144,7 @@ function readRange(
     return undefined;
   }
   const { by, isReverse } = request;
-  // A range by score or name that is read backwards is given from its end; positions count from that end.
+  // A reverse range by score or name has its upper bound first. A reverse range by index instead counts from the end of the set.
   const isSwapped = isReverse && by !== "index";
   const low = keyIndex + (isSwapped ? 2 : 1);
   const bounds = readBounds(argv, by, { low, high: 2 * keyIndex + 3 - low });
@@ -202,7 +202,7 @@ function* executeRangeStore(context: DataContext, { zset, result }: { zset: Zset
   reply.integer(members.count);
 }
 
-/** The positions that arguments 2 and 3 bound, the key of argument 1 opened; undefined after an error reply. */
+/** Opens the key in argument 1. Returns the positions between the bounds in arguments 2 and 3, or undefined after an error reply. */
 function readPlainRange(context: DataContext, by: RangeKind, zset: Zset): PositionRange | undefined {
   const bounds = readBounds(context.argv, by, { low: 2, high: 3 });
   if (typeof bounds === "string") {

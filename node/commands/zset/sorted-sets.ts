@@ -1,6 +1,6 @@
 /**
- * The sorted set commands that work on given members, ZRANDMEMBER and ZSCAN. Ranges are in sorted-set-ranges.ts,
- * pops in sorted-set-pops.ts, unions and their kin in sorted-set-algebra.ts.
+ * The sorted set commands that work on given members, ZRANDMEMBER and ZSCAN. Ranges are in sorted-set-ranges.ts, pops in
+ * sorted-set-pops.ts, and unions, intersections and differences in sorted-set-algebra.ts.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -52,7 +52,7 @@ function isFound({ argv }: DataContext, index: number): boolean {
   return zset.find(argv.buf, argv.start(index), argv.end(index));
 }
 
-/** Reads the options of ZADD; the error to reply, or undefined. */
+/** Parses the options of ZADD into `options`. Returns an error text, or undefined. */
 function readZaddOptions(argv: Argv): string | undefined {
   options.isNx = options.isXx = options.isGt = options.isLt = options.isCh = options.isIncr = false;
   let i = 2;
@@ -118,7 +118,7 @@ const SAME = 1;
 const CHANGED = 2;
 const ADDED = 3;
 
-/** Gives the member of argument `index` a score, where the options allow it. */
+/** Sets the score of the member in argument `index`, if the options allow it. Returns REFUSED, SAME, CHANGED or ADDED. */
 function putMember({ argv }: DataContext, score: number, index: number): number {
   const { buf } = argv;
   const start = argv.start(index);
@@ -135,7 +135,7 @@ function putMember({ argv }: DataContext, score: number, index: number): number 
   return CHANGED;
 }
 
-/** Adds the score of argument `scoreIndex` to that of a member; replies with the sum, or nil where it is refused. */
+/** Adds argument `scoreIndex` to a member's score. Replies with the new score, or with nil if the options forbid the change. */
 function increment(context: DataContext, scoreIndex: number, memberIndex: number): void {
   const { argv, reply } = context;
   const amount = readDouble(argv, scoreIndex) as number;

@@ -20,7 +20,7 @@ export const FILTER_MODULE: ModuleId = { name: "pika-blm1", version: 1 };
 /** Covers the module's id, the header chunk, the framing of one data chunk and the payload's footer. */
 const FRAME_BYTES = 128;
 
-/** An upper bound for the payload of the live filter. Holes do not count. */
+/** Returns an upper bound for the size of the filter's DUMP payload. Holes take no space in it. */
 export function estimateFilterPayloadBytes(record: LiveRecord): number {
   const { isTree, buf, payloadStart, payloadSize } = record;
   return FRAME_BYTES + (isTree ? treeLastPage(buf, payloadStart) * LEAF_MAX_BYTES : payloadSize);
@@ -38,9 +38,9 @@ export function* dumpFilter(tx: Transaction, record: LiveRecord): Steps<RdbWrite
 }
 
 /**
- * Checks the payload of a Bloom filter, and changes nothing. The result stores it in place of what a record has found, with
- * the expiry that `record.expireAtMs` says.
- * @throws RefusedPayload, also for a filter of Redis.
+ * Checks the payload of a Bloom filter, and changes nothing. Returns a function that replaces a record's value with the filter,
+ * and keeps `record.expireAtMs`.
+ * @throws RefusedPayload, also for a filter that Redis dumped.
  */
 export function* checkFilterPayload(reader: ModuleReader): Steps<(tx: Transaction, record: LiveRecord) => Steps> {
   const { name, version } = reader.id;
@@ -73,7 +73,7 @@ function readField(reader: ModuleReader): Buffer {
   return buf.subarray(start, end);
 }
 
-/** The pauses that the work on one chunk has earned. */
+/** Pauses once for every PAUSE_BYTES of a processed chunk. */
 function* pauseFor(sizeBytes: number): Steps {
   for (let left = sizeBytes; left >= PAUSE_BYTES; left -= PAUSE_BYTES) yield;
 }

@@ -18,21 +18,21 @@ export const MAX_ERROR_RATE = 0.25;
 export const MIN_ERROR_RATE = 1e-18;
 
 const MAX_BLOCKS_PER_PAGE = 16;
-/** A sub-filter aims at an error rate that is lower by this power of two. That covers the rounding of the hash count. */
+/** A sub-filter is sized for an error rate 2^MARGIN times lower than required. This covers the rounding of the hash count. */
 const MARGIN = 0.25;
-/** In a tiny sub-filter the share of set bits varies much, which raises the error rate. */
+/** Extra bytes for a small sub-filter. Its fraction of set bits varies widely, which would raise the error rate. */
 const PADDING_BYTES = 8;
 
 export interface FilterParameters {
   readonly errorRate: number;
   /** The capacity of the first sub-filter. */
   readonly capacity: number;
-  /** 0 for a filter that does not scale. */
+  /** The factor by which the capacity grows with each sub-filter. 0 for a filter that does not scale. */
   readonly expansion: number;
 }
 
 export interface SubFilter {
-  /** It takes the bytes [start, end) of the value. */
+  /** The sub-filter occupies the bytes [start, end) of the stored value. */
   readonly start: number;
   readonly end: number;
   readonly blockCount: number;
@@ -40,7 +40,7 @@ export interface SubFilter {
   readonly blockBytes: number;
   readonly hashCount: number;
   readonly capacity: number;
-  /** Its capacity and that of all earlier sub-filters. */
+  /** The combined capacity of this sub-filter and all earlier ones. */
   readonly totalCapacity: number;
 }
 
@@ -52,7 +52,7 @@ export class Chain {
     this.parameters = parameters;
   }
 
-  /** Undefined if the filter cannot have that many sub-filters. */
+  /** Returns the layout of sub-filter `index`, or undefined if the filter cannot grow that far. */
   at(index: number): SubFilter | undefined {
     const subFilters = this.#subFilters;
     while (subFilters.length <= index) {
@@ -69,7 +69,7 @@ function planSubFilter(parameters: FilterParameters, index: number, previous: Su
   const { errorRate, expansion } = parameters;
   const capacity = previous === undefined ? parameters.capacity : previous.capacity * expansion;
   const totalCapacity = capacity + (previous?.totalCapacity ?? 0);
-  // 1/2 + 1/6 + 1/12 + … = 1, so the whole chain keeps the rate.
+  // The sub-filters get 1/2, 1/6, 1/12, … of the error rate. These shares sum to 1, so the whole filter stays within the rate.
   const log = log2RoundedUp((expansion === 0 ? 1 : (index + 1) * (index + 2)) / errorRate);
   const hashCount = Math.round(log);
   const previousEnd = previous?.end ?? FILTER_HEADER_BYTES;
@@ -94,7 +94,7 @@ function planSubFilter(parameters: FilterParameters, index: number, previous: Su
   return { start: nextPageStart, end, blockCount, blocksPerPage, blockBytes, hashCount, capacity, totalCapacity };
 }
 
-/** The next multiple of 1/16 above the binary logarithm of `value`, which is at least 1. `Math.log2` differs between machines. */
+/** Returns the next multiple of 1/16 above log2(`value`), for `value >= 1`. It avoids `Math.log2`, which differs between machines. */
 function log2RoundedUp(value: number): number {
   let log = 0;
   let rest = value;

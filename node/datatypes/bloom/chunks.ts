@@ -4,8 +4,8 @@
  *   header chunk = the filter's header · CRC-32
  *   data chunk   = "PKBD" · 1 to 64 × (page number u32 · the page's bytes) · CRC-32, seeded with that of the parameters
  *
- * Pages ascend. Page 0 comes without the header, and pages of zeros are left out, so equal filters have equal chunks.
- * A checksum says nothing about who made a chunk, so every field is checked as well.
+ * Pages are in ascending order. Page 0 comes without the header, and pages of zeros are left out, so equal filters have equal
+ * chunks. A client can forge a checksum, so every field is validated as well.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -32,7 +32,7 @@ export const DAMAGED_CHUNK = "ERR received bad data: the chunk is damaged or bel
 const DATA_MAGIC = 0x504b4244;
 const WORD_BYTES = 4;
 const MAX_CHUNK_PAGES = 64;
-/** An iterator is the count of sub-filters at the first call times this, plus the next page. */
+/** A BF.SCANDUMP iterator is `subFilterCount * ITERATOR_PAGES + nextPage`. The count is fixed at the first call. */
 const ITERATOR_PAGES = 2 ** 20;
 const ZEROS = Buffer.alloc(PAGE_BYTES);
 
@@ -58,8 +58,8 @@ export function isDataChunk(data: Buffer): boolean {
 }
 
 /**
- * The chunk that follows `iterator`, which is 0 at first. Undefined at the end, and for an iterator that the filter cannot
- * have given. Sub-filters that were added since the first call are left out, so the chunks always fit their header.
+ * Returns the chunk for `iterator`, which starts at 0. Returns undefined at the end, or for an invalid iterator.
+ * Sub-filters that were added since the first call are left out, so the chunks always fit their header.
  */
 export function readChunk(tx: Transaction, record: LiveRecord, iterator: number): Chunk | undefined {
   const { header } = new BloomFilter(record).open(tx);
@@ -74,12 +74,12 @@ export function readChunk(tx: Transaction, record: LiveRecord, iterator: number)
   return { next, data: seal([encodeWord(DATA_MAGIC), ...parts], seedOf(header)) };
 }
 
-/** Whether a dump of this filter can have given the iterator. */
+/** Whether BF.SCANDUMP of this filter could have returned `iterator`. */
 export function isIterator(header: FilterHeader, iterator: number): boolean {
   return iterator >= ITERATOR_PAGES && Math.floor(iterator / ITERATOR_PAGES) <= header.subFilterCount;
 }
 
-/** The header in a chunk, or the error to reply. */
+/** Returns the header in a chunk, or the error to reply. */
 export function parseHeaderChunk(data: Buffer): FilterHeader | string {
   if (!isBloomHeaderChunk(data)) return FOREIGN_FILTER;
   if (!isSealed(data, 0)) return DAMAGED_CHUNK;
@@ -88,7 +88,7 @@ export function parseHeaderChunk(data: Buffer): FilterHeader | string {
   return header.isValid() && header.encode().equals(data.subarray(0, FILTER_HEADER_BYTES)) ? header : DAMAGED_CHUNK;
 }
 
-/** The pages of a data chunk, which share its memory. Undefined if it is damaged or does not fit the header. */
+/** Returns the pages of a data chunk, as views into `data`. Returns undefined if the chunk is damaged or does not fit the header. */
 export function parseDataChunk(header: FilterHeader, data: Buffer): PageBits[] | undefined {
   if (!isDataChunk(data)) return undefined;
   const pages: PageBits[] = [];
@@ -108,7 +108,7 @@ export function parseDataChunk(header: FilterHeader, data: Buffer): PageBits[] |
   return pages.length > 0 && isSealed(data, seedOf(header)) ? pages : undefined;
 }
 
-/** The first pages in the bytes [from, to) that have a set bit, as many as a chunk takes. */
+/** Returns the first MAX_CHUNK_PAGES non-zero pages in the bytes [from, to). */
 function readPages(tx: Transaction, record: LiveRecord, range: { from: number; to: number }): PageBits[] {
   const pages: PageBits[] = [];
   let from = Math.max(range.from, FILTER_HEADER_BYTES);

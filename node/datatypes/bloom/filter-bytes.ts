@@ -14,13 +14,13 @@ import { type LiveRecord, TREE_FORM } from "../record.ts";
 import { Scratch } from "../scratch.ts";
 import { PAGE_BYTES } from "./chain.ts";
 
-/** Much less than for strings, because every new item copies an inline filter. */
+/** The size limit for an inline filter. It is much lower than for strings, because adding an item copies the whole inline filter. */
 const INLINE_MAX_BYTES = 1024;
 
 const scratch = new Scratch();
 
 export class FilterBytes {
-  /** What the last `read` or `edit` found begins at `found.start`. It is valid until the next call. */
+  /** The bytes that the last `read` or `edit` located. They are valid until the next call. */
   readonly found = new View();
   readonly #tree = new ByteTree();
   readonly #inline = new View();
@@ -42,7 +42,7 @@ export class FilterBytes {
     this.#setInline(header, 0, header.length);
   }
 
-  /** Finds the bytes from `offset` to the end of their page. False if they are a hole. See `ByteTree.readAt`. */
+  /** Points `found` at the bytes from `offset` to the end of their page. Returns false for a hole. See `ByteTree.readAt`. */
   read(offset: number, isNext = false): boolean {
     if (this.#isTree) return this.#tree.readAt(offset, this.found, isNext);
     const { found } = this;
@@ -52,7 +52,7 @@ export class FilterBytes {
     return true;
   }
 
-  /** Finds bytes of one page, for changing them in place. */
+  /** Points `found` at writable bytes from `offset` on. All `sizeBytes` must be within one page. */
   edit(offset: number, sizeBytes: number): void {
     if (this.#isTree) this.#tree.editAt(offset, sizeBytes, this.found);
     else {
@@ -62,12 +62,12 @@ export class FilterBytes {
     assert(this.found.end - this.found.start >= sizeBytes, "a block lies in one page");
   }
 
-  /** After a MISS: has the page of this byte read together with the missed one. */
+  /** After a MISS, prefetches the page that holds the byte at `offset`. */
   missAlso(offset: number): void {
     if (this.#isTree) this.#tree.missAlso(offset, offset + 1);
   }
 
-  /** Appends zeros up to a length of `sizeBytes`. Whole pages of them are a hole. */
+  /** Appends zeros up to a length of `sizeBytes`. Whole pages of zeros are stored as a hole. */
   grow(tx: Transaction, sizeBytes: number): void {
     if (!this.#isTree && sizeBytes <= INLINE_MAX_BYTES) {
       this.#copyInline(sizeBytes);
@@ -79,13 +79,13 @@ export class FilterBytes {
       tree.append(this.#inline.buf, this.#inline.start, this.#inline.end);
       this.#isTree = true;
     }
-    // In three parts, so that a hole begins and ends at a page's boundary.
+    // Extend in three steps, so that the hole begins and ends at page boundaries.
     tree.extend(Math.min(sizeBytes, Math.ceil(tree.count / PAGE_BYTES) * PAGE_BYTES));
     tree.extend(sizeBytes - (sizeBytes % PAGE_BYTES));
     tree.extend(sizeBytes);
   }
 
-  /** Writes the record, also if only pages have changed: watchers and events notice a key by its record. */
+  /** Writes the record even if only pages changed, because WATCH and keyspace events detect only changes of the record. */
   store(tx: Transaction, record: LiveRecord): void {
     if (this.#isTree) {
       const start = scratch.take(DESCRIPTOR_BYTES);

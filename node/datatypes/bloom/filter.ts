@@ -11,7 +11,7 @@ import { FilterBytes } from "./filter-bytes.ts";
 import { COUNTS_OFFSET, DEFAULT_PARAMETERS, FilterHeader, LAYOUT_OFFSET, PAGED_LAYOUT } from "./header.ts";
 import { ItemHash } from "./item-hash.ts";
 
-/** The words of an item's hash that each sub-filter has: one for the block, and at most 80 for bits. */
+/** The number of words of an item's hash reserved per sub-filter. One word picks the block, and at most 80 pick bits. */
 const WORDS_PER_SUB_FILTER = 128;
 
 export type AddOutcome = "added" | "present" | "full";
@@ -28,7 +28,7 @@ export class BloomFilter {
     this.record = record;
   }
 
-  /** Opens the filter that `record` has found. */
+  /** Opens the filter stored in `record`. */
   open(tx: Transaction): this {
     const bytes = this.#bytes;
     this.#tx = tx;
@@ -40,7 +40,7 @@ export class BloomFilter {
     return this;
   }
 
-  /** Begins a filter without any set bit, in place of what `record` has found. The header must be valid. */
+  /** Starts an empty filter that replaces the value of `record`. The header must be valid. */
   create(tx: Transaction, header: FilterHeader): void {
     this.#tx = tx;
     this.#isChanged = true;
@@ -57,7 +57,7 @@ export class BloomFilter {
     return false;
   }
 
-  /** Changes nothing unless the outcome is `added`. */
+  /** Adds the item `buf[start, end)`. The filter changes only if the result is "added". */
   add(buf: Buffer, start: number, end: number): AddOutcome {
     if (this.has(buf, start, end)) return "present";
     const { header } = this;
@@ -73,7 +73,7 @@ export class BloomFilter {
     return "added";
   }
 
-  /** After a MISS: has the pages of this item read together with the missed one. */
+  /** After a MISS, prefetches the pages that this item maps to. */
   missAlso(buf: Buffer, start: number, end: number): void {
     this.#hash.take(buf, start, end);
     for (let index = 0; index < this.header.subFilterCount; index++) {
@@ -123,7 +123,7 @@ export class BloomFilter {
     }
   }
 
-  /** Where the block of the hashed item begins. */
+  /** Returns the byte offset of the current item's block in a sub-filter. */
   #blockOffset(index: number, { start, blockCount, blocksPerPage, blockBytes }: SubFilter): number {
     const block = this.#hash.pick(index * WORDS_PER_SUB_FILTER, blockCount);
     return start + Math.floor(block / blocksPerPage) * PAGE_BYTES + (block % blocksPerPage) * blockBytes;

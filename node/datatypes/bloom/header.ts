@@ -22,7 +22,7 @@ export const FILTER_MAGIC = 0x504b4246;
 /** The only layout: all bits of an item lie in one page of each sub-filter. */
 export const PAGED_LAYOUT = 1;
 export const LAYOUT_OFFSET = 4;
-/** The bytes before this never change. The counts follow. */
+/** The offset of the counts of sub-filters and items. The header's bytes before them never change. */
 export const COUNTS_OFFSET = 24;
 
 const EXPANSION_OFFSET = 6;
@@ -38,7 +38,7 @@ export class FilterHeader {
     this.chain = new Chain(parameters);
   }
 
-  /** The length of the value with this header. */
+  /** The size of the whole stored filter, including this header. */
   get sizeBytes(): number {
     return this.chain.at(this.subFilterCount - 1)?.end ?? 0;
   }
@@ -47,7 +47,7 @@ export class FilterHeader {
     return this.chain.at(this.subFilterCount - 1)?.totalCapacity ?? 0;
   }
 
-  /** Takes the header at `buf[at]` without checking it. The chain is kept if the parameters are the same. */
+  /** Loads the header at `buf[at]` without validating it. Reuses `chain` if the parameters are unchanged. */
   read(buf: Buffer, at: number): this {
     const expansion = readU16(buf, at + EXPANSION_OFFSET);
     const errorRate = buf.readDoubleBE(at + ERROR_RATE_OFFSET);

@@ -10,7 +10,7 @@ const C4 = 0xa1e38b93 | 0;
 const GOLDEN_RATIO = 0x9e3779b9 | 0;
 
 export class ItemHash {
-  /** The 128 bits of the last item. */
+  /** The 128-bit hash of the item last passed to `take`. */
   readonly lanes = new Int32Array(4);
 
   /** Hashes the item `buf[start, end)`. */
@@ -49,7 +49,7 @@ export class ItemHash {
     lanes[3] = h4 + h1;
   }
 
-  /** Word `index` of the item's hash, scaled to [0, bound). The product is exact for a bound of up to 2^21. */
+  /** Returns word `index` of the item's hash, scaled to [0, bound). The product is exact for a bound of up to 2^21. */
   pick(index: number, bound: number): number {
     const word = mix(((this.lanes[index & 3] as number) + Math.imul(index, GOLDEN_RATIO)) | 0) >>> 0;
     return ((word * bound) / 0x1_0000_0000) | 0;
@@ -67,7 +67,7 @@ function mix(word: number): number {
   return second ^ (second >>> 16);
 }
 
-/** Four bytes, little-endian. Those from `end` on count as 0. */
+/** Reads four bytes as a little-endian word. Bytes from `end` on count as 0. */
 function readWord(buf: Buffer, at: number, end: number): number {
   let word = 0;
   for (let i = Math.min(at + 4, end) - 1; i >= at; i--) word = (word << 8) | (buf[i] as number);

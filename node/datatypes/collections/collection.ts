@@ -1,6 +1,6 @@
 /**
- * What lists, hashes, sets and sorted sets have in common: a key opened once for a command, looked at and changed in its
- * inline form or as trees, and stored at the end by `close`.
+ * The base class of lists, hashes, sets and sorted sets. A command opens a key, reads and changes its elements, and stores it
+ * with `close`. The elements are either inline in the record, or in trees.
  *
  * Invariants
  * 1. One object serves one key of one command at a time and is reused; nothing is stored before `close`.
@@ -21,14 +21,15 @@ import type { InlineEntries } from "./inline-entries.ts";
 import { KEYED_FOLD_LIMITS, LIST_FOLD_LIMITS, LONG_INLINE_BYTES } from "./inline-limits.ts";
 
 /**
- * From this feature level on, a large RESTORE and the removal of a large range of a sorted set build their trees from the
- * left, and a large write takes its elements in the order of their hashes. The elements are the same either way,
- * but the pages, and so the slot's size, are not.
+ * The feature level from which large operations build pages in bulk:
+ * - A large RESTORE, and the removal of a large range of a sorted set, build their trees from left to right.
+ * - A large write applies its elements in hash order.
+ * The resulting elements are the same at every level, but the pages and the slot's size differ.
  */
 export const FULL_PAGES_LEVEL = 5;
 
 const NO_BYTES = Buffer.alloc(0);
-/** Descriptors lie here: they are handed to the transaction and stay as they are. */
+/** Memory for tree descriptors, which must stay unchanged after they are passed to the transaction. */
 const scratch = new Scratch();
 
 export abstract class Collection {
@@ -52,13 +53,13 @@ export abstract class Collection {
     return this.#tx;
   }
 
-  /** Opens the key that is argument `index`. False, for the reply WRONGTYPE, where it holds another type. */
+  /** Opens the key in argument `index`. Returns false if it has another type, and the caller should then reply WRONGTYPE. */
   open(tx: Transaction, argv: Argv, index: number): boolean {
     this.record.findArgument(tx, argv, index);
     return this.#begin(tx);
   }
 
-  /** Opens the key that is argument `index` for a new value: what it held, of whatever type, goes at `close`. */
+  /** Opens the key in argument `index` as an empty collection. `closeReplacing` then discards the old value, whatever its type. */
   openEmpty(tx: Transaction, argv: Argv, index: number): void {
     this.record.findArgument(tx, argv, index);
     this.record.expireAtMs = 0;
@@ -67,30 +68,32 @@ export abstract class Collection {
     this.#inline.clear();
   }
 
-  /** After opening: applies the inline limits of this feature level, instead of those of level 1. */
+  /** Applies the inline limits of this feature level instead of those of level 1. Call it after opening. */
   useLevel(level: number): void {
     this.#inline.level = level;
   }
 
   /**
-   * After `useLevel`: lets `close` fold a small tree into its record. A hash with field expiries never folds, because a
-   * standby's retiming resumes at a position in the tree, and would shift the earlier fields twice.
+   * Lets `close` fold a small tree back into the inline form. Call it after `useLevel`.
+   *
+   * A hash with field expiries never folds. A standby shifts those expiries in batches, and resumes at a position in the tree.
+   * After a fold, it would shift the earlier fields twice.
    */
   allowFolding(): void {
     this.#mayFold = this.isTree && this.#inline.level >= LONG_RECORDS_LEVEL && this.record.firstFieldExpiryMs === 0;
   }
 
-  /** After `open`: elements that are written may go to new write buffers (engine/trees/buffered-tree.ts). */
+  /** Lets writes create write buffers in the tree (engine/trees/buffered-tree.ts). Call it after `open`. */
   allowBuffers(): void {
     this.mayBuffer = true;
   }
 
-  /** Whether the key held a value when it was opened, or has been given elements since. */
+  /** Whether the collection currently has any elements. */
   exists(): boolean {
     return this.count() > 0;
   }
 
-  /** About the bytes of all elements, as they were stored. */
+  /** Returns the approximate size of all elements in the stored record, without unsaved changes. */
   sizeBytes(): number {
     const { record } = this;
     return record.isTree ? treeSizeBytes(record.buf, record.payloadStart) : record.payloadSize;
@@ -98,7 +101,7 @@ export abstract class Collection {
 
   /** Number of elements. */
   abstract count(): number;
-  /** Points at the trees whose descriptors lie at `buf[start, …)`. */
+  /** Opens the trees whose descriptors begin at `buf[start]`. */
   protected abstract attachTrees(buf: Buffer, start: number): void;
   /** Writes the trees' descriptors, one behind the other, at `buf[start]`. */
   protected abstract describeTrees(buf: Buffer, start: number): void;
@@ -114,7 +117,7 @@ export abstract class Collection {
     else this.#writeInline();
   }
 
-  /** Stores what was added since `openEmpty` in place of what the key held; deletes the key where that is nothing. */
+  /** Replaces the key's old value with the elements added since `openEmpty`. Deletes the key if none were added. */
   closeReplacing(): void {
     if (this.count() === 0) this.record.delete(this.tx);
     else {
@@ -155,16 +158,20 @@ export abstract class Collection {
     else this.record.write(this.tx, this.#type | TREE_FORM, buf, start, start + sizeBytes);
   }
 
-  /** The new descriptor lies at `buf[at]`. The record still has the old one. */
+  /**
+   * Whether the changed tree should fold into the inline form. Its new descriptor is at `buf[at]`, and the record has the old
+   * one.
+   */
   #isFoldable(buf: Buffer, at: number): boolean {
     const limits = this.#type === RECORD_LIST ? LIST_FOLD_LIMITS : KEYED_FOLD_LIMITS;
     const count = treeCount(buf, at);
     if (count > limits.count || treeSizeBytes(buf, at) > limits.sizeBytes) return false;
-    // One large element that comes and goes, like a job in a queue, would otherwise change the form each time.
+    // Do not fold if removing a single large element made the tree small.
+    // A queue with one large job at a time would otherwise change its form with every push and pop.
     return this.sizeBytes() <= LONG_INLINE_BYTES || treeCount(this.record.buf, this.record.payloadStart) > count + 1;
   }
 
-  /** Replaces the trees with the descriptors `buf[start, end)` by the inline form. */
+  /** Copies the elements into the inline form, and deletes the trees. Their descriptors are in `buf[start, end)`. */
   #fold(buf: Buffer, start: number, end: number): void {
     this.#inline.clear();
     this.copyToInline();
@@ -189,7 +196,7 @@ export abstract class Collection {
   }
 }
 
-/** Where an element lies that a collection stands on. */
+/** A reusable reference to the bytes `buf[start, end)`, such as a collection's current element. */
 export class ByteRange {
   buf: Buffer = NO_BYTES;
   start = 0;

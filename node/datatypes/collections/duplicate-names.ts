@@ -1,18 +1,18 @@
 /**
- * Finds out whether a name comes twice among millions, with four bytes of memory for each. Only hashes are kept, and
- * the few names whose hashes are equal are compared in another pass. The answer does not depend on the hash key.
+ * Detects a duplicate among millions of names, with four bytes of memory per name. Only hashes are kept, and the few names whose
+ * hashes are equal are compared in another pass. The answer does not depend on the hash key.
  */
 
 import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { ByteRange } from "./collection.ts";
 
-/** So many equal hashes are looked into in one pass, which bounds the names that are kept for it. */
+/** The maximum number of colliding hashes that one pass checks. This bounds the names kept in memory. */
 const SUSPECTS_A_PASS = 65_536;
 /** Comparing each pair of this many hashes is cheaper than sorting them. */
 const FEW_NAMES = 16;
 
-/** Visits the names that were added once more. */
+/** Iterates again over all names that were added. */
 type WalkAgain = (visit: (name: ByteRange) => void) => Steps;
 
 export class DuplicateNames {

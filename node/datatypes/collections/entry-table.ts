@@ -1,10 +1,10 @@
 /**
- * What a command has learnt about the entries of an inline collection: their offsets, and after several searches a tag
- * (a hash) of each name. It saves a command with many elements from walking the record for each of them.
+ * A per-command cache of the entry offsets in an inline collection. After several searches, it also holds a tag (a hash) of each
+ * name. A command with many elements then need not scan the record for each one.
  *
  * Invariants
  * 1. `offsets[0..knownCount]` are valid, and count from the first entry.
- * 2. A table that has tags knows all entries, and its filter has the bit of each tag.
+ * 2. If `hasTags` is set, all entries are known, and `#filter` has a bit set for each tag.
  */
 
 import { MAX_INLINE_COUNT } from "./inline-limits.ts";
@@ -28,7 +28,7 @@ export class EntryTable {
     this.searchCount = 0;
   }
 
-  /** The caller then sets the tag of every entry. */
+  /** Enables tags. The caller must then call `setTag` for every entry. */
   beginTags(): void {
     this.#filter.fill(0);
     this.hasTags = true;
@@ -40,7 +40,7 @@ export class EntryTable {
     this.#filter[word] = (this.#filter[word] as number) | (1 << tag);
   }
 
-  /** The first position from `from` on that has this tag, or -1. */
+  /** Returns the first position from `from` on that has this tag, or -1. */
   findTag(tag: number, from: number): number {
     if (((this.#filter[(tag >>> 5) % FILTER_WORDS] as number) & (1 << tag)) === 0) return -1;
     const { tags, knownCount } = this;
@@ -48,7 +48,7 @@ export class EntryTable {
     return -1;
   }
 
-  /** If the table has tags, the caller then sets that of the new entry. */
+  /** Updates the offsets after an insertion. If the table has tags, the caller must then set the new entry's tag. */
   noteInserted(index: number, sizeBytes: number): void {
     if (!this.hasTags) {
       this.knownCount = Math.min(this.knownCount, index);

@@ -1,12 +1,12 @@
 /**
- * The expiries of a large hash's fields. They lie in a tree of their own, so the first of them rewrites no other field.
- * Each expiry is there twice (docs/formats/keys.md):
+ * The expiries of a large hash's fields. They have their own tree, so setting the first expiry rewrites no other field.
+ * Each expiry is stored under two keys (docs/formats/keys.md):
  *
  *   00, time u48, hash u32, field → nothing      by time: the rank of a time is the number of fields that expire before it
  *   01, hash u32, field           → time u48     by field
  *
  * Example: the field `a` with the hash 0x9d3c01f2, expiring at 258 ms → `00 000000000102 9d3c01f2 61` and `01 9d3c01f2 61`.
- * Fields of one time are in the order of the hash's own tree, so removing many of them changes few pages at a time.
+ * Fields with the same expiry are in the order of the hash's own tree, so removing many of them changes few pages at a time.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -21,7 +21,10 @@ import { TreeKey } from "./tree-key.ts";
 
 const BY_TIME = 0;
 const BY_FIELD = 1;
-/** Both keys are built in one buffer. They share their end, and the key by field begins at the last byte of the time. */
+/**
+ * The by-time key and the by-field key have the same suffix, so they are built in one buffer.
+ * The by-field key starts at the last byte of the time.
+ */
 const BY_FIELD_START = FIELD_EXPIRY_BYTES;
 const HASH_START = 1 + FIELD_EXPIRY_BYTES;
 const FIELD_START = HASH_START + 4;
@@ -53,12 +56,12 @@ export class FieldExpiryTree {
     this.#tree.discard();
   }
 
-  /** Fields that have an expiry. */
+  /** Returns the number of fields that have an expiry. */
   count(): number {
     return this.#tree.count / 2;
   }
 
-  /** A field's expiry, or 0. */
+  /** Returns a field's expiry, or 0. */
   get(field: Span): number {
     const key = this.#key;
     const found = this.#found;
@@ -69,7 +72,7 @@ export class FieldExpiryTree {
     return this.#tree.get(key.buf, BY_FIELD_START, key.end, found) ? readU48(found.buf, found.start) : 0;
   }
 
-  /** Gives a field an expiry, or none with 0. Returns the one that it had. */
+  /** Sets a field's expiry, or removes it if `expireAtMs` is 0. Returns the previous expiry. */
   set(field: Span, expireAtMs: number): number {
     const oldMs = this.get(field);
     if (oldMs === expireAtMs) return oldMs;
@@ -84,20 +87,23 @@ export class FieldExpiryTree {
     return oldMs;
   }
 
-  /** Fields that expire at or before this time. */
+  /** Returns the number of fields that expire at or before `timeMs`. */
   countUpTo(timeMs: number): number {
     return timeMs >= MAX_FIELD_EXPIRY_MS
       ? this.count()
       : this.#tree.countBelow(this.#keyByTime(timeMs + 1), 0, HASH_START);
   }
 
-  /** The expiry of this rank by time, or 0 where there is none. */
+  /** Returns the expiry at position `rank` in time order, or 0 if `rank` is out of range. */
   timeAt(rank: number): number {
     const { key } = this.#cursor;
     return rank < this.count() && this.#cursor.seekRank(this.#tree, rank) ? readU48(key.buf, key.start + 1) : 0;
   }
 
-  /** The names of the fields that expire at or before this time, the earliest first. Each is valid until the next. */
+  /**
+   * Yields the names of the fields that expire at or before `timeMs`, earliest first.
+   * Each name is valid until the next is yielded.
+   */
   *namesUpTo(timeMs: number): Generator<Buffer, void> {
     const cursor = this.#cursor;
     const { key } = cursor;
@@ -107,7 +113,7 @@ export class FieldExpiryTree {
     }
   }
 
-  /** Writes the start of a key by time. Hash and field stay those of the last `get`. */
+  /** Turns the key buffer into a by-time key. It keeps the hash and the field from the last `get`. */
   #keyByTime(timeMs: number): Buffer {
     const { buf } = this.#key;
     buf[0] = BY_TIME;

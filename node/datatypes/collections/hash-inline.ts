@@ -13,12 +13,12 @@ export class InlineHash extends InlineEntries {
     super({ hasValues: true });
   }
 
-  /** Replaces the value of the current entry. False, without a change, if it does not fit. */
+  /** Replaces the value of the current entry. Returns false and changes nothing if it does not fit. */
   replaceValue(value: Buffer, start: number, end: number): boolean {
     return this.replaceRest(this.nameEnd, value, start, end);
   }
 
-  /** Adds a new field at the end. False, without a change, if it does not fit. */
+  /** Adds a new field at the end. Returns false and changes nothing if it does not fit. */
   append(field: Buffer, fieldStart: number, fieldEnd: number, value: Buffer, start: number, end: number): boolean {
     const restBytes = varintSize(end - start) + end - start;
     if (!this.fitsEntry(fieldEnd - fieldStart, restBytes)) return false;
@@ -27,7 +27,7 @@ export class InlineHash extends InlineEntries {
     return true;
   }
 
-  /** Puts the time 0 in front of each value. False, without a change, if that does not fit. */
+  /** Prefixes each value with an expiry of 0 (never). Returns false and changes nothing if the result does not fit. */
   addTimes(): boolean {
     let addedBytes = 0;
     for (this.rewind(); this.next(); ) {
@@ -43,7 +43,7 @@ export class InlineHash extends InlineEntries {
     this.#rewriteValues(FIELD_EXPIRY_BYTES, 0);
   }
 
-  /** Visits the time in front of each value. The current entry stays. */
+  /** Calls `visit` with the expiry that prefixes each value. It does not change the current entry. */
   visitTimes(visit: (timeMs: number) => void): void {
     const { buf, end } = this;
     for (let at = this.start; at < end; ) {

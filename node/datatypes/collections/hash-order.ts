@@ -6,21 +6,21 @@ import { radixSortIndexes } from "../../base/radix-sort.ts";
 import { isPauseDueAfterCopy, type Steps } from "../../base/steps.ts";
 import type { ByteRange } from "./collection.ts";
 
-/** Elements in any order. */
+/** Unsorted elements that can be accessed by index. */
 export interface IndexedElements {
   readonly count: number;
-  /** What `stand` stands on. Its bytes stay as they are when it goes on. */
+  /** The element that `stand` selected. Its underlying bytes stay valid after the next call of `stand`. */
   readonly element: ByteRange;
   stand(index: number): void;
 }
 
 export interface HashOrder {
   readonly indexes: Uint32Array;
-  /** By index, as signed numbers. */
+  /** The hash of each element as a signed integer, by the element's original index. */
   readonly hashes: Int32Array;
 }
 
-/** Undefined where an element comes twice. */
+/** Sorts the elements by (hash, element). Returns their order, or undefined if an element occurs twice. */
 export function* orderByHash(key: HashKey, elements: IndexedElements): Steps<HashOrder | undefined> {
   const { count, element } = elements;
   const hashes = new Int32Array(count);
@@ -29,7 +29,7 @@ export function* orderByHash(key: HashKey, elements: IndexedElements): Steps<Has
     hashes[index] = hash32(key, element.buf, element.start, element.end);
     if (isPauseDueAfterCopy(element.end - element.start)) yield;
   }
-  // A sort has compared every pair that ends up side by side, so it meets a duplicate if there is one.
+  // The sort compares equal elements that end up adjacent, so its comparator detects any duplicate.
   let hasDuplicate = false;
   const indexes = yield* radixSortIndexes(count, {
     wordAt: (index, depth) => (depth === 0 ? (hashes[index] as number) : 0),

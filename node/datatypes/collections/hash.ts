@@ -1,14 +1,16 @@
 /**
- * A hash: fields with values, inline or as a tree by (hash of the field, field).
- * Reads stand on an entry: `element` is its field, `value` its value; both are valid until the next call.
+ * A hash: fields with values, stored inline or in a tree ordered by (hash of the field, field).
+ * After a read, `element` is the current field and `value` is its value. Both are valid until the next call.
  *
- * While any field has an expiry, each inline value begins with a time, and a tree has a second one (field-expiry-tree.ts).
+ * While any field has an expiry, each inline value is prefixed with its expiry.
+ * A hash in tree form keeps its expiries in a second tree (field-expiry-tree.ts).
  *
  * Invariants
- * 1. An expired field is absent, but stays stored until a write names it. Positions (`seek`, `storedCount`) include it.
- * 2. What `put`, `store` and `remove` leave in a live hash does not depend on the time. So a long write can be prepared
- *    before the time of its log entry. Whoever decides by `find` learns until when that holds (`tx.noteDeadline`).
- * 3. A hash that has lost its last expiry has the bytes of one that never had any.
+ * 1. An expired field counts as absent, but stays stored until a write names it. Positions (`seek`, `storedCount`) include it.
+ * 2. The data that `put`, `store` and `remove` leave in a live hash does not depend on the time. So a long write can be prepared
+ *    before the time of its log entry.
+ *    A result of `find` holds only until the field expires, so `find` reports that time to `tx.noteDeadline`.
+ * 3. After its last expiry is removed, a hash is stored exactly like one that never had any.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -31,16 +33,16 @@ import { LONG_INLINE_BYTES } from "./inline-limits.ts";
 import { KeyedCollection } from "./keyed-collection.ts";
 
 const scratch = new Scratch();
-/** An inline value with its time is put together here, and copied at once. */
+/** A temporary buffer in which an inline value is prefixed with its expiry, before both are copied into the record. */
 const timedValue = Buffer.allocUnsafeSlow(FIELD_EXPIRY_BYTES + LONG_INLINE_BYTES);
-/** What a change reports as the earlier expiry of a field that was not stored. */
+/** The "previous expiry" of a field that did not exist before a change. */
 const ABSENT = -1;
 
 export class Hash extends KeyedCollection<InlineHash> {
   readonly value: ByteRange = new ByteRange();
   /** The expiry of the field that `find` has found, ms since 1970; 0 for never. */
   expireAtMs = 0;
-  /** Whether it is in the form that has room for expiries. */
+  /** Whether the hash is in the form that stores field expiries. */
   hasExpiries = false;
   /** No stored field expires before this. */
   #firstExpiryMs = 0;
@@ -69,24 +71,24 @@ export class Hash extends KeyedCollection<InlineHash> {
     this.hasExpiries = false;
   }
 
-  /** Fields that have not expired. */
+  /** Returns the number of fields that have not expired. */
   override count(): number {
     if (!this.mayHaveExpired) return super.count();
     noteExpired(this.lastPassedExpiryMs());
     return super.count() - this.#countExpired();
   }
 
-  /** Fields, expired or not. */
+  /** Returns the number of stored fields, including expired ones. */
   storedCount(): number {
     return super.count();
   }
 
-  /** False where no stored field has expired. */
+  /** Whether a stored field may have expired. False guarantees that none has. */
   get mayHaveExpired(): boolean {
     return this.hasExpiries && this.#firstExpiryMs <= this.tx.nowMs;
   }
 
-  /** Stands on a field: `value` is its value. False where it is not there. */
+  /** Looks up a field, and sets `value` and `expireAtMs`. Returns false if the field is missing or expired. */
   find(field: Buffer, start: number, end: number): boolean {
     if (this.isTree) {
       if (!this.tree.find(field, start, end)) return false;
@@ -104,7 +106,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     return true;
   }
 
-  /** Gives a field a value, and takes its expiry away. True where the field is new. */
+  /** Sets a field's value and removes its expiry. Returns whether the field is new. */
   put(field: Buffer, fieldStart: number, fieldEnd: number, value: Buffer, start: number, end: number): boolean {
     if (this.hasExpiries) {
       return this.store({ buf: field, start: fieldStart, end: fieldEnd }, { buf: value, start, end }, 0);
@@ -120,7 +122,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     return this.tree.put(field, fieldStart, fieldEnd, value, start, end);
   }
 
-  /** Gives a field a value and an expiry (0 for none). True where the field is new. */
+  /** Sets a field's value and expiry (0 for none). Returns whether the field is new. */
   store(field: Span, value: Span, expireAtMs: number): boolean {
     if (expireAtMs === 0 && !this.hasExpiries) {
       return this.put(field.buf, field.start, field.end, value.buf, value.start, value.end);
@@ -136,7 +138,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     return oldMs === ABSENT || this.#noteRemoval(oldMs);
   }
 
-  /** Gives a field that `find` has found another expiry, or none with 0. */
+  /** Sets the expiry of a field that `find` has found. 0 removes the expiry. */
   setExpiry(field: Span, expireAtMs: number): void {
     this.#admit(expireAtMs);
     if (this.isTree) {
@@ -150,7 +152,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     assert(oldMs !== undefined, "a new time does not grow the record");
   }
 
-  /** Removes a field, also one that has expired. False where it was absent. */
+  /** Removes a field, even an expired one. Returns false if it was missing or expired. */
   override remove(field: Buffer, start: number, end: number): boolean {
     if (!this.hasExpiries) return super.remove(field, start, end);
     let oldMs = !this.isTree && this.inline.find(field, start, end) ? this.readExpiry() : 0;
@@ -159,13 +161,13 @@ export class Hash extends KeyedCollection<InlineHash> {
     return !this.#noteRemoval(oldMs);
   }
 
-  /** Stands on the next field that has not expired; false at the end. It may have to pass any number of others. */
+  /** Moves to the next live field, skipping any number of expired ones. Returns false at the end. */
   next(): boolean {
     while (this.nextStored()) if (!this.isExpired()) return true;
     return false;
   }
 
-  /** Stands on the next field, expired or not; false at the end. */
+  /** Moves to the next stored field, even if it has expired. Returns false at the end. */
   nextStored(): boolean {
     if (this.isTree) {
       const tree = this.tree;
@@ -181,7 +183,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     return true;
   }
 
-  /** A scan counts expired fields as work, so it meets them too. */
+  /** Moves to the next field for HSCAN. It includes expired fields, so that the scan counts them as work. */
   override nextByHash(): boolean {
     return this.nextStored();
   }
@@ -191,13 +193,13 @@ export class Hash extends KeyedCollection<InlineHash> {
     return this.mayHaveExpired && this.#hasPassed(this.readExpiry());
   }
 
-  /** The expiry of the field stood on, or 0. */
+  /** Returns the current field's expiry, or 0 if it has none. */
   readExpiry(): number {
     if (!this.hasExpiries) return 0;
     return this.isTree ? this.#expiries.get(this.element) : readU48(this.inline.buf, this.inline.valueStart);
   }
 
-  /** When the next field expires, or 0. */
+  /** Returns when the next field expires, or 0. */
   nextExpiryMs(): number {
     if (!this.hasExpiries) return 0;
     if (this.isTree) return this.#expiries.timeAt(this.#countExpired());
@@ -206,14 +208,14 @@ export class Hash extends KeyedCollection<InlineHash> {
       .reduce(earlierExpiry, 0);
   }
 
-  /** The latest expiry among the stored fields that have expired, or 0. */
+  /** Returns the latest expiry among the stored fields that have expired, or 0. */
   lastPassedExpiryMs(): number {
     if (!this.mayHaveExpired) return 0;
     if (this.isTree) return this.#expiries.timeAt(this.#countExpired() - 1);
     return Math.max(0, ...this.#inlineTimes().filter((timeMs) => timeMs <= this.tx.nowMs));
   }
 
-  /** Copies of the names of some expired fields: at least one, if there is any. */
+  /** Returns copies of the names of expired fields, up to `limit`. It returns at least one if any field has expired. */
   listExpired(limit: { readonly count: number; readonly sizeBytes: number }): Buffer[] {
     const names: Buffer[] = [];
     if (!this.mayHaveExpired) return names;
@@ -266,7 +268,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     this.record.write(this.tx, kind, scratch.buf, start, start + 2 * DESCRIPTOR_BYTES);
   }
 
-  /** The two times of the record's header. */
+  /** Returns the earliest and latest field expiry, for the record's header. `lastMs` is 0 if any field has no expiry. */
   #findExpiryRange(): { firstMs: number; lastMs: number } {
     if (this.isTree) {
       const count = this.#expiries.count();
@@ -289,7 +291,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     return true;
   }
 
-  /** A field with this expiry is removed or replaced. Returns whether it had expired. */
+  /** Call this when a field with this expiry is removed or replaced. If it had expired, records that for events and returns true. */
   #noteRemoval(expireAtMs: number): boolean {
     if (!this.#hasPassed(expireAtMs)) return false;
     this.tx.noteFieldChange?.("expired");
@@ -302,7 +304,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     return this.#inlineTimes().filter((timeMs) => timeMs !== 0 && timeMs <= nowMs).length;
   }
 
-  /** Makes room for an expiry that a field is about to get. */
+  /** Prepares for a field to get this expiry, converting the hash to the form with expiries if needed. */
   #admit(expireAtMs: number): void {
     this.isChanged = true;
     if (this.hasExpiries) {
@@ -321,7 +323,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     this.hasExpiries = false;
   }
 
-  /** Returns the field's earlier expiry or ABSENT. Undefined, with nothing changed, where the value does not fit. */
+  /** Stores a field inline, and returns its previous expiry or ABSENT. Returns undefined and changes nothing if it does not fit. */
   #storeInline(field: Span, value: Span, expireAtMs: number): number | undefined {
     if (value.end - value.start > LONG_INLINE_BYTES) return undefined;
     const { inline } = this;
@@ -339,7 +341,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     this.value.set(buf, this.hasExpiries ? valueStart + FIELD_EXPIRY_BYTES : valueStart, entryEnd);
   }
 
-  /** The time of each inline field. The walk that is under way goes on where it was. */
+  /** Returns the expiry of each inline field, without disturbing an iteration in progress. */
   #inlineTimes(): number[] {
     const times: number[] = [];
     this.inline.visitTimes((timeMs) => times.push(timeMs));

@@ -1,6 +1,6 @@
 /**
- * The tree of a large hash or set, and of a large sorted set by member: keys are the hash of the element and the
- * element (docs/formats/keys.md), so that a position in it is a scan cursor and two such trees can be merged.
+ * The tree of a large hash or set, and the by-member tree of a large sorted set. Each key is the element's hash followed by the
+ * element (docs/formats/keys.md). A hash value can therefore serve as a scan cursor, and two trees can be merged in order.
  * `element` and `value` are valid until the next call.
  */
 
@@ -18,18 +18,18 @@ import type { HashOrder, IndexedElements } from "./hash-order.ts";
 import { TreeKey } from "./tree-key.ts";
 
 const HASH_BYTES = 4;
-/** What a leaf takes for a short element beside its key and value: a slot and two lengths. */
+/** The overhead of a short element in a leaf: one entry in the page's slot array, and two lengths. */
 const ELEMENT_OVERHEAD_BYTES = 8;
 const HASH_LIMIT = 2 ** 32;
 const NO_KEY: HashKey = { k0: 0, k1: 0 };
 
 /** Elements, each with its value. */
 export interface ValuedElements extends IndexedElements {
-  /** That of the element which `stand` stands on, until the next call. */
+  /** The value of the element that `stand` selected. It is valid until the next call. */
   readonly value: ByteRange;
 }
 
-/** Is given the element `buf[start, end)`. Its value lies right behind it. */
+/** A predicate on the element `buf[start, end)`. The element's value begins at `buf[end]`. */
 type ElementFilter = (buf: Buffer, start: number, end: number) => boolean;
 
 export class HashedTree {
@@ -40,10 +40,10 @@ export class HashedTree {
   readonly #cursor = new BufferedCursor();
   readonly #key = new TreeKey();
   #hashKey: HashKey = NO_KEY;
-  /** What `next` does: 0 nothing more, 1 takes what the cursor stands on, 2 moves it. */
+  /** The state for `next`. 0: at the end. 1: the cursor is already on the next element. 2: the cursor must advance first. */
   #step = 0;
 
-  /** @param mayBuffer see BufferedTree. */
+  /** Creates an empty tree. @param mayBuffer whether writes may create write buffers, see BufferedTree. */
   create(tx: Transaction, mayBuffer = false): void {
     this.#tree.mayBuffer = mayBuffer;
     this.#hashKey = tx.hashKey;
@@ -56,7 +56,7 @@ export class HashedTree {
     this.#appender = new TreeAppender(this.#tree);
   }
 
-  /** Adds an element that comes behind all others by (hash, element). */
+  /** Adds an element that sorts after all others by (hash, element). */
   append(hash: number, element: ByteRange, value: ByteRange): void {
     const appender = present(this.#appender, "a tree that is being appended to");
     const at = appender.begin(HASH_BYTES + element.end - element.start, value.end - value.start);
@@ -118,7 +118,7 @@ export class HashedTree {
     this.#tree.open(tx, buf, at);
   }
 
-  /** Until the tree is opened again, its writes may make write buffers. */
+  /** Lets writes create write buffers in the tree, until it is opened again. */
   allowBuffers(): void {
     this.#tree.mayBuffer = true;
   }
@@ -136,49 +136,49 @@ export class HashedTree {
     return this.#tree.count;
   }
 
-  /** The content of its leaves and write buffers. */
+  /** Returns the size of the content of the tree's leaves and write buffers. */
   sizeBytes(): number {
     return this.#tree.sizeBytes;
   }
 
-  /** Points `value` at an element's value. False where it is not there. */
+  /** Points `value` at an element's value. Returns false if the element is missing. */
   find(element: Buffer, start: number, end: number): boolean {
     const key = this.#makeKey(element, start, end);
     return this.#tree.get(key.buf, 0, key.end, this.value);
   }
 
   /**
-   * Makes `value[start, end)`, which must be as long as the value was, that of the element that `find` has just found. The
-   * tree must not have been changed since.
+   * Overwrites the value that `find` has just found with `value[start, end)`.
+   * The new value must have the same length, and the tree must not have changed since `find`.
    */
   replaceFound(value: Buffer, start: number, end: number): void {
     assert(this.#tree.replaceFound(value, start, end), "a value is replaced by one of its length");
   }
 
-  /** See `KeyedTree.beginRun`. `describe` ends it. */
+  /** Begins a run of insertions, which `describe` ends. See `KeyedTree.beginRun`. */
   beginRun(): void {
     this.#tree.beginRun();
   }
 
-  /** True where the element is new. */
+  /** Sets an element's value. Returns whether the element is new. */
   put(element: Buffer, start: number, end: number, value: Buffer, valueStart: number, valueEnd: number): boolean {
     const key = this.#makeKey(element, start, end);
     return this.#tree.put(key.buf, 0, key.end, value, valueStart, valueEnd);
   }
 
-  /** See `KeyedTree.add`. */
+  /** Adds an element without a value, and returns whether it is new. See `KeyedTree.add`. */
   add(element: Buffer, start: number, end: number): boolean {
     const key = this.#makeKey(element, start, end);
     return this.#tree.add(key.buf, 0, key.end);
   }
 
-  /** False where the element is not there. */
+  /** Removes an element. Returns false if it is missing. */
   remove(element: Buffer, start: number, end: number): boolean {
     const key = this.#makeKey(element, start, end);
     return this.#tree.delete(key.buf, 0, key.end);
   }
 
-  /** See `KeyedTree.missAlso`. */
+  /** After a MISS, prefetches a page for this element. See `KeyedTree.missAlso`. */
   missAlso(element: Buffer, start: number, end: number): boolean {
     const key = this.#makeKey(element, start, end);
     return this.#tree.missAlso(key.buf, 0, key.end);
@@ -193,12 +193,12 @@ export class HashedTree {
     }
   }
 
-  /** Stands before the element of a position. */
+  /** Positions the cursor so that `next` moves to the element at `index`. */
   seek(index: number): void {
     this.#step = this.#cursor.seekRank(this.#tree, index) ? 1 : 0;
   }
 
-  /** Stands before the first element with at least this hash. */
+  /** Positions the cursor before the first element whose hash is at least `hash`. */
   seekHash(hash: number): void {
     if (hash >= HASH_LIMIT) {
       this.#step = 0;
@@ -210,7 +210,7 @@ export class HashedTree {
     this.#step = this.#cursor.seekKey(this.#tree, key.buf, 0, HASH_BYTES) ? 1 : 0;
   }
 
-  /** Stands on the next element; false at the end. */
+  /** Moves to the next element. Returns false at the end. */
   next(): boolean {
     if (this.#step === 0) return false;
     if (this.#step === 2 && !this.#cursor.next()) {
@@ -226,7 +226,7 @@ export class HashedTree {
     return true;
   }
 
-  /** The hash of the element that `next` stands on. */
+  /** Returns the hash of the current element. */
   hash(): number {
     return readU32(this.#cursor.key.buf, this.#cursor.key.start);
   }

@@ -1,6 +1,6 @@
 /**
- * The bytes of an inline collection's entries. Reads use them where they lie, in the cache or the overlay. A command's first
- * change copies them once, with room on both sides. Each further change moves the shorter side within that copy.
+ * The bytes of an inline collection's entries. Reads use them in place, in the cache or the overlay. A command's first change
+ * copies them once, with room on both sides. Each further change moves the shorter side within that copy.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -8,10 +8,10 @@ import { copyRange } from "../../base/bytes/bytes.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 import { Scratch } from "../scratch.ts";
 
-/** A copy keeps this room in front of its entries, for the count. */
+/** The bytes reserved before the copied entries, for writing their count. */
 const COUNT_ROOM_BYTES = 2;
 const EMPTY = Buffer.alloc(0);
-/** Holds the copies for which the transaction has no buffer. */
+/** Memory for the writable copy of the entries, if the transaction cannot lend a buffer. */
 const scratch = new Scratch();
 
 export class InlineBytes {
@@ -19,13 +19,13 @@ export class InlineBytes {
   buf: Buffer = EMPTY;
   start = 0;
   end = 0;
-  /** Lends the buffer for the copy. */
+  /** The transaction that can lend a buffer for the writable copy of the entries. */
   lender: Pick<Transaction, "borrowBuffer"> | undefined = undefined;
-  /** The entries may spread over `buf[#roomStart, #roomEnd)`. The end is 0 before the first change. */
+  /** The entries can grow within `buf[#roomStart, #roomEnd)`. `#roomEnd` is 0 until the first change has copied them. */
   #roomStart = 0;
   #roomEnd = 0;
 
-  /** Points at bytes that must not be changed. */
+  /** Uses `buf[start, end)` as the entries, read-only. The first change will copy them. */
   protected show(buf: Buffer = EMPTY, start = 0, end = 0): void {
     this.buf = buf;
     this.start = start;
@@ -33,7 +33,7 @@ export class InlineBytes {
     this.#roomEnd = 0;
   }
 
-  /** Where a count of this size goes. */
+  /** Returns the offset at which to write an entry count of `sizeBytes`, directly before the entries. */
   protected countOffset(sizeBytes: number): number {
     assert(this.#roomEnd > 0 && sizeBytes <= COUNT_ROOM_BYTES, "only changed entries get a new count");
     return this.start - sizeBytes;

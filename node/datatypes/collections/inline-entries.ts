@@ -5,8 +5,8 @@
  *   entry     prefix (a sorted set's score) · length varint · name · in a hash: length varint · value
  *
  * Invariants
- * 1. A change that would grow the payload beyond the limits of `level` is refused, and the owner makes a tree.
- * 2. A change that does not grow the payload always fits, even if a higher level has made the record.
+ * 1. A change that would grow the payload beyond the limits of `level` is refused, and the collection then becomes a tree.
+ * 2. A change that does not grow the payload always fits, even if the record was written at a higher feature level.
  * 3. A change leaves the current entry undefined.
  */
 
@@ -16,11 +16,14 @@ import { EntryTable } from "./entry-table.ts";
 import { InlineBytes } from "./inline-bytes.ts";
 import { fitsInline } from "./inline-limits.ts";
 
-/** Tagging all names costs about as much as so many walks. */
+/** After this many linear searches, all names are hashed into tags. Hashing them costs about as much as those searches. */
 const SEARCHES_WITHOUT_TAGS = 8;
 const CACHE_LINE_BYTES = 64;
 
-/** All collections share one table, because a union may open thousands. A collection that has lost it walks again. */
+/**
+ * All inline collections share one `EntryTable`, because a union may open thousands.
+ * If another collection has used it meanwhile, a collection scans its entries again.
+ */
 const table = new EntryTable();
 
 export abstract class InlineEntries extends InlineBytes {
@@ -36,9 +39,9 @@ export abstract class InlineEntries extends InlineBytes {
   entryEnd = 0;
   readonly #prefixBytes: number;
   readonly #hasValues: boolean;
-  /** Owns the table in place of this object, whose buffers the table must not keep alive. */
+  /** The token used as `table.owner`. Using `this` would make the shared table keep this object's buffers alive. */
   readonly #identity = {};
-  /** The tag of the name that was last searched by tags. */
+  /** The tag (hash) of the name in the last `find` that used tags. */
   protected searchedTag = 0;
 
   constructor({ prefixBytes = 0, hasValues = false }: { prefixBytes?: number; hasValues?: boolean } = {}) {
@@ -47,14 +50,14 @@ export abstract class InlineEntries extends InlineBytes {
     this.#hasValues = hasValues;
   }
 
-  /** Takes the payload `buf[payloadStart, payloadEnd)` where it lies. */
+  /** Opens the payload `buf[payloadStart, payloadEnd)` in place, without copying it. */
   attach(buf: Buffer, payloadStart: number, payloadEnd: number): void {
     this.count = readVarint(buf, payloadStart);
     this.show(buf, payloadStart + varintSize(this.count), payloadEnd);
     table.reset(this.#identity);
   }
 
-  /** Starts with no entries. The former bytes stay as they are. */
+  /** Resets to no entries, without overwriting the previous entries' bytes. */
   clear(): void {
     this.count = 0;
     this.show();
@@ -85,7 +88,7 @@ export abstract class InlineEntries extends InlineBytes {
     this.entryEnd = this.offsetOf(index);
   }
 
-  /** Goes to the next entry. False at the end. */
+  /** Goes to the next entry. Returns false at the end. */
   next(): boolean {
     if (this.entryEnd >= this.end) return false;
     this.#read(this.index + 1, this.entryEnd);
@@ -97,7 +100,7 @@ export abstract class InlineEntries extends InlineBytes {
     this.#read(index, this.offsetOf(index));
   }
 
-  /** Goes to the entry with this name. False if there is none. */
+  /** Goes to the entry with this name. Returns false if there is none. */
   find(name: Buffer, start: number, end: number): boolean {
     if (++this.ownTable().searchCount <= SEARCHES_WITHOUT_TAGS) return this.#findByWalk(name, start, end);
     if (!table.hasTags) this.#tagAll();
@@ -137,7 +140,7 @@ export abstract class InlineEntries extends InlineBytes {
 
   /**
    * Inserts an entry, and writes its name. The caller writes the prefix at `entryStart`, and `restBytes` at `nameEnd`.
-   * If the command searches this collection at all, its last search must have been for this name.
+   * If the command has called `find`, its last call must have been for this name, because that tag is reused.
    */
   protected insertEntry(index: number, name: Buffer, start: number, end: number, restBytes = 0): void {
     const sizeBytes = this.#prefixBytes + varintSize(end - start) + end - start + restBytes;
@@ -151,7 +154,10 @@ export abstract class InlineEntries extends InlineBytes {
     if (table.hasTags) table.setTag(index, this.searchedTag);
   }
 
-  /** Replaces the current entry from the offset `from` on by a length and these bytes. False, without a change, if they do not fit. */
+  /**
+   * Replaces the current entry's bytes from the offset `from` on with `bytes[start, end)`, prefixed by their length.
+   * Returns false and changes nothing if they do not fit.
+   */
   protected replaceRest(from: number, bytes: Buffer, start: number, end: number): boolean {
     const sizeBytes = varintSize(end - start) + end - start;
     const addedBytes = sizeBytes - (this.entryEnd - from);
@@ -162,7 +168,7 @@ export abstract class InlineEntries extends InlineBytes {
     return true;
   }
 
-  /** Where the entry of a position begins in `buf`, or `end` if there is none. */
+  /** Returns the offset in `buf` of the entry at `index`, or `end` if there is no such entry. */
   protected offsetOf(index: number): number {
     if (index >= this.count) return this.end;
     if (index > this.ownTable().knownCount) this.#walkTo(index);
@@ -174,7 +180,7 @@ export abstract class InlineEntries extends InlineBytes {
     return table;
   }
 
-  /** A hash of a name, as a signed 32-bit number. It needs no key, because collisions cost no more than a walk. */
+  /** Returns a signed 32-bit hash of a name. It needs no secret key, because collisions cost at most a linear search. */
   protected tagOf(name: Buffer, start: number, end: number): number {
     let tag = end - start;
     let at = start;
@@ -207,13 +213,14 @@ export abstract class InlineEntries extends InlineBytes {
     let i = knownCount + 1;
     const length = buf[at + prefixBytes] as number;
     if (!hasValues && length < 0x80) {
-      // Ids often have one length. With a fixed stride, the processor need not wait for one length before it loads the next.
+      // A fast path for names of equal length, such as ids. With a fixed stride, the CPU can load the next length without
+      // waiting.
       for (const stride = prefixBytes + 1 + length; i <= index && buf[at + prefixBytes] === length; i++) {
         at += stride;
         offsets[i] = at - start;
       }
     }
-    // The walk overwrites this offset. Storing the result only keeps the compiler from removing the loads.
+    // Prefetch before a long scan. The result is stored only so that the compiler keeps the loads, and the scan overwrites it.
     if (index - i > this.count >> 1) offsets[index] = prefetch(buf, at, this.end);
     // The entries of lists and sets have only a length and a name.
     if (!hasValues && prefixBytes === 0) {
@@ -266,25 +273,25 @@ export abstract class InlineEntries extends InlineBytes {
   }
 }
 
-/** Loads a range into the processor's cache. These loads overlap, whereas each load of a walk waits for the previous length. */
+/** Loads a range into the CPU cache. These loads run in parallel, whereas a scan of the entries must wait for each length. */
 function prefetch(buf: Buffer, start: number, end: number): number {
   let bits = 0;
   for (let at = start; at < end; at += CACHE_LINE_BYTES) bits |= buf[at] as number;
   return bits;
 }
 
-/** The offset behind the length at `buf[at]`. Within the inline limits, a length has one byte or two. */
+/** Returns the offset after the varint length at `buf[at]`. In an inline collection, a length has one or two bytes. */
 function skipLength(buf: Buffer, at: number): number {
   return at + 1 + ((buf[at] as number) >> 7);
 }
 
-/** The offset behind the length at `buf[at]` and the bytes that it counts. */
+/** Returns the offset after the length-prefixed string at `buf[at]`. */
 function skipSized(buf: Buffer, at: number): number {
   const first = buf[at] as number;
   return first < 0x80 ? at + 1 + first : at + 2 + (first & 0x7f) + ((buf[at + 1] as number) << 7);
 }
 
-/** The last position at which `name[start, end)` differs from the bytes at `buf[at]`, or -1. */
+/** Returns the last position at which `name[start, end)` differs from the bytes at `buf[at]`, or -1. */
 function findDifference(buf: Buffer, at: number, name: Buffer, start: number, end: number): number {
   let i = end - start - 1;
   while (i >= 0 && buf[at + i] === name[start + i]) i--;

@@ -1,6 +1,6 @@
 /**
- * What hashes and sets share: elements that are found by their bytes, inline or in one tree ordered by (hash of the
- * element, element). The subclasses add how an element is put in, and what `next` shows of it.
+ * The base class of hashes and sets, whose elements are looked up by name. They are stored inline, or in one tree ordered by
+ * (hash of the element, element). The subclasses implement insertion and `next`.
  */
 
 import type { Steps } from "../../base/steps.ts";
@@ -11,7 +11,7 @@ import { HashedTree, type ValuedElements } from "./hashed-tree.ts";
 import type { InlineEntries } from "./inline-entries.ts";
 
 export abstract class KeyedCollection<Inline extends InlineEntries> extends Collection {
-  /** The field or member that `next` stands on. It is valid until the next call. */
+  /** The current field or member, set by `next`. It is valid until the next call. */
   readonly element: ByteRange = new ByteRange();
   protected readonly inline: Inline;
   #madeTree: HashedTree | undefined;
@@ -21,13 +21,13 @@ export abstract class KeyedCollection<Inline extends InlineEntries> extends Coll
     this.inline = inline;
   }
 
-  /** Made on first use. A handle takes kilobytes, and a union may open thousands of small sets. */
+  /** The tree handle, created on first use. A handle takes kilobytes, and a union may open thousands of small sets. */
   protected get tree(): HashedTree {
     this.#madeTree ??= new HashedTree();
     return this.#madeTree;
   }
 
-  /** Stands on the next element; false at the end. */
+  /** Moves to the next element. Returns false at the end. */
   abstract next(): boolean;
 
   count(): number {
@@ -39,19 +39,19 @@ export abstract class KeyedCollection<Inline extends InlineEntries> extends Coll
     if (this.isTree) this.tree.allowBuffers();
   }
 
-  /** Takes elements that are too many for the inline form as those of a value that `openEmpty` has opened. */
+  /** Builds the tree from `elements`, after `openEmpty`. There must be too many elements for the inline form. */
   *fillTree(elements: ValuedElements, order: HashOrder): Steps {
     this.isChanged = true;
     this.isTree = true;
     yield* this.tree.createFilled(this.tx, elements, order);
   }
 
-  /** Elements are added from here to `close`, and nothing else is done. See `KeyedTree.beginRun`. */
+  /** Begins a run of insertions. Until `close`, the caller may only add elements. See `KeyedTree.beginRun`. */
   beginRun(): void {
     if (this.isTree) this.tree.beginRun();
   }
 
-  /** Removes an element. False where it is not there. */
+  /** Removes an element. Returns false if it is missing. */
   remove(element: Buffer, start: number, end: number): boolean {
     if (this.isTree) {
       if (!this.tree.remove(element, start, end)) return false;
@@ -63,18 +63,18 @@ export abstract class KeyedCollection<Inline extends InlineEntries> extends Coll
     return true;
   }
 
-  /** After a MISS: has the next uncached page of this element read with it. */
+  /** After a MISS, prefetches the next uncached page on the path to this element. */
   readonly missAlso = (element: Buffer, start: number, end: number): void => {
     if (this.isTree) this.tree.missAlso(element, start, end);
   };
 
-  /** Stands before the element of a position. */
+  /** Positions the cursor so that `next` moves to the element at `index`. */
   seek(index: number): void {
     if (this.isTree) this.tree.seek(index);
     else this.inline.seek(index);
   }
 
-  /** For scans: stands before the first element with at least this hash; before all of an inline one. */
+  /** Positions a scan before the first element whose hash is at least `hash`. An inline collection always starts at its beginning. */
   seekHash(hash: number): void {
     if (this.isTree) this.tree.seekHash(hash);
     else this.inline.rewind();
@@ -84,7 +84,7 @@ export abstract class KeyedCollection<Inline extends InlineEntries> extends Coll
     return this.next();
   }
 
-  /** In a tree: the hash of the current element. */
+  /** Returns the hash of the current element. Valid only in tree form. */
   hash(): number {
     return this.tree.hash();
   }

@@ -6,14 +6,14 @@
 import { InlineEntries } from "./inline-entries.ts";
 
 export class InlineList extends InlineEntries {
-  /** Puts an element before the one at `position`, or behind all. False, without a change, if it does not fit. */
+  /** Inserts an element at `position`, which may equal `count`. Returns false and changes nothing if it does not fit. */
   insert(position: number, buf: Buffer, start: number, end: number): boolean {
     if (!this.fitsEntry(end - start)) return false;
     this.insertEntry(position, buf, start, end);
     return true;
   }
 
-  /** Replaces the element at `position`. False, without a change, if the new one does not fit. */
+  /** Replaces the element at `position`. Returns false and changes nothing if the new one does not fit. */
   set(position: number, buf: Buffer, start: number, end: number): boolean {
     this.at(position);
     return this.replaceRest(this.entryStart, buf, start, end);

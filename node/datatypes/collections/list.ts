@@ -1,6 +1,6 @@
 /**
- * A list: byte strings by position from 0, inline or as a tree.
- * Reads stand on an element: `element` is valid until the next call. Bytes that are put in must not be the list's own.
+ * A list of byte strings, indexed from 0 and stored inline or in a tree.
+ * A read sets `element`, which is valid until the next call. Bytes passed to a write must not point into the list itself.
  */
 
 import { present } from "../../base/assert.ts";
@@ -32,7 +32,7 @@ export class List extends Collection {
     return this.isTree ? this.#tree.count : this.#inline.count;
   }
 
-  /** Stands on the element at a position below the count. */
+  /** Points `element` at the element at `position`, which must exist. */
   get(position: number): void {
     if (this.isTree) {
       this.#tree.get(position, this.element);
@@ -42,14 +42,14 @@ export class List extends Collection {
     this.#showInline();
   }
 
-  /** As `get`, for a walk with `move`. */
+  /** Like `get`, but also starts an iteration that `move` continues. */
   standOn(position: number): void {
     this.#position = position;
     if (!this.isTree) this.get(position);
     else if (this.#cursor.seekRank(this.#tree, position)) this.#showCursor();
   }
 
-  /** After `standOn`: stands on the next element, or on the one before. There must be one. */
+  /** Moves to the next or previous element, which must exist. Call `standOn` first. */
   move(isBackward: boolean): void {
     this.#position += isBackward ? -1 : 1;
     if (this.isTree) {
@@ -58,7 +58,7 @@ export class List extends Collection {
     else if (this.#inline.next()) this.#showInline();
   }
 
-  /** Stands on each element from `position` to the end while `visit`, given the position, answers true. */
+  /** Calls `visit` for each element from `position` to the tail, with `element` set, until `visit` returns false. */
   visitForward(position: number, visit: (position: number) => boolean): void {
     if (position >= this.count()) return;
     let at = position;
@@ -76,7 +76,7 @@ export class List extends Collection {
     } while (this.#inline.next());
   }
 
-  /** The same, from `position` back to the first. */
+  /** Like `visitForward`, but goes from `position` towards the head. */
   visitBackward(position: number, visit: (position: number) => boolean): void {
     if (!this.isTree) {
       for (let at = position; at >= 0; at--) {
@@ -92,7 +92,7 @@ export class List extends Collection {
     }
   }
 
-  /** Calls `visit` with the position of each element that the search finds, while that answers true. */
+  /** Calls `visit` with the position of each matching element, until `visit` returns false. */
   *findEqual(search: ListSearch, visit: (position: number) => boolean): Steps {
     if (this.isTree) return yield* this.#tree.findMatching(search, visit);
     let comparedCount = 0;
@@ -102,7 +102,7 @@ export class List extends Collection {
     else if (this.exists()) this.visitBackward(this.count() - 1, compare);
   }
 
-  /** Whether the element stood on has the wanted bytes. */
+  /** Whether the current element equals `wanted`. */
   #isEqual(wanted: BufferRange): boolean {
     const { buf, start, end } = this.element;
     return (
@@ -111,7 +111,7 @@ export class List extends Collection {
     );
   }
 
-  /** Puts `buf[start, end)` before the element at `position`, or behind all where that is the count. */
+  /** Inserts `buf[start, end)` at `position`. A position equal to the count appends. */
   insert(position: number, buf: Buffer, start: number, end: number): void {
     this.isChanged = true;
     if (!this.isTree) {
@@ -121,7 +121,7 @@ export class List extends Collection {
     this.#tree.insert(position, buf, start, end);
   }
 
-  /** Puts `buf[start, end)` behind all elements of a list that `openEmpty` has opened. `finishAppending` must follow the last. */
+  /** Appends `buf[start, end)` to a list opened with `openEmpty`. Call `finishAppending` after the last element. */
   append(buf: Buffer, start: number, end: number): void {
     this.isChanged = true;
     if (!this.isTree) {
@@ -138,7 +138,7 @@ export class List extends Collection {
     this.#appender = undefined;
   }
 
-  /** Makes the element at `position` the bytes `buf[start, end)`. */
+  /** Replaces the element at `position` with `buf[start, end)`. */
   set(position: number, buf: Buffer, start: number, end: number): void {
     this.isChanged = true;
     if (!this.isTree) {
@@ -158,7 +158,7 @@ export class List extends Collection {
     else this.#tree.removeRange(from, to);
   }
 
-  /** Removes up to `limit` elements that have the wanted bytes, the first or the last ones. Returns how many. */
+  /** Removes up to `limit` elements that equal `wanted`, starting at the head or the tail. Returns how many it removed. */
   *removeEqual(wanted: BufferRange, limit: number, isFromEnd: boolean): Steps<number> {
     const removed = this.isTree
       ? yield* this.#tree.removeMatching({ ...wanted, limit, isFromEnd })
@@ -188,7 +188,7 @@ export class List extends Collection {
     };
     if (isFromEnd) this.visitBackward(this.count() - 1, collect);
     else this.visitForward(0, collect);
-    // From the last position on, so that those before stay what they were.
+    // Remove the highest position first, so that the remaining positions stay valid.
     if (!isFromEnd) found.reverse();
     for (const position of found) this.#inline.removeRange(position, position + 1);
     return found.length;

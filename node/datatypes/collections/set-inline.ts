@@ -1,6 +1,6 @@
 /**
- * The inline form of a set: (length varint, member) each, in the order of (hash, member) under the table's key,
- * so that positions mean the same on every replica and in both forms. A member's tag is that hash.
+ * The inline form of a set: (length varint, member) for each member, ordered by (hash, member). The hash uses the table's hash
+ * key, so a position means the same on every replica and in a tree. The same hash is the member's tag in the `EntryTable`.
  */
 
 import { compareRanges } from "../../base/bytes/bytes.ts";
@@ -8,17 +8,17 @@ import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
 import { InlineEntries } from "./inline-entries.ts";
 
 export class InlineSet extends InlineEntries {
-  /** The owner sets the table's key before a search. */
+  /** The table's hash key. `RedisSet` sets it before any search. */
   hashKey: HashKey = { k0: 0, k1: 0 };
 
-  /** Adds a member for which `find` has just returned false. False, without a change, if it does not fit. */
+  /** Adds a member for which `find` has just returned false. Returns false and changes nothing if it does not fit. */
   insert(member: Buffer, start: number, end: number): boolean {
     if (!this.fitsEntry(end - start)) return false;
     this.insertEntry(this.#positionFor(member, start, end), member, start, end);
     return true;
   }
 
-  /** Adds a member that comes behind all others. False, without a change, if it does not fit. */
+  /** Adds a member that sorts after all others. Returns false and changes nothing if it does not fit. */
   append(member: Buffer, start: number, end: number): boolean {
     if (!this.fitsEntry(end - start)) return false;
     this.insertEntry(this.count, member, start, end);
@@ -37,7 +37,7 @@ export class InlineSet extends InlineEntries {
     let lowHash = 0;
     let highHash = 2 ** 32;
     while (low < high) {
-      // Hashes are spread evenly, so interpolation needs about three probes where halving needs eight.
+      // Hashes are spread evenly, so interpolation search needs about three probes where binary search needs eight.
       const middle = low + Math.floor(((high - low) * (hash - lowHash)) / (highHash - lowHash + 1));
       const other = (hasTags ? (tags[middle] as number) : this.#tagAt(middle)) >>> 0;
       if (other === hash) this.at(middle);

@@ -1,7 +1,6 @@
 /**
- * A set, inline or as a tree, in both forms by (hash of the member, member): a position means the same member on
- * every replica, and what several sets have in common can be found by merging them.
- * Reads stand on a member: `element` is valid until the next call.
+ * A set, stored inline or in a tree. Both forms are ordered by (hash of the member, member). So a position means the same member
+ * on every replica, and sets can be intersected by merging. A read sets `element`, which is valid until the next call.
  */
 
 import { hash32 } from "../../base/bytes/hash.ts";
@@ -22,7 +21,7 @@ export class RedisSet extends KeyedCollection<InlineSet> {
     return this.isTree ? this.tree.find(member, start, end) : this.inline.find(member, start, end);
   }
 
-  /** Adds a member. False where it is there already. */
+  /** Adds a member. Returns false if it is already present. */
   add(member: Buffer, start: number, end: number): boolean {
     if (!this.isTree) {
       if (this.inline.find(member, start, end)) return false;
@@ -37,8 +36,8 @@ export class RedisSet extends KeyedCollection<InlineSet> {
   }
 
   /**
-   * Adds a member that comes behind all others by (hash, member), as the results of merges do, to a set that `openEmpty` has
-   * opened. `finishAppending` must follow the last one.
+   * Appends a member to a set opened with `openEmpty`. Members must arrive in (hash, member) order, as a merge yields them.
+   * Call `finishAppending` after the last member.
    */
   append(hash: number, member: ByteRange): void {
     this.isChanged = true;
@@ -64,7 +63,7 @@ export class RedisSet extends KeyedCollection<InlineSet> {
     this.inline.remove();
   }
 
-  /** Stands on the next member; false at the end. */
+  /** Moves to the next member. Returns false at the end. */
   next(): boolean {
     if (this.isTree) {
       const tree = this.tree;
@@ -88,7 +87,7 @@ export class RedisSet extends KeyedCollection<InlineSet> {
     for (this.seek(0); this.next(); ) this.inline.append(element.buf, element.start, element.end);
   }
 
-  /** Goes on as a tree that is being appended to. */
+  /** Moves the inline members into a new tree, which stays open for appending. */
   #startTree(): void {
     const { element, tx } = this;
     this.tree.createToAppend(tx, this.mayBuffer);

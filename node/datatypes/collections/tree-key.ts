@@ -1,4 +1,4 @@
-/** Room in which the key of a tree is put together: reused from call to call, but not kept when a key was large. */
+/** A reusable buffer for building the keys of a tree. A buffer that grew for a large key is dropped at the next use. */
 
 const KEPT_BYTES = 4096;
 
@@ -7,7 +7,7 @@ export class TreeKey {
   /** The key lies in `buf[0, end)`. */
   end = 0;
 
-  /** Makes room for a key of `sizeBytes`; what `buf` held before is gone. */
+  /** Makes room for a key of `sizeBytes`. The previous content of `buf` may be lost. */
   reserve(sizeBytes: number): void {
     if (sizeBytes > KEPT_BYTES || this.buf.length > KEPT_BYTES) {
       this.buf = Buffer.allocUnsafeSlow(Math.max(KEPT_BYTES, sizeBytes));

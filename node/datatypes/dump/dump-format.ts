@@ -1,6 +1,6 @@
 /**
- * The first format of DUMP and RESTORE, which is not Redis's. DUMP writes it at feature level 1, and any node of any
- * cluster takes it, whatever its hash seed. docs/formats/dump.md has the grammar:
+ * This project's own payload format for DUMP and RESTORE, called the "first format". DUMP writes it at feature level 1, and any
+ * node of any cluster accepts it, whatever its hash seed. docs/formats/dump.md has the grammar:
  *
  *   type u8 (as in a record) · value in inline form, of any length · version u16 (1) · CRC-32 u32 of all before it
  *
@@ -17,7 +17,7 @@ const INITIAL_BYTES = 1024;
 /** A varint of a length or count takes at most this many bytes: 2^35 is beyond any payload. */
 const MAX_VARINT_BYTES = 5;
 
-/** The payload of the value that `write` writes. @param type of the value, as in a record. */
+/** Returns a complete payload, whose value is written by `write`. @param type the value's record type. */
 export function encodeDump(type: number, write: (writer: ByteWriter) => void): Buffer {
   const writer = new ByteWriter(Buffer.allocUnsafe(INITIAL_BYTES));
   writer.u8(type);
@@ -28,8 +28,8 @@ export function encodeDump(type: number, write: (writer: ByteWriter) => void): B
 }
 
 /**
- * Reads the value of a checked payload. Never goes beyond it: what is cut short or too long is shown by the answers,
- * since a checksum says nothing about who made it.
+ * Reads the value in a payload whose checksum is correct. A client can forge a checksum, so every read is bounds-checked.
+ * The methods report truncated or oversized fields through their results.
  */
 export class DumpReader {
   readonly type: number;
@@ -47,7 +47,7 @@ export class DumpReader {
     this.#limit = limit;
   }
 
-  /** Checks version and checksum of the payload `buf[start, end)`; undefined where they are wrong. */
+  /** Returns a reader for the payload `buf[start, end)`, or undefined if its version or checksum is wrong. */
   static open(buf: Buffer, start: number, end: number): DumpReader | undefined {
     if (end - start < 1 + FOOTER_BYTES) return undefined;
     if (buf.readUInt16BE(end - FOOTER_BYTES) !== VERSION) return undefined;
@@ -65,7 +65,7 @@ export class DumpReader {
     return this.#limit - this.end;
   }
 
-  /** Reads a number of elements or bytes; -1 where there is none that the rest can hold. */
+  /** Reads a varint count of elements or bytes. Returns -1 if it is malformed or exceeds the remaining bytes. */
   takeCount(): number {
     let value = 0;
     let scale = 1;
@@ -78,7 +78,7 @@ export class DumpReader {
     return -1;
   }
 
-  /** Stands on the next `size` bytes; false where there are fewer. */
+  /** Points `start` and `end` at the next `size` bytes. Returns false if fewer remain. */
   take(size: number): boolean {
     assert(size >= 0, "a number of bytes is not negative");
     if (size > this.remaining) return false;
@@ -87,7 +87,7 @@ export class DumpReader {
     return true;
   }
 
-  /** Stands on the bytes behind a length; false where they are cut short. */
+  /** Points `start` and `end` at the next length-prefixed string. Returns false if it is truncated. */
   takeSized(): boolean {
     const size = this.takeCount();
     return size >= 0 && this.take(size);

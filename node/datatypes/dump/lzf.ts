@@ -10,7 +10,7 @@
 /** Shorter runs are copied byte by byte, which is faster than a native call. */
 const NATIVE_RUN_BYTES = 64;
 
-/** The size of what `buf[start, end)` unpacks to, found without any memory; -1 where it is damaged. */
+/** Returns the unpacked size of `buf[start, end)` without allocating memory, or -1 if the data is damaged. */
 export function measureLzf(buf: Buffer, start: number, end: number): number {
   let size = 0;
   let at = start;
@@ -28,7 +28,7 @@ export function measureLzf(buf: Buffer, start: number, end: number): number {
   return at === end ? size : -1;
 }
 
-/** Fills `out`, which has the size that `measureLzf` gave. */
+/** Unpacks `buf[start, end)` into `out`, which must have the size that `measureLzf` returned. */
 export function unpackLzf(buf: Buffer, start: number, end: number, out: Buffer): void {
   let to = 0;
   for (let at = start; at < end; ) {

@@ -11,7 +11,7 @@ import { ByteRange } from "../collections/collection.ts";
 import { Intset, Listpack, type Pack, Ziplist, Zipmap } from "./rdb-packs.ts";
 import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 
-/** What a walk stands on. One object serves the whole walk. */
+/** The current element of an iteration over a payload. One object is reused for all elements. */
 export class RdbElement {
   /** The element of a list, a member, or a field. */
   readonly name: ByteRange = new ByteRange();
@@ -27,13 +27,16 @@ export class RdbElement {
   }
 }
 
-/** Calls `visit` each time that `element` is the next one. @throws RefusedPayload */
+/** Reads each element of a collection into `element`, and then calls `visit`. @throws RefusedPayload */
 type Walk = (reader: RdbReader, element: RdbElement, visit: () => void) => Steps;
 
 export interface CollectionEncoding {
   readonly type: typeof RECORD_LIST | typeof RECORD_SET | typeof RECORD_HASH | typeof RECORD_ZSET;
   readonly walk: Walk;
-  /** For a set, hash or sorted set that is a count and then its elements: reads the element that the reader stands before. */
+  /**
+   * Reads the next single element. Defined only for the plain encodings of sets, hashes and sorted sets: a count, then the
+   * elements.
+   */
   readonly readOne?: (reader: RdbReader, element: RdbElement) => void;
 }
 
@@ -42,7 +45,7 @@ const QUICKLIST_PACKED = 2;
 const NAMES_IN_LISTPACK = 0;
 const NAMES_AS_STRINGS = 1;
 const SCORE_IS_INFINITE = 254;
-/** Redis reads no more of a score's text. */
+/** The longest score text that Redis reads. */
 const MAX_SCORE_BYTES = 255;
 const MAX_TIME_DIGITS = 19;
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
@@ -55,13 +58,16 @@ function parseScore({ buf, start, end }: ByteRange): number {
   return text.startsWith("-") ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
 }
 
-/** The expiry of a field that has one. 1970 has passed, and Valkey allows times so late that they never come. */
+/**
+ * Clamps a field's expiry to the storable range. The time 0 becomes 1, which has also passed, because 0 means "never" here.
+ * Valkey allows times above the maximum, which will never be reached anyway.
+ */
 function toExpiry(timeMs: number): number {
   refuseUnless(timeMs >= 0);
   return Math.min(Math.max(1, timeMs), MAX_FIELD_EXPIRY_MS);
 }
 
-/** A count, then that many elements. */
+/** Returns a `Walk` for an encoding that has a count, followed by that many elements. */
 function counted(read: (reader: RdbReader, element: RdbElement) => void): Walk {
   return function* (reader, element, visit) {
     for (let left = reader.length(); left > 0; left--) {
@@ -72,7 +78,7 @@ function counted(read: (reader: RdbReader, element: RdbElement) => void): Walk {
   };
 }
 
-/** One string that is a pack. @param readRest takes what belongs to an element behind its name. */
+/** Returns a `Walk` for a packed encoding, such as a listpack. @param readRest reads the entries that follow an element's name. */
 function packed(Form: new (range: ByteRange) => Pack, readRest?: (pack: Pack, element: RdbElement) => void): Walk {
   return function* (reader, element, visit) {
     const pack = new Form(reader.string());
@@ -84,7 +90,7 @@ function packed(Form: new (range: ByteRange) => Pack, readRest?: (pack: Pack, el
   };
 }
 
-/** Hashes of Redis 7.4 begin with the time of their first expiry. */
+/** Returns a `Walk` for a Redis 7.4 hash with field expiries, whose encoding starts with the earliest expiry. */
 function behindTime(walkFrom: (firstMs: number) => Walk): Walk {
   return (reader, element, visit) => walkFrom(Number(reader.signed(8)))(reader, element, visit);
 }
@@ -94,7 +100,7 @@ function readPair(reader: RdbReader, { name, value }: RdbElement): void {
   reader.string(value);
 }
 
-/** Before each field stands 0, or one more than the distance of its expiry from the first. */
+/** Returns a `Walk` for fields that are each preceded by an expiry. It is encoded as 0 for none, or as `expiry - firstMs + 1`. */
 function walkPairsBehindExpiries(firstMs: number): Walk {
   return counted((reader, element) => {
     const distance = reader.length();
@@ -114,7 +120,7 @@ function readScoredByText(reader: RdbReader, element: RdbElement): void {
   const size = reader.u8();
   if (size >= SCORE_IS_INFINITE) element.score = (size === SCORE_IS_INFINITE ? 1 : -1) * Number.POSITIVE_INFINITY;
   else {
-    // The size below those of the infinities stands for NaN.
+    // The length byte 253 encodes NaN, which is not a valid score.
     refuseUnless(size < SCORE_IS_INFINITE - 1);
     reader.take(size, element.value);
     element.score = parseScore(element.value);
@@ -170,7 +176,7 @@ function* walkQuicklist2(reader: RdbReader, element: RdbElement, visit: () => vo
   }
 }
 
-/** Moves `reader` behind the field names of a template hash, and returns what reads them one by one. */
+/** Advances `reader` past the field names of a template hash, and returns an iterator over those names. */
 function* openNames(reader: RdbReader): Steps<Pick<Pack, "next">> {
   const form = reader.length();
   if (form === NAMES_IN_LISTPACK) return new Listpack(reader.string());
@@ -192,7 +198,7 @@ function* openNames(reader: RdbReader): Steps<Pick<Pack, "next">> {
   };
 }
 
-/** A hash of Redis 8.10 that has all its field names first, and then the values. */
+/** Returns a `Walk` for a template hash of Redis 8.10, which stores all field names first and then all values. */
 function templated({ isPacked }: { readonly isPacked: boolean }): Walk {
   return function* (reader, element, visit) {
     const names = yield* openNames(reader);

@@ -3,8 +3,8 @@
  *
  *   module id · fields, each a tag and its value · the tag 0
  *
- * The id and the tags are lengths. The id has nine characters of 6 bits, then 10 bits for the version of the type's encoding.
- * Example: the document `1` as `ReJSON-RL` version 3 → 81 45 e2 52 38 df 91 2c 03 05 c0 01 00.
+ * The id and the tags use RDB's length encoding. The id has nine characters of 6 bits, then 10 bits for the version of the type's
+ * encoding. Example: the document `1` as `ReJSON-RL` version 3 → 81 45 e2 52 38 df 91 2c 03 05 c0 01 00.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -13,9 +13,9 @@ import type { ByteRange } from "../collections/collection.ts";
 import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 
 export interface ModuleId {
-  /** Nine characters, as TYPE shows them. */
+  /** The type's name as TYPE shows it. It has nine characters. */
   readonly name: string;
-  /** 0 to 1023. */
+  /** The version of the type's encoding, from 0 to 1023. */
   readonly version: number;
 }
 
@@ -45,13 +45,13 @@ export class ModuleReader {
   /** The underlying reader, whose `admit` checks a size against the node's memory. */
   readonly rdb: RdbReader;
 
-  /** @param rdb stands behind the type byte. */
+  /** @param rdb a reader positioned just after the type byte. */
   constructor(rdb: RdbReader) {
     this.rdb = rdb;
     this.id = decodeModuleId(rdb.exact());
   }
 
-  /** Not exact above 2^53. */
+  /** Reads an unsigned integer. Values above 2^53 lose precision. */
   unsigned(): number {
     return this.#expect(TAG.unsigned).length();
   }
@@ -61,7 +61,7 @@ export class ModuleReader {
     return rdb.buf.readDoubleLE(rdb.skip(8));
   }
 
-  /** The bytes never change, so they may be handed to a transaction. */
+  /** Reads a string. Its bytes never change, so they can be passed to a transaction. */
   string(): ByteRange {
     return this.#expect(TAG.string).string();
   }
@@ -105,7 +105,7 @@ export class ModuleWriter {
     this.#rdb.string(buf, start, end);
   }
 
-  /** Opens a string. The caller gives exactly that many bytes to `raw`. */
+  /** Begins a string field. The caller must then pass exactly `sizeBytes` bytes to `raw`. */
   beginString(sizeBytes: number): void {
     this.#rdb.length(TAG.string);
     // One more byte for the end tag, so that a long value is not copied again.

@@ -8,21 +8,21 @@ import { ByteRange } from "../collections/collection.ts";
 import { ByteCursor, refuseUnless, spellInteger } from "./rdb-reader.ts";
 
 export interface Pack {
-  /** Points `out` at the next string; false at the end. @throws RefusedPayload */
+  /** Points `out` at the next string. Returns false at the end. @throws RefusedPayload */
   next(out: ByteRange): boolean;
 }
 
 export const PACK_END = 0xff;
-/** In a header it stands for a count that 16 bits cannot hold. */
+/** The count in a pack's header when the real count does not fit 16 bits. */
 export const UNKNOWN_COUNT = 0xffff;
-/** The bytes of the numbers behind the tags 0xf1 to 0xf4 of a listpack. */
+/** The sizes of the integers that follow the listpack tags 0xf1 to 0xf4. */
 export const LISTPACK_INTEGER_BYTES: readonly number[] = [2, 3, 4, 8];
 
 const ZIPLIST_INTEGER_BYTES: Readonly<Record<number, number>> = { 192: 2, 208: 4, 224: 8, 240: 3, 254: 1 };
-/** In a ziplist or zipmap, a length of four bytes follows it. */
+/** In a ziplist or zipmap, this byte announces a four-byte length. */
 const LONG_LENGTH = 254;
 
-/** Whether the cursor stands on the end mark, which must be the last byte. */
+/** Whether the cursor is at the end mark, which must be the last byte. */
 function isAtEnd(cursor: ByteCursor): boolean {
   refuseUnless(cursor.at < cursor.end);
   if (cursor.buf[cursor.at] !== PACK_END) return false;
@@ -36,7 +36,7 @@ function readShortOrLong(cursor: ByteCursor): number {
   return first === LONG_LENGTH ? cursor.unsigned(4) : first;
 }
 
-/** size u32 · count u16 · entries · ff. Example: `a`, 5 → 0c 00 00 00 02 00 81 61 02 05 01 ff. */
+/** Reads a listpack: size u32 · count u16 · entries · ff. Example: `a`, 5 → 0c 00 00 00 02 00 81 61 02 05 01 ff. */
 export class Listpack implements Pack {
   readonly #cursor: ByteCursor;
   readonly #statedCount: number;
@@ -62,14 +62,14 @@ export class Listpack implements Pack {
     return true;
   }
 
-  /** The next entry, which must be there and be a number. */
+  /** Reads the next entry, and refuses the payload unless it is an integer. */
   integer(): number | bigint {
     const value = this.#readEntry(this.#text);
     refuseUnless(value !== undefined);
     return value;
   }
 
-  /** Answers a number, or points `out` at a string. */
+  /** Reads one entry. Returns its value if it is an integer. Otherwise points `out` at its string and returns undefined. */
   #readEntry(out: ByteRange): number | bigint | undefined {
     const cursor = this.#cursor;
     const start = cursor.at;
@@ -89,11 +89,12 @@ export class Listpack implements Pack {
     return value;
   }
 
-  /** An entry ends with its own size in groups of seven bits, of which all but the first have the top bit set. */
+  /** Checks the size that ends each entry. It is stored in 7-bit groups, and all bytes but the first have their top bit set. */
   #checkBackLength(sizeBytes: number): void {
     const cursor = this.#cursor;
     let value = cursor.u8();
-    // Redis 7.0 writes a first group of zeros where the size just fills its groups, and Redis 8.8 does not.
+    // Accept a leading zero byte for sizes that exactly fill their 7-bit groups.
+    // Redis 7.0 writes that byte, and Redis 8.8 does not.
     refuseUnless(
       value < 0x80 && (value > 0 || sizeBytes === 0x3fff || sizeBytes === 0x1fffff || sizeBytes === 0xfffffff),
     );
@@ -106,7 +107,10 @@ export class Listpack implements Pack {
   }
 }
 
-/** size u32 · last entry's offset u32 · count u16 · entries · ff. Each entry begins with the size of the one before. */
+/**
+ * Reads a ziplist: size u32 · last entry's offset u32 · count u16 · entries · ff.
+ * Each entry begins with the size of the one before.
+ */
 export class Ziplist implements Pack {
   readonly #cursor: ByteCursor;
   readonly #lastStart: number;
@@ -147,7 +151,7 @@ export class Ziplist implements Pack {
   }
 }
 
-/** count of pairs u8 · (length, field, length, unused u8, value, as many unused bytes) each · ff. */
+/** Reads a zipmap: count of pairs u8 · pairs · ff. Each pair is: length · field · length · padding size u8 · value · padding. */
 export class Zipmap implements Pack {
   readonly #cursor: ByteCursor;
   readonly #statedPairs: number;
@@ -172,7 +176,7 @@ export class Zipmap implements Pack {
   }
 }
 
-/** bytes of a number u32 · count u32 · the numbers, ascending. */
+/** Reads an intset: bytes per integer u32 · count u32 · the integers in ascending order. */
 export class Intset implements Pack {
   readonly #cursor: ByteCursor;
   readonly #width: number;

@@ -1,7 +1,7 @@
 /**
- * Reads the fields of a payload of Redis's DUMP: numbers, and strings in their three forms (docs/formats/dump.md).
- * A checksum says nothing about who made a payload, so nothing in it is believed: a read never goes beyond the value,
- * and no count or length allocates anything. What is wrong is thrown as RefusedPayload, which RESTORE makes its reply.
+ * Reads the fields of a payload of Redis's DUMP: numbers, and strings in their three forms (docs/formats/dump.md). A client can
+ * forge a checksum, so the payload is untrusted. Every read is bounds-checked, and no memory is allocated just because of a
+ * stated count or length. Invalid data throws RefusedPayload, which RESTORE turns into its error reply.
  * The bytes of a string that was read never change, so they may be handed to a transaction.
  */
 
@@ -23,7 +23,7 @@ export function refuseUnless(isRight: boolean): asserts isRight {
   if (!isRight) throw new RefusedPayload();
 }
 
-/** Receives the size that a value has reached, before memory is taken for it, and throws where that is too much. */
+/** Called with a value's size so far, before memory is allocated for it. Throws if the size is too large. */
 export type AdmitSize = (sizeBytes: number) => void;
 
 const STRING_AS_LZF = 0xc3;
@@ -51,12 +51,12 @@ export class ByteCursor extends ByteReader {
     out.set(this.buf, start, start + size);
   }
 
-  /** Little-endian, of up to four bytes. */
+  /** Reads an unsigned little-endian integer of up to four bytes. */
   unsigned(size: number): number {
     return this.buf.readUIntLE(this.skip(size), size);
   }
 
-  /** Little-endian, of up to four bytes or of eight. */
+  /** Reads a signed little-endian integer of one to four bytes, or of eight. */
   signed(size: number): number | bigint {
     return size === 8 ? this.buf.readBigInt64LE(this.skip(8)) : this.buf.readIntLE(this.skip(size), size);
   }
@@ -71,17 +71,17 @@ export class RdbReader extends ByteCursor {
     this.admit = admit;
   }
 
-  /** A second reader of what is left, for one more pass. */
+  /** Returns a second reader of what is left, for one more pass. */
   fork(): RdbReader {
     return new RdbReader({ buf: this.buf, start: this.at, end: this.end }, this.admit);
   }
 
-  /** A length or a count. It is not exact above 2^53, which no payload has room for. */
+  /** Reads a length or count. Values above 2^53 lose precision, but no payload can be that large. */
   length(): number {
     return Number(this.#number());
   }
 
-  /** The same field where all of its 64 bits count. */
+  /** Like `length`, but preserves all 64 bits. */
   exact(): bigint {
     return BigInt(this.#number());
   }

@@ -1,6 +1,6 @@
 /**
- * A stream in a payload of Redis's DUMP, in all five versions of its encoding (docs/formats/dump.md). It is checked
- * whole here, and more closely than Redis does: ids ascend, and the counts are those of the entries.
+ * Reads a stream from a payload of Redis's DUMP, in any of its five encoding versions (docs/formats/dump.md).
+ * It validates the whole stream, more strictly than Redis does: ids must ascend, and the stated counts must match the entries.
  */
 
 import { viewOf } from "../../base/bytes/bytes.ts";
@@ -12,7 +12,7 @@ import type { ConsumerContents, EntryContents, GroupContents, StreamContents } f
 import { Listpack } from "./rdb-packs.ts";
 import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 
-/** The version of each type that is a stream. */
+/** Maps each RDB type for streams to its encoding version. */
 export const STREAM_VERSIONS: Readonly<Record<number, number>> = {
   [RDB_TYPE.stream1]: 1,
   [RDB_TYPE.stream2]: 2,
@@ -22,13 +22,13 @@ export const STREAM_VERSIONS: Readonly<Record<number, number>> = {
 };
 
 export const RAW_ID_BYTES = 16;
-/** The flag of an entry that has the fields of its node. */
+/** The flag of an entry whose field names are those in the header of its listpack node. */
 export const SAME_FIELDS = 2;
 const DELETED = 1;
-/** What one field, group, consumer or pending entry is counted as while it is an object in memory. */
+/** The estimated memory for one field, group, consumer or pending entry as a JavaScript object. */
 const OBJECT_BYTES = 128;
 
-/** Reads the stream that `reader` stands before. Its entries are read anew by each walk. @throws RefusedPayload */
+/** Reads the stream at the reader's position. Each iteration of the result's `entries` parses them again. @throws RefusedPayload */
 export function readRdbStream(reader: RdbReader, version: number): Steps<StreamContents> {
   return new StreamReader(reader, version).read();
 }
@@ -97,7 +97,10 @@ class StreamReader {
     return { name, lastId, entriesRead, pending, consumers };
   }
 
-  /** Two settings, the producers, and two counters. Without producers none of it has an effect here. */
+  /**
+   * Skips the producer section: two settings, a list of producers, and two counters.
+   * The list must be empty, and the other values then have no effect.
+   */
   #passProducers(): void {
     const reader = this.#reader;
     reader.length();
@@ -152,7 +155,7 @@ function* readEntries(reader: RdbReader): Generator<EntryContents> {
   for (let left = reader.length(); left > 0; left--) yield* readStreamNode(reader);
 }
 
-/** The entries of the node that `reader` stands before, without those that are marked as deleted. @throws RefusedPayload */
+/** Yields the entries of the next listpack node, except those marked as deleted. @throws RefusedPayload */
 export function* readStreamNode(reader: RdbReader): Generator<EntryContents> {
   const baseId = viewOf(reader.string());
   refuseUnless(baseId.length === RAW_ID_BYTES);

@@ -7,7 +7,7 @@ import type { EntryContents, GroupContents, StreamContents } from "../stream/con
 import { LISTPACK_INTEGER_BYTES, PACK_END, UNKNOWN_COUNT } from "./rdb-packs.ts";
 import { RAW_ID_BYTES, SAME_FIELDS } from "./rdb-stream-reader.ts";
 
-/** Redis's defaults of stream-node-max-entries and stream-node-max-bytes. It keeps the nodes as it gets them. */
+/** Redis's defaults of stream-node-max-entries and stream-node-max-bytes. Redis does not repack the nodes that it restores. */
 const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;
 const LISTPACK_HEADER_BYTES = 6;
@@ -15,7 +15,7 @@ const LISTPACK_HEADER_BYTES = 6;
 /** @param hasActiveTimes writes the type of Redis 7.2, which needs RDB version 11, with its two times for each consumer. */
 export function* writeRdbStream(stream: StreamContents, hasActiveTimes = false): Steps<RdbWriter> {
   const writer = new RdbWriter(hasActiveTimes ? RDB_TYPE.stream3 : RDB_TYPE.stream2);
-  // The count of nodes is known last, so it takes the form that has four bytes whatever the number.
+  // Reserve a four-byte length for the node count, which is known only after the nodes are written.
   writer.length(0xffffffff);
   const countAt = writer.bytes.length - 4;
   const nodeCount = yield* writeStreamNodes(writer, stream.entries);
@@ -28,7 +28,7 @@ export function* writeRdbStream(stream: StreamContents, hasActiveTimes = false):
   return writer;
 }
 
-/** Returns the number of nodes. */
+/** Writes the entries as listpack nodes, and returns the number of nodes. */
 export function* writeStreamNodes(writer: RdbWriter, entries: Iterable<EntryContents>): Steps<number> {
   const pack = new ListpackWriter();
   let nodeCount = 0;
@@ -155,7 +155,7 @@ class ListpackWriter {
     this.#endEntry(bytes.length - start);
   }
 
-  /** The listpack, valid until `begin`. */
+  /** Completes and returns the listpack, which is valid until the next `begin`. */
   finish(): Buffer {
     const bytes = this.#bytes;
     bytes.u8(PACK_END);
@@ -164,7 +164,7 @@ class ListpackWriter {
     return bytes.written();
   }
 
-  /** Redis 7.0 expects one group more where a size of two or more groups just fills them. */
+  /** Ends an entry with its size in 7-bit groups. If the size exactly fills two or more groups, Redis 7.0 expects an extra group. */
   #endEntry(sizeBytes: number): void {
     let shift = 0;
     if (sizeBytes > 0x7f) while (shift < 28 && (sizeBytes + 1) >>> (shift + 7) > 0) shift += 7;

@@ -1,16 +1,16 @@
 /**
- * Which RDB versions RESTORE takes, and which types each of them has. The log holds payloads, so to take one more
- * version or type needs a new feature level.
+ * The RDB versions that RESTORE accepts, and the types of each version.
+ * The log contains the payloads, so accepting another version or type needs a new feature level.
  */
 
 import { RDB_TYPE } from "../../base/bytes/rdb-payload.ts";
 import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 
-/** That of Redis 7.0, which DUMP writes. */
+/** The RDB version of Redis 7.0, which DUMP writes by default. */
 export const RDB_VERSION = 10;
 /** Redis 7.2 and Valkey up to 8 write 11, Redis 7.4 to 8.4 write 12, and 8.6 and 8.8 write 13 and 14. */
 export const REDIS_8_8_VERSION = 14;
-/** Valkey 9 left Redis's numbers, and gives the types from 22 on meanings of its own. */
+/** Valkey 9 started its own version numbers here. It also gives the RDB types from 22 on its own meanings. */
 export const VALKEY_VERSION = 80;
 /** The newest versions whose types are all known. Redis 8.10 writes 15. A type never changes its layout. */
 export const NEWEST_VERSIONS = { redis: 17, valkey: 81 };
@@ -30,7 +30,7 @@ export function isLaterRdbVersion(version: number): boolean {
   return version > (isOfValkey(version) ? VALKEY_VERSION : REDIS_8_8_VERSION);
 }
 
-/** Reads the first byte of a payload. @throws RefusedPayload where it is no type that can be held here. */
+/** Reads and returns a payload's type byte. @throws RefusedPayload if the type is unsupported in this RDB version. */
 export function readRdbType(reader: RdbReader, version: number): number {
   const type = reader.u8();
   refuseUnless(type !== RDB_TYPE.oldModule);

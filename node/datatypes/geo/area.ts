@@ -1,9 +1,9 @@
 /**
- * A circle or a box on the earth: which points lie in it, and at which positions of a sorted set they can be.
+ * Tests whether points are within a circle or a box on the earth, and finds the ranges of a sorted set that can hold such points.
  *
- * A search that is not sorted answers in the order in which it reads, and ANY stops early. So the tiles that are read, and
- * their order, are those that Redis chooses: the centre's and up to eight around it. Of a tile with many members, only the
- * parts that come near the area are read. That changes no result.
+ * A search that is not sorted answers in the order in which it reads, and ANY stops early. To give Redis's results, it reads the
+ * same map tiles in the same order: the centre's tile and up to eight neighbours.
+ * In a tile with many members, only the parts that come near the area are read. That changes no result.
  */
 
 import type { PositionRange } from "../zset/bounds.ts";
@@ -26,7 +26,7 @@ import { cosine, sine } from "./portable-trigonometry.ts";
 
 export interface GeoExtent {
   readonly isBox: boolean;
-  /** In units. Of a circle, both are its radius. */
+  /** Half the width, in the search's unit. For a circle, `halfWidth` and `halfHeight` both equal the radius. */
   readonly halfWidth: number;
   readonly halfHeight: number;
   readonly metersPerUnit: number;
@@ -44,7 +44,7 @@ interface Tile {
 }
 
 const HALF_EQUATOR_METERS = 20037726.37;
-/** Steps to the east and to the north, in the order of reading. */
+/** The [east, north] offsets of the centre tile and its neighbours, in the order in which they are read. */
 const AROUND = [
   [0, 0],
   [0, 1],
@@ -56,15 +56,15 @@ const AROUND = [
   [1, -1],
   [-1, -1],
 ] as const;
-/** A tile with more members than about a page holds is cut into quarters, and those again, so many times at most. */
+/** A tile with more members than this (about one page) is split into quarters, recursively up to MAX_CUTS times. */
 const CROWDED_MEMBERS = 128;
 const MAX_CUTS = 3;
-/** Smaller tiles are not cut: they measure a few meters. */
+/** Tiles with more bits than this are not split, because they are only a few meters wide. */
 const MAX_CUT_BITS = 23;
-/** Far more than rounding can move a distance. */
+/** A safety margin for skipping tiles. It is far larger than any rounding error in a distance. */
 const MARGIN_METERS = 1;
 
-/** The distance of a point from the centre; undefined where it lies outside. */
+/** Returns a point's distance from the centre, or undefined if the point is outside the area. */
 export function metersWithin(area: GeoArea, point: GeoPoint): number | undefined {
   const { centre, metersPerUnit } = area;
   const halfWidthMeters = area.halfWidth * metersPerUnit;
@@ -77,7 +77,7 @@ export function metersWithin(area: GeoArea, point: GeoPoint): number | undefined
   return metersBetween(point, onAxis) > halfWidthMeters ? undefined : metersBetween(centre, point);
 }
 
-/** The positions in an opened set that a search reads, in their order. No position comes twice. */
+/** Returns the ranges of positions that a search must read in the open set, in reading order. They do not overlap. */
 export function findCandidates(zset: Zset, area: GeoArea): PositionRange[] {
   const spans: PositionRange[] = [];
   const visit = (tile: Tile, cuts: number): void => {
@@ -101,7 +101,7 @@ function positionsOf(zset: Zset, { column, row, bits }: Tile): PositionRange {
   };
 }
 
-/** In the order of their scores. */
+/** Returns the four quarters of a tile, in the order of their scores. */
 function quartersOf({ column, row, bits }: Tile): Tile[] {
   return [0, 1, 2, 3].map((i) => ({ column: 2 * column + (i >> 1), row: 2 * row + (i & 1), bits: bits + 1 }));
 }
@@ -119,7 +119,7 @@ function chooseTiles(area: GeoArea): Tile[] {
   return tilesAround(middle, middle.bits === 1 ? undefined : bounds);
 }
 
-/** The tile and its neighbours, each once, without those on a side where the bounds end within the tile. */
+/** Returns `middle` and its distinct neighbours. It omits the neighbours on any side where `bounds` ends inside `middle`. */
 function tilesAround(middle: Tile, bounds: Edges | undefined): Tile[] {
   const { west, east, south, north } = edgesOf(middle);
   const tiles: Tile[] = [];
@@ -134,7 +134,7 @@ function tilesAround(middle: Tile, bounds: Edges | undefined): Tile[] {
   return tiles;
 }
 
-/** How fine the map can be if a tile is to be about as wide as the area. Tiles get narrower towards the poles. */
+/** Returns the grid resolution, in bits, at which a tile is about as wide as the area. Tiles get narrower towards the poles. */
 function estimateBits({ isBox, halfWidth, halfHeight, metersPerUnit, centre }: GeoArea): number {
   const reachMeters = (isBox ? Math.sqrt(halfWidth * halfWidth + halfHeight * halfHeight) : halfWidth) * metersPerUnit;
   if (reachMeters === 0) return GRID_BITS;
@@ -144,7 +144,7 @@ function estimateBits({ isBox, halfWidth, halfHeight, metersPerUnit, centre }: G
   return Math.max(1, bits);
 }
 
-/** In degrees. */
+/** The edges of a rectangle on the map, in degrees. */
 interface Edges {
   readonly west: number;
   readonly east: number;
@@ -152,7 +152,10 @@ interface Edges {
   readonly north: number;
 }
 
-/** The bounds of an area that reaches less than an eighth of the way around the earth. It is widest at the edge nearer to a pole. */
+/**
+ * Returns the area's bounding box, with the width measured at the edge nearer to a pole, where it spans the most degrees.
+ * The area must reach less than an eighth of the way around the earth.
+ */
 function boundsOf({ centre: { longitude, latitude }, halfWidth, halfHeight, metersPerUnit }: GeoArea): Edges {
   const height = (metersPerUnit * halfHeight) / EARTH_RADIUS_METERS / RADIANS_PER_DEGREE;
   const shrinking = cosine((Math.abs(latitude) + height) * RADIANS_PER_DEGREE);
@@ -165,7 +168,7 @@ function tileAt({ longitude, latitude }: GeoPoint, bits: number): Tile {
   return { column: stripeOf(longitude, MAX_LONGITUDE, count), row: stripeOf(latitude, MAX_LATITUDE, count), bits };
 }
 
-/** A step over an edge of the map leads to the opposite one. */
+/** Returns a neighbouring tile, wrapping around at the edges of the map. */
 function moved({ column, row, bits }: Tile, eastward: number, northward: number): Tile {
   const mask = (1 << bits) - 1;
   return {
@@ -185,7 +188,10 @@ function edgesOf({ column, row, bits }: Tile): Edges {
   };
 }
 
-/** Whether no point of the tile can lie in the area. Each term of the distance is taken where the tile has it smallest. */
+/**
+ * Whether the whole tile is certainly outside the area. It computes a lower bound for the distance, by minimizing each term of
+ * the formula over the tile.
+ */
 function isOutOfReach({ centre, isBox, halfWidth, halfHeight, metersPerUnit }: GeoArea, tile: Tile): boolean {
   const edges = edgesOf(tile);
   // Scores beyond the map stand for points on its edge.

@@ -1,22 +1,22 @@
 /**
  * Points on the earth as the scores of a sorted set, bit for bit as Redis has them, and the distances between them.
  *
- * The map is a grid of 2^26 columns and rows. A score has the bits of a point's column at its odd places and those of its
- * row at the even ones, so each square of 2^k × 2^k cells is one range of scores. A score stands for the middle of its cell.
- * Worked example: longitude 0, latitude 0 is column and row 2^25, and has the score 2^51 + 2^50.
- * The eastern and the northern edge lie in a column and a row of their own, number 2^26.
+ * The map is a grid of 2^26 columns and rows. A score interleaves a point's column (odd bits) and row (even bits), so each square
+ * of 2^k × 2^k cells is one range of scores. A score stands for the middle of its cell. Worked example: longitude 0, latitude 0
+ * is column and row 2^25, and has the score 2^51 + 2^50. The eastern and the northern edge lie in a column and a row of their
+ * own, number 2^26.
  */
 
 import { arcsine, cosine, sine } from "./portable-trigonometry.ts";
 
-/** In degrees. */
+/** A point on the earth, in degrees. */
 export interface GeoPoint {
   readonly longitude: number;
   readonly latitude: number;
 }
 
 export const MAX_LONGITUDE = 180;
-/** The map ends where that of the web's Mercator projection does. */
+/** The latitude limit of the Web Mercator projection. */
 export const MAX_LATITUDE = 85.05112878;
 export const GRID_BITS = 26;
 export const EARTH_RADIUS_METERS = 6372797.560856;
@@ -31,17 +31,17 @@ export function isOnMap({ longitude, latitude }: GeoPoint): boolean {
   return Math.abs(longitude) <= MAX_LONGITUDE && Math.abs(latitude) <= MAX_LATITUDE;
 }
 
-/** In which of `count` stripes from `-max` to `max` an angle lies. */
+/** Divides the range from `-max` to `max` into `count` equal stripes, and returns the index of the stripe that contains `degrees`. */
 export function stripeOf(degrees: number, max: number, count: number): number {
   return Math.floor(((degrees + max) / (2 * max)) * count);
 }
 
-/** The angle at which a stripe begins. */
+/** Returns the angle at which a stripe begins. */
 export function edgeOf(stripe: number, max: number, count: number): number {
   return -max + (stripe / count) * (2 * max);
 }
 
-/** The score that comes `offset` behind that of a cell. Scores of the eastern edge have 54 bits, and are rounded once. */
+/** Returns a cell's score plus `offset`. Scores on the eastern edge have 54 bits, so the additions are ordered to round only once. */
 export function scoreOfCell(column: number, row: number, offset: number): number {
   return interleave(column >>> 16, row >>> 16) * TWO_32 + (interleave(column, row) + offset);
 }
@@ -51,7 +51,7 @@ export function scoreOfPoint({ longitude, latitude }: GeoPoint): number {
   return scoreOfCell(stripeOf(longitude, MAX_LONGITUDE, GRID_SIZE), stripeOf(latitude, MAX_LATITUDE, GRID_SIZE), 0);
 }
 
-/** Any score is some point on the map. One that GEOADD cannot have made is read as Redis on x86-64 reads it. */
+/** Decodes any score into a point on the map. A score that GEOADD cannot produce is decoded as Redis on x86-64 decodes it. */
 export function pointOfScore(score: number): GeoPoint {
   const bits = Math.trunc(Math.max(score, -TWO_63));
   const high = bits >= 2 * TWO_63 ? 0 : Math.floor(bits / TWO_32) >>> 0;
@@ -62,7 +62,10 @@ export function pointOfScore(score: number): GeoPoint {
   };
 }
 
-/** The standard geohash, whose map reaches the poles. There are bits for ten letters, and the eleventh is always 0. */
+/**
+ * Returns the standard geohash, whose latitudes reach the poles. A score has bits for ten characters, so the eleventh is always
+ * 0.
+ */
 export function geohashOf({ longitude, latitude }: GeoPoint): string {
   const column = stripeOf(longitude, MAX_LONGITUDE, GRID_SIZE) % GRID_SIZE;
   let rest = Math.floor(scoreOfCell(column, stripeOf(latitude, 90, GRID_SIZE), 0) / 4);
@@ -71,7 +74,10 @@ export function geohashOf({ longitude, latitude }: GeoPoint): string {
   return text;
 }
 
-/** The way over a sphere, by the haversine formula. The order of the operations decides the last digit, and is Redis's. */
+/**
+ * Returns the great-circle distance by the haversine formula. The operations are in Redis's order, so that the last digit
+ * matches.
+ */
 export function metersBetween(from: GeoPoint, to: GeoPoint): number {
   const across = sine((to.longitude * RADIANS_PER_DEGREE - from.longitude * RADIANS_PER_DEGREE) / 2);
   if (across === 0) return metersAlongMeridian(from.latitude, to.latitude);
@@ -85,7 +91,7 @@ export function metersAlongMeridian(fromLatitude: number, toLatitude: number): n
   return EARTH_RADIUS_METERS * Math.abs(toLatitude * RADIANS_PER_DEGREE - fromLatitude * RADIANS_PER_DEGREE);
 }
 
-/** Between opposite points, rounding may carry the haversine beyond 1. */
+/** Converts a haversine to meters. It is capped at 1, which rounding can exceed for opposite points on the earth. */
 export function metersOfHaversine(haversine: number): number {
   return 2 * EARTH_RADIUS_METERS * arcsine(Math.min(1, Math.sqrt(haversine)));
 }
@@ -95,7 +101,7 @@ function middleOf(stripe: number, max: number): number {
   return Math.min(middle, max);
 }
 
-/** Interleaves the low 16 bits of each. */
+/** Interleaves the low 16 bits of `odd` and `even`. */
 function interleave(odd: number, even: number): number {
   return 2 * spreadBits(odd) + spreadBits(even);
 }

@@ -1,10 +1,10 @@
 /**
- * Sine, cosine and arcsine that give the same bits on every machine. JavaScript leaves the last digits of `Math.sin` and
- * its kin to the engine, and a replica that computed other digits would store other distances and other members.
+ * Sine, cosine and arcsine that give the same bits on every machine. JavaScript leaves the last digits of `Math.sin` and similar
+ * functions to the engine, and a replica that computed other digits would store other distances and other members.
  * Only +, −, ×, ÷ and the square root are used here, which IEEE 754 defines exactly.
  *
- * Each function starts from a tabulated angle and keeps the leading terms in two doubles, so the result is nearly always
- * the double nearest to the true value. Changing a result changes what a log entry stores: that needs a feature level.
+ * Each function starts from a tabulated angle and keeps the leading terms in two doubles, so the result is nearly always the
+ * double nearest to the true value. Changing a result changes what a log entry stores: that needs a feature level.
  * Source of the exact sums and products: Dekker, "A floating-point technique for extending the available precision" (1971).
  */
 
@@ -14,14 +14,14 @@ import { assert } from "../../base/assert.ts";
 const STEPS = 128;
 const LAST_INDEX = 202;
 const HALF_PI = Math.PI / 2;
-/** What π/2 has more than `HALF_PI`. */
+/** The rounding error of `HALF_PI`: the exact π/2 minus `HALF_PI`. */
 const HALF_PI_REST = 6.123233995736766e-17;
 /** 2^27 + 1 cuts a double into two halves whose products are exact. */
 const SPLITTER = 134_217_729;
-/** The table is computed in integers, of which this one stands for 1. */
+/** The value 1 in the fixed-point arithmetic that computes the table. */
 const ONE = 1n << 160n;
 
-/** For each angle: its sine and the rest of that, its cosine and the rest of that. */
+/** Four doubles per angle: the sine, its rounding error, the cosine, and its rounding error. */
 const table = makeTable();
 
 function makeTable(): Float64Array {
@@ -59,7 +59,7 @@ export function cosine(radians: number): number {
   return size <= HALF_PI ? sineOfSum(HALF_PI - size, rest) : -sineOfSum(size - HALF_PI, -rest);
 }
 
-/** The angle from 0 to π/2 that has a sine from 0 to 1. */
+/** Returns the arcsine, from 0 to π/2, of a value from 0 to 1. */
 export function arcsine(value: number): number {
   assert(value >= 0 && value <= 1, "a sine lies between 0 and 1");
   const index = findAngleBelow(value);
@@ -69,7 +69,7 @@ export function arcsine(value: number): number {
   const complementRest = sumError(1, -square) - productError(value, value);
   const root = Math.sqrt(complement + complementRest);
   const rootRest = root && (complement - root * root - productError(root, root) + complementRest) / (2 * root);
-  // The sine of what the angle has more than the tabulated one is value × cos − root × sin.
+  // sin(result − tabulated angle) = value × cos − root × sin.
   const sin = table[4 * index] as number;
   const cos = table[4 * index + 2] as number;
   const small = value * cos - root * sin;
@@ -79,7 +79,7 @@ export function arcsine(value: number): number {
   return angle + small + (sumError(angle, small) + roundings + rests + arcsineExcess(small));
 }
 
-/** The sine of `angle + rest`, where the angle is from 0 to π/2 and the rest is below the last digit of π. */
+/** Returns the sine of `angle + rest`. `angle` is from 0 to π/2, and `rest` is a correction smaller than the last digit of π. */
 function sineOfSum(angle: number, rest: number): number {
   const index = Math.floor(angle * STEPS + 0.5);
   const offset = angle - index / STEPS;
@@ -95,13 +95,13 @@ function sineOfSum(angle: number, rest: number): number {
   return sin + rise + (roundings + rests + cos * sineExcess + sin * cosineExcess);
 }
 
-/** arcsin(x) − x by its series, for an x of about one step of the table at most. */
+/** Returns arcsin(x) − x by its series, for an x of about one step of the table at most. */
 function arcsineExcess(x: number): number {
   const square = x * x;
   return x * square * (1 / 6 + square * (3 / 40 + square * (15 / 336 + (square * 105) / 3456)));
 }
 
-/** The last angle of the table, up to π/2, whose sine is at most `value`. */
+/** Returns the index of the largest tabulated angle, up to π/2, whose sine is at most `value`. */
 function findAngleBelow(value: number): number {
   let low = 0;
   for (let high = LAST_INDEX; high - low > 1; ) {
@@ -112,14 +112,14 @@ function findAngleBelow(value: number): number {
   return low;
 }
 
-/** What the rounding of `a + b` loses. */
+/** Returns the rounding error of `a + b`. */
 function sumError(a: number, b: number): number {
   const sum = a + b;
   const share = sum - a;
   return a - (sum - share) + (b - share);
 }
 
-/** What the rounding of `a × b` loses. */
+/** Returns the rounding error of `a × b`. */
 function productError(a: number, b: number): number {
   const aHigh = SPLITTER * a - (SPLITTER * a - a);
   const bHigh = SPLITTER * b - (SPLITTER * b - b);

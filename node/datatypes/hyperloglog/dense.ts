@@ -11,12 +11,12 @@ import type { RankHistogram } from "./estimate.ts";
 export const DENSE_BYTES = (REGISTER_COUNT * 6) / 8;
 const REGISTER_MASK = 63;
 
-/** Register `index` of those that begin at `buf[start]`. */
+/** Returns register `index`. The registers begin at `buf[start]`. */
 export function readDenseRegister(buf: Buffer, start: number, index: number): number {
   return (readGroup(buf, start + 3 * (index >>> 2)) >>> (6 * (index & 3))) & REGISTER_MASK;
 }
 
-/** Sets register `index` of those that `body` consists of. */
+/** Sets register `index`. The registers begin at `body[0]`. */
 export function writeDenseRegister(body: Buffer, index: number, rank: number): void {
   const at = 3 * (index >>> 2);
   const shift = 6 * (index & 3);
@@ -26,12 +26,12 @@ export function writeDenseRegister(body: Buffer, index: number, rank: number): v
   body[at + 2] = group >>> 16;
 }
 
-/** Raises `ranks`, one byte for each register, to the registers that begin at `buf[start]`. */
+/** Merges the dense registers at `buf[start]` into `ranks`, keeping the maximum of each. `ranks` has one byte per register. */
 export function mergeDense(ranks: Uint8Array, buf: Buffer, start: number): void {
   for (let index = 0, at = start; index < REGISTER_COUNT; at += 3) {
     let group = readGroup(buf, at);
     for (const end = index + 4; index < end; index++, group >>>= 6) {
-      // The larger one is chosen without a branch, which the processor would guess wrong half of the time.
+      // Take the maximum without a branch, which the CPU would mispredict half of the time.
       const surplus = (group & REGISTER_MASK) - (ranks[index] as number);
       ranks[index] = (ranks[index] as number) + (surplus & ~(surplus >> 31));
     }
@@ -49,7 +49,7 @@ export function countDense(histogram: RankHistogram, buf: Buffer, start: number)
   }
 }
 
-/** Makes `body` the dense form of `ranks`. */
+/** Writes `ranks` into `body` in the dense form. */
 export function packDense(body: Buffer, ranks: Uint8Array): void {
   for (let index = 0; index < REGISTER_COUNT; index++) writeDenseRegister(body, index, ranks[index] as number);
 }

@@ -8,18 +8,18 @@ import { readI32LE } from "../../base/bytes/bytes.ts";
 /** The low bits of the hash choose the register. */
 export const INDEX_BITS = 14;
 export const REGISTER_COUNT = 1 << INDEX_BITS;
-/** The rank of a hash whose other bits are all 0. */
+/** The highest rank. A hash has it if all bits above the register index are 0. */
 export const MAX_RANK = 64 - INDEX_BITS + 1;
 
 const SEED = 0xadc83b19 | 0;
 const FACTOR_HIGH = 0xc6a4a793 | 0;
 const FACTOR_LOW = 0x5bd1e995;
-/** A shift of 64 bits by 47 moves the high half, shifted by this, into the low one. */
+/** A 64-bit right shift by 47 equals the high 32-bit half shifted right by this amount. */
 const SHIFT = 47 - 32;
 
 /**
- * The register of the element `buf[start, end)` in the low INDEX_BITS of the answer, and its rank above them.
- * The rank is the place of the lowest set bit in the rest of the hash, from 1.
+ * Hashes the element `buf[start, end)`, and returns `(rank << INDEX_BITS) | register`.
+ * The rank is the 1-based position of the lowest set bit among the hash bits above the register index.
  */
 export function placeElement(buf: Buffer, start: number, end: number): number {
   let high = productHigh(0, end - start);
@@ -52,9 +52,10 @@ function rankOf(high: number, restOfLow: number): number {
   return high === 0 ? MAX_RANK : 64 - INDEX_BITS - Math.clz32(high & -high);
 }
 
-/** The high half of a 64-bit number times the factor. */
+/** Returns the high half of a 64-bit number times the factor. */
 function productHigh(high: number, low: number): number {
-  // The double is off by 2^10 at most. Without its exact low half it is that close to a multiple of 2^32, so rounding is exact.
+  // The floating-point product is off by at most 2^10. Subtracting the exact low 32 bits leaves nearly a multiple of 2^32, so
+  // rounding gives the exact carry.
   const carry = (((low >>> 0) * FACTOR_LOW - (Math.imul(low, FACTOR_LOW) >>> 0)) / 0x1_0000_0000 + 0.5) | 0;
   return (carry + Math.imul(low, FACTOR_HIGH) + Math.imul(high, FACTOR_LOW)) | 0;
 }

@@ -8,10 +8,10 @@ import { MAX_RANK, REGISTER_COUNT } from "./element-hash.ts";
 
 /** 1 / (2 ln 2). */
 const ALPHA = Math.LOG2E / 2;
-/** What Redis answers where the estimate does not fit its integers. Only made-up registers get there. */
+/** The count that Redis replies if the estimate overflows a 64-bit integer. Only crafted registers can cause that. */
 const BEYOND_INTEGERS = -(2n ** 63n);
 
-/** How many registers have each value that six bits can hold. */
+/** Counts the registers for each of the 64 possible register values. */
 export class RankHistogram {
   readonly counts = new Int32Array(64);
 
@@ -31,7 +31,7 @@ export class RankHistogram {
   }
 }
 
-/** The histogram must have all registers. */
+/** Returns the estimated number of distinct elements. The histogram must cover all registers. */
 export function estimateCount({ counts }: RankHistogram): number | bigint {
   let sum = REGISTER_COUNT * tau(1 - (counts[MAX_RANK] as number) / REGISTER_COUNT);
   for (let rank = MAX_RANK - 1; rank >= 1; rank--) sum = (sum + (counts[rank] as number)) / 2;

@@ -1,10 +1,11 @@
 /**
- * HyperLogLog: a string in Redis's representation (docs/formats/hyperloglog.md), opened for one command. It is read
- * where it lies, and copied when a register changes. An object is meant to be kept and opened again and again.
+ * HyperLogLog: a string in Redis's representation (docs/formats/hyperloglog.md), opened for one command.
+ * It is read in place, and copied when a register changes. One object is reused for many commands.
  *
  * Invariants
  * 1. Nothing is stored before `store`, so a command that finds the value corrupt halfway changes nothing.
- * 2. The cached count is only ever marked stale here. One that is valid came with a value that Redis wrote.
+ * 2. This code never writes the header's cached count, and only marks it stale.
+ *    A valid count comes from a value that Redis wrote.
  */
 
 import type { Transaction } from "../../engine/transaction.ts";
@@ -33,7 +34,10 @@ const EMPTY = Buffer.concat([Buffer.from("HYLL\x01".padEnd(HEADER_BYTES, "\0")),
 const scratch = new Scratch();
 const histogram = new RankHistogram();
 
-/** One byte for each register, whatever the form and the cached count. Undefined if the string is no intact HyperLogLog. */
+/**
+ * Decodes a sparse or dense HyperLogLog into one byte per register, ignoring its cached count.
+ * Returns undefined if it is invalid.
+ */
 export function readRegisters(value: Buffer): Buffer | undefined {
   if (value.length < HEADER_BYTES || value.readUInt32BE() !== MAGIC) return undefined;
   const ranks = Buffer.alloc(REGISTER_COUNT);
@@ -49,12 +53,12 @@ export class HyperLogLog {
   #buf: Buffer = EMPTY;
   #start = 0;
   #size = 0;
-  /** Whether the registers are in `#body` now, to be changed there. */
+  /** Whether the registers have been copied to `#body`, where they can be changed. */
   #isCopied = false;
   readonly #body = Buffer.alloc(MAX_SPARSE_BYTES);
   readonly #runs = new SparseRuns(this.#body, SPARSE_LIMIT_BYTES - HEADER_BYTES);
 
-  /** Opens a string, or an absent key as an empty HyperLogLog. False where the header or the length is not that of one. */
+  /** Opens the string in `record`. A missing key opens as an empty HyperLogLog. Returns false if the header or length is invalid. */
   open(tx: Transaction, record: LiveRecord): boolean {
     this.#isCopied = false;
     this.#buf = record.exists ? record.buf : EMPTY;
@@ -72,7 +76,10 @@ export class HyperLogLog {
     return this.isDense ? this.#size === HEADER_BYTES + DENSE_BYTES : form === SPARSE;
   }
 
-  /** The count of the value as it was opened: the cached one, or else an estimate. Undefined where it is corrupt. */
+  /**
+   * Returns the count of the value as it was opened: the cached count if valid, or else an estimate.
+   * Returns undefined if it is corrupt.
+   */
   count(): number | bigint | undefined {
     const buf = this.#buf;
     const start = this.#start;
@@ -84,7 +91,7 @@ export class HyperLogLog {
     return estimateCount(histogram);
   }
 
-  /** Raises `ranks`, one byte for each register, to the registers. False where they are corrupt. */
+  /** Merges the registers into `ranks` (one byte each), keeping the maximum. Returns false if the value is corrupt. */
   mergeInto(ranks: Uint8Array): boolean {
     if (this.#isOverlong) return false;
     const buf = this.#isCopied ? this.#body : this.#buf;
@@ -94,7 +101,7 @@ export class HyperLogLog {
     return true;
   }
 
-  /** Gives a register the rank, unless it has that or a higher one. A sparse value becomes dense where it must. */
+  /** Raises a register to `rank` if it is lower. A sparse value becomes dense if it cannot hold the change. */
   raise(index: number, rank: number): "kept" | "raised" | "corrupt" {
     if (!this.isDense) {
       if (this.#isOverlong) return "corrupt";
@@ -114,14 +121,14 @@ export class HyperLogLog {
     return "raised";
   }
 
-  /** Makes the registers `ranks`, in the dense form. */
+  /** Replaces all registers with `ranks`, and switches to the dense form. */
   becomeDense(ranks: Uint8Array): void {
     packDense(this.#body, ranks);
     this.isDense = true;
     this.#isCopied = true;
   }
 
-  /** Writes the value to the record that it was opened from, with its expiry and with a stale count. */
+  /** Writes the value back to `record`. It keeps the expiry, and marks the cached count as stale. */
   store(tx: Transaction, record: LiveRecord): void {
     this.#copy();
     const start = scratch.take(HEADER_BYTES + this.#bodySize);

@@ -13,7 +13,7 @@
 import { REGISTER_COUNT } from "./element-hash.ts";
 import type { RankHistogram } from "./estimate.ts";
 
-/** No valid body is longer: each register in a run of two bytes. */
+/** The maximum size of a valid sparse body, in which every register has its own two-byte run. */
 export const MAX_SPARSE_BYTES = 2 * REGISTER_COUNT;
 /** All registers are 0. */
 export const EMPTY_SPARSE = Buffer.from([0x7f, 0xff]);
@@ -23,13 +23,16 @@ const RANKED = 0x80;
 const MAX_SHORT_ZEROS = 64;
 const MAX_RANKED_LENGTH = 4;
 const MAX_SPARSE_RANK = 32;
-/** After a change, so many runs are looked at for neighbours to join, from the run before the change on. */
+/** After a change, this many runs are checked for merging with their neighbour, starting at the run before the change. */
 const JOIN_LOOKS = 5;
 
-/** What a run becomes when it is split: at most zeros, one register, and zeros again. */
+/** A buffer for the runs that replace a split run. The largest case is a run of zeros, one register, and another run of zeros. */
 const replacement = Buffer.alloc(5);
 
-/** Raises `ranks`, one byte for each register, to the runs in `buf[start, end)`. False: they are not exactly all registers. */
+/**
+ * Merges the runs in `buf[start, end)` into `ranks` (one byte per register), keeping the maximum.
+ * Returns false unless the runs cover exactly REGISTER_COUNT registers.
+ */
 export function mergeSparse(ranks: Uint8Array, buf: Buffer, start: number, end: number): boolean {
   let index = 0;
   for (let at = start; at < end; ) {
@@ -45,7 +48,7 @@ export function mergeSparse(ranks: Uint8Array, buf: Buffer, start: number, end: 
   return index === REGISTER_COUNT;
 }
 
-/** Adds the runs in `buf[start, end)` to the histogram. False: they are not exactly all registers. */
+/** Adds the runs in `buf[start, end)` to the histogram. Returns false unless they cover exactly REGISTER_COUNT registers. */
 export function countSparse(histogram: RankHistogram, buf: Buffer, start: number, end: number): boolean {
   let total = 0;
   let at = start;
@@ -60,12 +63,12 @@ export function countSparse(histogram: RankHistogram, buf: Buffer, start: number
 /** `full`: the sparse form cannot take the change, and nothing was changed. `corrupt`: no run holds the register. */
 export type SparseOutcome = "kept" | "raised" | "full" | "corrupt";
 
-/** Runs that are being changed: `body[0, size)`. */
+/** An editable copy of a sparse value's runs, held in `body[0, size)`. */
 export class SparseRuns {
   size = 0;
   readonly body: Buffer;
   readonly #maxGrownBytes: number;
-  /** Where the run before the one found last begins, and its first register. No change moves that beginning. */
+  /** The offset and first register of the run that precedes the last `#find` result. An edit never moves that run's start. */
   #beforeAt = 0;
   #beforeIndex = 0;
   /** The first register of the run found last. */
@@ -84,7 +87,7 @@ export class SparseRuns {
     this.#beforeIndex = 0;
   }
 
-  /** Gives a register the rank, unless it has that or a higher one. */
+  /** Raises a register to `rank` if it is lower. */
   raise(index: number, rank: number): SparseOutcome {
     if (rank > MAX_SPARSE_RANK) return "full";
     const { body } = this;
@@ -105,7 +108,10 @@ export class SparseRuns {
     return "raised";
   }
 
-  /** Where the run begins that holds a register, or -1. Registers that ascend are found without a walk from the start. */
+  /**
+   * Returns the offset of the run that holds register `index`, or -1.
+   * For ascending registers, it resumes from the previous search.
+   */
   #find(index: number): number {
     const { body, size } = this;
     const isBehindLast = index >= this.#beforeIndex + lengthOfRun(body, this.#beforeAt);
@@ -143,7 +149,7 @@ export class SparseRuns {
   }
 }
 
-/** Writes a run, unless it is empty, at `replacement[at]`. Answers where the next one goes. */
+/** Writes a run, unless it is empty, at `replacement[at]`. Returns the offset after it. */
 function putRun(at: number, rank: number, length: number): number {
   if (length === 0) return at;
   if (rank === 0 && length > MAX_SHORT_ZEROS) return replacement.writeUInt16BE((LONG_ZEROS << 8) | (length - 1), at);
@@ -155,12 +161,12 @@ function rankedCode(rank: number, length: number): number {
   return RANKED | ((rank - 1) << 2) | (length - 1);
 }
 
-/** In bytes. */
+/** Returns the encoded size of a run, in bytes. */
 function sizeOfRun(code: number): number {
   return (code & (RANKED | LONG_ZEROS)) === LONG_ZEROS ? 2 : 1;
 }
 
-/** In registers. */
+/** Returns the number of registers that a run covers. */
 function lengthOfRun(buf: Buffer, at: number): number {
   const code = buf[at] as number;
   if (code >= RANKED) return (code & 3) + 1;

@@ -1,6 +1,6 @@
 /**
- * Arithmetic on JSON numbers. Two integers give an exact integer, which must fit 64 bits, signed or unsigned. If either
- * operand is a double, so is the result, which must be finite. These rules are constants of the feature level.
+ * Arithmetic on JSON numbers. Two integers give an exact integer, which must fit 64 bits, signed or unsigned.
+ * If either operand is a double, so is the result, which must be finite. Changing these rules needs a new feature level.
  */
 
 import { power } from "./portable-power.ts";
@@ -28,7 +28,7 @@ export const raise: Arithmetic = (value, exponent) => {
     return checkDouble(power(Number(value), Number(exponent)));
   }
   if (exponent < 0n) return OVERFLOW;
-  // From the 64th power on, all but -1, 0 and 1 overflow, and for these only the exponent's parity matters.
+  // Cap the exponent but keep its parity. From 64 on, every base overflows except -1, 0 and 1, for which only the parity matters.
   return checkInteger(value ** (exponent > 64n ? 64n + (exponent & 1n) : exponent));
 };
 

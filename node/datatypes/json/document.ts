@@ -1,6 +1,6 @@
 /**
  * A stored JSON document: its compact text, kept like a string's bytes (docs/formats/json.md).
- * All functions take a record that was looked up. Those that write keep the expiry that `record.expireAtMs` says.
+ * All functions take a record that was looked up. Writes store `record.expireAtMs` as the expiry.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -14,13 +14,19 @@ import { overwriteString, stringSize, visitString, writeStringInSteps } from "..
 import { MAX_DOCUMENT_BYTES } from "./limits.ts";
 import type { Edit } from "./splice.ts";
 
-/** A record keeps its last payload alive until its next lookup, so that must not be a view of more memory than this. */
+/**
+ * An inline text is copied if its underlying buffer is larger than this.
+ * A `LiveRecord` would keep that whole buffer alive until its next lookup.
+ */
 const MAX_PINNED_BYTES = 1024 * 1024;
 
-/** Whole pages, which are copied between two pauses. */
+/** How much of a document is copied between two pauses. It is a whole number of pages. */
 const READ_STEP_BYTES = 32 * CHUNK_MAX_BYTES;
 
-/** The text of the live document. It must not be changed. An inline one is valid only until the key is written, and any other for good. */
+/**
+ * Returns the document's text, which the caller must not modify. The text of an inline document is valid only until the key is
+ * written. A larger document is copied, so its text stays valid.
+ */
 export function* readDocument(tx: Transaction, record: LiveRecord): Steps<Buffer> {
   assert(record.type === RECORD_JSON, "the record is a JSON document");
   if (!record.isTree) return record.buf.subarray(record.payloadStart, record.payloadEnd);
@@ -36,7 +42,10 @@ export function* readDocument(tx: Transaction, record: LiveRecord): Steps<Buffer
   return text;
 }
 
-/** Stores a compact text in place of whatever the key holds, without reading that. The text must stay until the transaction ends. */
+/**
+ * Replaces the key's value with a compact JSON text, without reading the old value.
+ * `text` must not change until the transaction ends.
+ */
 export function replaceDocument(tx: Transaction, record: LiveRecord, text: Buffer): Steps {
   assert(text.length > 0 && text.length <= MAX_DOCUMENT_BYTES, "a document is within its size limit");
   const isPinning = text.length <= INLINE_STRING_MAX_BYTES && text.buffer.byteLength > MAX_PINNED_BYTES;
@@ -45,8 +54,8 @@ export function replaceDocument(tx: Transaction, record: LiveRecord, text: Buffe
 }
 
 /**
- * The text from `offset` on, with the edits moved to match. A single edit that does not shorten a tree leaves the pages
- * before it alone, so they need not be copied or compared. For all other edits, `offset` is 0.
+ * Cuts off the pages before an edit, so that they need not be copied or compared. Returns the text from `offset` on, and the
+ * edits relative to it. This applies only to a single edit of a tree that does not shorten the text. Otherwise `offset` is 0.
  */
 export function dropUnchangedPages(
   record: LiveRecord,
@@ -64,13 +73,19 @@ export function dropUnchangedPages(
   };
 }
 
-/** As `replaceDocument`, for an edit of the document that was read. Unless it shrinks, a tree keeps its unchanged pages. */
+/**
+ * Like `replaceDocument`, for an edited version of the stored document.
+ * Unless the text shrinks, a tree keeps its unchanged pages.
+ */
 export function writeDocument(tx: Transaction, record: LiveRecord, text: Buffer): Steps {
   const isPatched = record.type === RECORD_JSON && record.isTree && text.length >= stringSize(record);
   return isPatched ? patchDocument(tx, record, { text, offset: 0 }) : replaceDocument(tx, record, text);
 }
 
-/** Writes the pages of a tree that differ from `text`, which begins at `offset` and reaches at least to the tree's end. */
+/**
+ * Rewrites only the pages that differ from `text`. `text` is the new document from `offset` on, and must not shorten the
+ * document.
+ */
 export function* patchDocument(
   tx: Transaction,
   record: LiveRecord,

@@ -12,7 +12,7 @@ import { readNumber } from "./text/numbers.ts";
 
 const TOO_MANY_COMPARISONS = new JsonFault("the search needs too much work on this document; search a smaller range");
 
-/** The element with this index, which must exist. */
+/** Returns the element with this index, which must exist. */
 export function* findElement(text: Buffer, array: ByteRange, index: number): Steps<ByteRange> {
   const elements = new Children(text, array.start);
   for (;;) {
@@ -24,16 +24,16 @@ export function* findElement(text: Buffer, array: ByteRange, index: number): Ste
 }
 
 export interface ElementSearch {
-  /** Compact JSON text. */
+  /** The value to find, as compact JSON text. */
   readonly value: Buffer;
   readonly fromIndex: number;
-  /** Exclusive. */
+  /** The exclusive end of the range to search. */
   readonly toIndex: number;
   /** Limits the work of the comparisons. */
   readonly meter: Meter;
 }
 
-/** The index of the first element that equals the value, or -1. As in Redis, the element `3.0` is not the integer `3`. */
+/** Returns the index of the first element that equals the value, or -1. As in Redis, the element `3.0` is not the integer `3`. */
 export function* searchElements(text: Buffer, array: ByteRange, search: ElementSearch): Steps<number | JsonFault> {
   try {
     return yield* findEqual(text, array, search);

@@ -25,7 +25,7 @@ export function* dumpDocument(tx: Transaction, record: LiveRecord): Steps<RdbWri
   return writer.end();
 }
 
-/** Checks the payload and changes nothing. Returns what stores the document. @throws RefusedPayload */
+/** Checks the payload and changes nothing. Returns a function that stores the document. @throws RefusedPayload */
 export function* checkDocumentPayload(reader: ModuleReader): Steps<(tx: Transaction, record: LiveRecord) => Steps> {
   const { version } = reader.id;
   if (version !== TEXT_VERSION) {

@@ -15,10 +15,10 @@ const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
 /** Two members begin at least 4 bytes apart, so an offset shifted by this still identifies a member. */
 const MEMBER_SHIFT = 2;
-/** A document within the limit and all its merged values together have at most this size. */
+/** The limit on the document's intermediate size while the matches are merged one by one. */
 const MAX_WORKING_BYTES = 2 * MAX_DOCUMENT_BYTES;
 
-/** The edits that merge `patch` into each of the matches. The caller checks the depth. */
+/** Returns the edits that merge `patch` into each of the matches. The caller checks the depth. */
 export function* mergePatch(
   { text, matches }: { readonly text: Buffer; readonly matches: readonly ByteRange[] },
   patch: Buffer,
@@ -28,7 +28,7 @@ export function* mergePatch(
   const startOf = (index: number): number => (matches[index] as ByteRange).start;
   const order = yield* sortIndexes(matches.length, (one, other) => startOf(one) - startOf(other) || one - other);
   const merger = new Merger(patch, names);
-  // From the last match to the first, so the edits of the matches inside a match are on top of this stack.
+  // Process the matches from last to first. The edits nested inside a match are then on top of this stack.
   const edits: Edit[] = [];
   let sizeBytes = text.length;
   for (let index = order.length - 1; index >= 0; index--) {
@@ -65,7 +65,7 @@ function* replaceEach(matches: readonly ByteRange[], value: Buffer): Steps<Edit[
 /** Merges one object into any number of values. */
 class Merger {
   readonly #patch: Buffer;
-  /** The names of the patch's objects that are being merged. */
+  /** The member names of the patch objects that are currently being merged. */
   readonly #names: MemberNames;
   #scannedBytes = 0;
 
@@ -82,7 +82,7 @@ class Merger {
     return this.#scannedBytes > MAX_SCANNED_BYTES ? TOO_MUCH_WORK : out.finish();
   }
 
-  /** Writes the merged value, or only a part of it once the limit of work is passed. */
+  /** Writes the merged value to `out`. The output is incomplete if the work exceeds MAX_SCANNED_BYTES. */
   *#write(out: TextBuilder, target: Buffer | undefined, patch: Buffer): Steps {
     if (kindAt(patch, 0) !== "object") return yield* out.add(patch);
     this.#scannedBytes += patch.length + (target?.length ?? 0);
@@ -102,7 +102,7 @@ class Merger {
     out.addByte(CLOSE_BRACE);
   }
 
-  /** Writes what the patch leaves of the target's members. Returns marks for the members of the patch that it has used. */
+  /** Writes the target's existing members with the patch applied. Returns flags that mark the patch members that were used. */
   *#writeOldMembers(out: TextBuilder, target: Buffer, patch: Buffer): Steps<Uint8Array> {
     const names = this.#names;
     names.openObject();

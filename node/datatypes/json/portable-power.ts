@@ -1,5 +1,5 @@
 /**
- * A power that has the same bits on every machine. JavaScript leaves the last digits of `Math.pow` to the engine, and a
+ * Exponentiation that gives the same bits on every machine. JavaScript leaves the last digits of `Math.pow` to the engine, and a
  * follower that computed other digits would store another document.
  *
  * It computes exp(y · ln x) in fixed point with bigints, and rounds to the nearest double, ties to even.
@@ -8,7 +8,10 @@
 
 const FRACTION_BITS = 192n;
 const ONE = 1n << FRACTION_BITS;
-/** The exponent multiplies the logarithm's error by up to 2^63. Dropping these bits lets an exact tie be seen as one. */
+/**
+ * The low bits that are rounded away first, so that an exact tie is recognized as a tie.
+ * They are noise, because the exponent multiplies the logarithm's error by up to 2^63.
+ */
 const NOISE_BITS = 80n;
 const MANTISSA_BITS = 52n;
 /** The smallest double is 2^-1074. */
@@ -69,7 +72,7 @@ function exponential(x: bigint): bigint {
   return sum;
 }
 
-/** The double nearest to `x * 2 ** scale`, for x from 1 to 2. */
+/** Returns the double nearest to `x * 2 ** scale`, for x from 1 to 2. */
 function toDouble(x: bigint, scale: bigint): number {
   const lastBit = scale - MANTISSA_BITS > LOWEST_BIT ? scale - MANTISSA_BITS : LOWEST_BIT;
   const mantissa = roundOff(roundOff(x, NOISE_BITS), FRACTION_BITS - NOISE_BITS + lastBit - scale);

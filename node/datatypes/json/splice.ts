@@ -1,8 +1,8 @@
 /**
  * Changes a compact JSON text by replacing byte ranges. All edits of a command refer to the old text, which is copied once.
  *
- * A path may match a value twice, or a value and something inside it. So the order of edits does not matter, only the first
- * of several edits of one range counts, and an edit inside a range that another edit replaces is dropped.
+ * A path may match a value twice, or a value and something inside it. Edits may therefore come in any order, and may overlap.
+ * Of several edits of the same range, only the first counts. An edit inside a replaced range is dropped.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -31,7 +31,7 @@ const COMMA_TEXT = Buffer.from(",");
 const COLON_TEXT = Buffer.from(":");
 const NO_PIECES: readonly Buffer[] = [];
 
-/** The edited text in new memory. Undefined, before any memory is taken, if it would exceed MAX_DOCUMENT_BYTES. */
+/** Returns the edited text in a new buffer. Returns undefined without allocating it if it would exceed MAX_DOCUMENT_BYTES. */
 export function* splice(text: Buffer, edits: readonly Edit[]): Steps<Buffer | undefined> {
   const kept = edits.length > 1 ? yield* keepOutermost(edits) : edits;
   let sizeBytes = text.length;
@@ -63,7 +63,7 @@ export function* splice(text: Buffer, edits: readonly Edit[]): Steps<Buffer | un
   return out;
 }
 
-/** The ranges in the order of the text, without repetitions and without those that lie inside another. */
+/** Returns the ranges in the order of the text, without repetitions and without those that lie inside another. */
 export function* keepOutermost<Range extends ByteRange>(ranges: readonly Range[]): Steps<Range[]> {
   const rangeAt = (index: number): Range => ranges[index] as Range;
   const compare = (one: number, other: number): number =>
@@ -118,7 +118,7 @@ export function* removeChildren(text: Buffer, children: readonly Child[]): Steps
   for (let index = 0; index < children.length; index++) {
     const { memberStart, end } = children[index] as Child;
     if (runStart < 0) runStart = memberStart;
-    // Neighbours are removed as one range, so that each comma has one owner.
+    // Adjacent children are removed as one range, so that two edits never remove the same comma.
     if (text[end] !== COMMA || children[index + 1]?.memberStart !== end + 1) {
       edits.push(removeRange(text, runStart, end));
       runStart = -1;

@@ -35,7 +35,7 @@ export class TextBuilder {
     }
   }
 
-  /** The text. A short one is copied, so that it does not keep the unused capacity alive. */
+  /** Returns the built text. A short text is copied, so that it does not keep the unused capacity alive. */
   finish(): Buffer {
     assert(this.#length <= this.#buf.length, "a text fits the capacity of its builder");
     const text = this.#buf.subarray(0, this.#length);

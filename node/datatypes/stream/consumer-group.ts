@@ -1,6 +1,6 @@
 /**
- * A consumer group of a stream, as keys and values of the stream's tree of groups. Groups and consumers have numbers, so
- * that a pending entry is small however long their names are. `g` and `c` are these numbers, as varints.
+ * A consumer group of a stream, as keys and values of the stream's tree of groups. Groups and consumers have numbers, so that a
+ * pending entry is small however long their names are. `g` and `c` are these numbers, as varints.
  *
  *   00 name          → g, last delivered id, entries read i64      a group
  *   g 01 name        → c, seen at u64 [, tried at u64, active at u64]   a consumer
@@ -8,7 +8,8 @@
  *   g 03 id          → c, delivered at u64, delivery count u64     a pending entry
  *   g 04 c id        → nothing                                     the same, by its consumer
  *
- * A consumer whose three times are equal has only the first, as all consumers of 0.2.0 do. "Active at" is stored plus 1.
+ * A consumer whose three times are equal stores only the first, which is the format of version 0.2.0.
+ * "Active at" is stored plus 1.
  * Example: the group `g` with number 1 that has read nothing: 00 67 → 01, 16 bytes 00, 8 bytes ff.
  * Each operation on one consumer or one pending entry takes O(log n).
  */
@@ -21,7 +22,7 @@ import { streamFacts } from "./facts.ts";
 import type { GroupTree } from "./group-tree.ts";
 import { ID_BYTES, readId, type StreamId, writeId } from "./id.ts";
 
-/** A group's `entriesRead` where nobody knows it. */
+/** The value of a group's `entriesRead` when the count is unknown. */
 export const UNKNOWN_READ = -1n;
 
 const GROUPS = Buffer.from([0]);
@@ -34,13 +35,13 @@ const NOTHING = Buffer.alloc(0);
 /** A consumer's `activeMs` until it has got an entry. */
 export const NEVER_ACTIVE = -1;
 
-/** Milliseconds since 1970. */
+/** A consumer's timestamps, in ms since 1970. */
 export interface ConsumerTimes {
-  /** When it was created, or last got an entry or its history: the seen time of Redis 7.0. */
+  /** When the consumer was created, last received an entry, or last read its pending entries. This is Redis 7.0's seen time. */
   readonly seenMs: number;
-  /** When it last tried to read or claim: the seen time of Redis 7.2 and later. */
+  /** When the consumer last tried to read or claim: the seen time of Redis 7.2 and later. */
   readonly triedMs: number;
-  /** When an entry last became pending for it. */
+  /** When an entry last became pending for the consumer. */
   readonly activeMs: number;
 }
 
@@ -51,7 +52,7 @@ export interface Consumer extends ConsumerTimes {
 
 export interface Pending {
   readonly id: StreamId;
-  /** The number of its consumer. */
+  /** The number of the consumer that owns the entry. */
   readonly owner: number;
   readonly deliveredMs: number;
   /** Stored as 64 bits, and read as signed. */
@@ -60,7 +61,7 @@ export interface Pending {
 
 export class StreamGroup {
   readonly name: Buffer;
-  /** Change these two, then call `store`. */
+  /** The id of the last delivered entry. After changing `lastId` or `entriesRead`, call `store`. */
   lastId: StreamId = 0n;
   entriesRead = UNKNOWN_READ;
   readonly #tree: GroupTree;
@@ -74,7 +75,7 @@ export class StreamGroup {
     this.#pendingPrefix = this.#prefix(PENDING);
   }
 
-  /** A group that is not stored yet, in a tree that exists. */
+  /** Returns a new group, which the caller must `store`. The tree must already exist. */
   static create(tree: GroupTree, name: Buffer): StreamGroup {
     return new StreamGroup(tree, name, tree.nextNumber++);
   }
@@ -88,7 +89,7 @@ export class StreamGroup {
     return tree.countWith(GROUPS);
   }
 
-  /** In the order of their names, which are valid until the tree changes. */
+  /** Yields all groups, ordered by name. The names are valid until the tree changes. */
   static *all(tree: GroupTree): Generator<StreamGroup> {
     for (const { key, value } of tree.walk(GROUPS)) yield StreamGroup.#decode(tree, bytesOf(key, GROUPS.length), value);
   }
@@ -107,7 +108,7 @@ export class StreamGroup {
     this.#tree.put(withName(GROUPS, this.name), value);
   }
 
-  /** Removes it with all that it has. */
+  /** Removes the group with its consumers and pending entries. */
   destroy(): void {
     const tree = this.#tree;
     if (StreamGroup.count(tree) === 1) {
@@ -129,18 +130,18 @@ export class StreamGroup {
     return value && decodeConsumer(name, value);
   }
 
-  /** In the order of their names, which are valid until the tree changes. */
+  /** Yields the group's consumers, ordered by name. The names are valid until the tree changes. */
   *consumers(): Generator<Consumer> {
     const prefix = this.#prefix(CONSUMER);
     for (const { key, value } of this.#tree.walk(prefix)) yield decodeConsumer(bytesOf(key, prefix.length), value);
   }
 
-  /** The name of a pending entry's owner, valid until the tree changes. */
+  /** Returns the name of a pending entry's owner, valid until the tree changes. */
   nameOf(owner: number): Buffer {
     return bytesOf(present(this.#tree.get(this.#prefixOf(CONSUMER_NAME, owner)), "the name of a consumer"), 0);
   }
 
-  /** Stores a consumer in place of `known`, which is what `findConsumer` gives for its name. Answers its number. */
+  /** Creates or updates a consumer, and returns its number. `known` must be the result of `findConsumer(name)`. */
   putConsumer(name: Buffer, { seenMs, triedMs, activeMs }: ConsumerTimes, known: Consumer | undefined): number {
     const tree = this.#tree;
     if (known?.seenMs === seenMs && known.triedMs === triedMs && known.activeMs === activeMs) return known.number;
@@ -156,7 +157,7 @@ export class StreamGroup {
     return number;
   }
 
-  /** Removes it with its pending entries, and answers how many these were. */
+  /** Removes a consumer with its pending entries. Returns the number of those entries. */
   deleteConsumer({ name, number }: Consumer): number {
     const tree = this.#tree;
     const ids = [...this.ownedIds(number, 0n)];
@@ -168,14 +169,14 @@ export class StreamGroup {
     return ids.length;
   }
 
-  /** As `putConsumer` with one time for all, which gives the bytes of 0.2.0. */
+  /** Like `putConsumer`, with all three times set to `seenMs`. This stores the same bytes as version 0.2.0. */
   seeConsumer(name: Buffer, seenMs: number): number {
     return this.putConsumer(name, { seenMs, triedMs: seenMs, activeMs: seenMs }, this.findConsumer(name));
   }
 
   // ---- pending entries
 
-  /** Counts the pending entries of one consumer, or all. */
+  /** Counts the pending entries of the consumer `owner`, or of the whole group if it is omitted. */
   countPending(owner?: number): number {
     return this.#tree.countWith(owner === undefined ? this.#pendingPrefix : this.#prefixOf(OWNED, owner));
   }
@@ -185,12 +186,15 @@ export class StreamGroup {
     return value && decodePending(id, value);
   }
 
-  /** The largest pending id of a group that has one. */
+  /** Returns the largest pending id. The group must have a pending entry. */
   lastPendingId(): StreamId {
     return idOf(this.#tree.lastWith(this.#pendingPrefix).key);
   }
 
-  /** By id from `first` on: those of one consumer, or all. The tree must not change meanwhile. */
+  /**
+   * Yields the pending entries in id order from `first` on, only those of `owner` if it is given.
+   * The tree must not change meanwhile.
+   */
   *pending(first: StreamId, owner?: number): Generator<Pending> {
     if (owner !== undefined) {
       for (const id of this.ownedIds(owner, first)) yield present(this.findPending(id), "a consumer's pending entry");
@@ -205,7 +209,7 @@ export class StreamGroup {
     for (const { key } of this.#tree.walk(prefix, withId(prefix, first))) yield idOf(key);
   }
 
-  /** Stores a pending entry in place of `before`, which is what `findPending` gives for its id. */
+  /** Creates or updates a pending entry. `before` must be the result of `findPending(id)`. */
   putPending({ id, owner, deliveredMs, deliveryCount }: Pending, before: Pending | undefined): void {
     const tree = this.#tree;
     const value = withNumber(owner, 16);
@@ -236,7 +240,7 @@ export class StreamGroup {
   }
 }
 
-/** A varint with room behind it, which the caller fills. */
+/** Returns a buffer that holds `number` as a varint, followed by `roomBytes` for the caller to fill. */
 function withNumber(number: number, roomBytes: number): Buffer {
   const bytes = Buffer.allocUnsafe(varintSize(number) + roomBytes);
   writeVarint(bytes, 0, number);

@@ -12,7 +12,7 @@ import { countAddedUpTo } from "./lag.ts";
 import { Stream } from "./stream.ts";
 
 export interface StreamContents {
-  /** By ascending id. They can be walked more than once. */
+  /** The entries in ascending id order. They can be iterated more than once. */
   readonly entries: Iterable<EntryContents>;
   /** The number of entries. `writeStreamContents` refuses a wrong one. */
   readonly length: number;
@@ -20,9 +20,9 @@ export interface StreamContents {
   /** The id of the first entry, or 0 where there is none. `writeStreamContents` ignores it. */
   readonly firstId: StreamId;
   readonly maxDeletedId: StreamId;
-  /** 64 bits, unsigned. */
+  /** The number of entries ever added, as an unsigned 64-bit integer. */
   readonly entriesAdded: bigint;
-  /** Read in the order of their names' bytes, written in any order. */
+  /** The groups. `readStreamContents` sorts them by name, and `writeStreamContents` accepts any order. */
   readonly groups: readonly GroupContents[];
 }
 
@@ -35,37 +35,40 @@ export interface EntryContents {
 export interface GroupContents {
   readonly name: Buffer;
   readonly lastId: StreamId;
-  /** 64 bits, signed; -1 where it is not known. Left out when writing, it is estimated, as for a dump of Redis 6. */
+  /**
+   * The group's read counter as a signed 64-bit integer, or -1 if unknown.
+   * If it is omitted, as in a dump of Redis 6, `writeStreamContents` estimates it.
+   */
   readonly entriesRead?: bigint | undefined;
-  /** Read by ascending id, written in any order. */
+  /** The pending entries. `readStreamContents` sorts them by id, and `writeStreamContents` accepts any order. */
   readonly pending: readonly PendingContents[];
-  /** Read in the order of their names' bytes, written in any order. */
+  /** The consumers. `readStreamContents` sorts them by name, and `writeStreamContents` accepts any order. */
   readonly consumers: readonly ConsumerContents[];
 }
 
 export interface PendingContents {
   readonly id: StreamId;
-  /** Its consumer's position in the group's `consumers`. */
+  /** The index of the entry's consumer in the group's `consumers`. */
   readonly consumerIndex: number;
-  /** Milliseconds since 1970. What lies outside of [0, 2^53) is stored as the nearest end. */
+  /** The time of the last delivery, in ms since 1970. It is clamped to [0, 2^53) when stored. */
   readonly deliveredMs: number;
-  /** 64 bits, unsigned. */
+  /** How often the entry was delivered, as an unsigned 64-bit integer. */
   readonly deliveryCount: bigint;
 }
 
 export interface ConsumerContents {
   readonly name: Buffer;
-  /** As `deliveredMs`. See ConsumerTimes for all three. */
+  /** In ms since 1970, clamped to [0, 2^53) when stored. `ConsumerTimes` explains the three times. */
   readonly seenMs: number;
-  /** `seenMs` where it is left out. */
+  /** Defaults to `seenMs`. */
   readonly triedMs?: number;
-  /** `seenMs` where it is left out. Below 0 for never. */
+  /** Defaults to `seenMs`. A negative value means that the consumer was never active. */
   readonly activeMs?: number;
 }
 
 /**
- * The contents of the stream that `record` has just found. All replicas of a slot give the same. The buffers are views,
- * valid until the transaction ends or the stream changes. Walking the entries reads pages, so it may throw MISS.
+ * Returns the contents of the stream in `record`, which are the same on every replica. The buffers are views, valid until the
+ * transaction ends or the stream changes. Walking the entries reads pages, so it may throw MISS.
  */
 export function readStreamContents(tx: Transaction, record: LiveRecord): StreamContents {
   const stream = new Stream(record);
@@ -82,9 +85,12 @@ export function readStreamContents(tx: Transaction, record: LiveRecord): StreamC
 }
 
 /**
- * Makes the key that `record` has just looked up a stream, in place of whatever it held, with the expiry that
- * `record.expireAtMs` says. False, with nothing changed, where the contents are no stream's: ids that do not ascend or lie
- * behind `lastId`, an entry without whole pairs, a name or a pending id twice, a pending entry without its consumer.
+ * Replaces the value of `record` with a stream, and keeps `record.expireAtMs`.
+ * Returns false and changes nothing if the contents are invalid:
+ * - The ids do not ascend, or exceed `lastId`.
+ * - An entry does not consist of complete field-value pairs.
+ * - A name or a pending id occurs twice.
+ * - A pending entry has no consumer.
  */
 export function* writeStreamContents(tx: Transaction, record: LiveRecord, contents: StreamContents): Steps<boolean> {
   const { groups } = contents;
@@ -147,7 +153,7 @@ function* areEntriesValid({ entries, length, lastId }: StreamContents): Steps<bo
 }
 
 function isGroupValid({ pending, consumers }: GroupContents): boolean {
-  // A Set hashes a bigint by its low 64 bits, which most ids have in common. So they are sorted instead.
+  // Find duplicate ids by sorting. A Set would be slow, because it hashes only a bigint's low 64 bits, which most ids share.
   const ids = pending.map(({ id }) => id).sort((a, b) => (a < b ? -1 : Number(a > b)));
   return (
     areNamesDistinct(consumers) &&
@@ -179,7 +185,7 @@ function timesOf({ seenMs, triedMs = seenMs, activeMs }: ConsumerContents): Cons
   return { ...times, activeMs: activeMs < 0 ? NEVER_ACTIVE : Math.min(activeMs, Number.MAX_SAFE_INTEGER - 1) };
 }
 
-/** The same without what only feature level 3 stores. */
+/** Returns `contents` without the consumers' `triedMs` and `activeMs`, which are stored only from feature level 3 on. */
 export function withoutActiveTimes(contents: StreamContents): StreamContents {
   const groups = contents.groups.map((group) => ({
     ...group,

@@ -16,7 +16,10 @@ import { TreeCursor } from "../../engine/trees/cursor.ts";
 import { KeyedTree } from "../../engine/trees/keyed-tree.ts";
 import { ID_BYTES, MAX_ID, readId, type StreamId, writeId } from "./id.ts";
 
-/** Trimming copies what stays to a new tree where the old one has so many bytes at least, and so many times as much. */
+/**
+ * Trimming copies the remaining entries to a new tree if the old tree has at least this size, and is at least RENEWED_MIN_RATIO
+ * times as large as those entries.
+ */
 const RENEWED_MIN_BYTES = 256 * 1024;
 const RENEWED_MIN_RATIO = 64;
 
@@ -26,9 +29,9 @@ export interface NewFields {
   readonly first: number;
 }
 
-/** Walks the fields and values of a stored entry. After `next` the View is one of them. */
+/** Iterates over the fields and values of a stored entry. After each `next`, this View points at the current field or value. */
 export class FieldReader extends View {
-  /** Begins before the first field, and answers how many fields and values there are. */
+  /** Starts reading an entry. Returns the total number of its fields and values. */
   open({ buf, start }: View): number {
     const at = start + varintSize(readVarint(buf, start));
     const pairCount = readVarint(buf, at);
@@ -44,13 +47,13 @@ export class FieldReader extends View {
   }
 }
 
-/** The tree copies what it is given, so these serve every small entry. */
+/** Reusable buffers for an entry's key and for a small value. Reuse is safe, because the tree copies its input. */
 const key = Buffer.alloc(ID_BYTES);
 const smallValue = Buffer.alloc(4096);
 
 export class StreamEntries {
   tree = new KeyedTree();
-  /** For callers that walk the entries. No method here moves it but `seek`. */
+  /** The cursor with which callers iterate over the entries. Of this class's methods, only `seek` moves it. */
   readonly cursor = new TreeCursor();
   readonly #probe = new TreeCursor();
 
@@ -62,25 +65,25 @@ export class StreamEntries {
     return this.tree.sizeBytes;
   }
 
-  /** How many entries have a smaller id. `id` may be one above MAX_ID. */
+  /** Returns the number of entries with an id below `id`, which may be as large as MAX_ID + 1. */
   countBelow(id: StreamId): number {
     if (id === 0n) return 0;
     if (id > MAX_ID) return this.tree.count;
     return this.tree.countBelow(key, 0, writeId(key, 0, id));
   }
 
-  /** Moves `cursor` to the entry at a position. False where there is none. */
+  /** Moves `cursor` to the entry at a position. Returns false if there is none. */
   seek(rank: number): boolean {
     return this.cursor.seekRank(this.tree, rank);
   }
 
-  /** The id of the entry at a position, or 0 where there is none. */
+  /** Returns the id of the entry at a position, or 0 where there is none. */
   idAt(rank: number): StreamId {
     const probe = this.#probe;
     return probe.seekRank(this.tree, rank) ? readId(probe.key.buf, probe.key.start) : 0n;
   }
 
-  /** Points `out` at the stored value of an entry. False where there is none. */
+  /** Points `out` at the stored value of an entry. Returns false if there is none. */
   find(id: StreamId, out: View): boolean {
     return this.tree.get(key, 0, writeId(key, 0, id), out);
   }
@@ -101,18 +104,18 @@ export class StreamEntries {
     this.tree.put(key, 0, writeId(key, 0, id), value, 0, sizeBytes);
   }
 
-  /** False where there is no such entry. */
+  /** Deletes an entry. Returns false if it does not exist. */
   delete(id: StreamId): boolean {
     return this.tree.delete(key, 0, writeId(key, 0, id));
   }
 
-  /** The node of the entry at a position within the stream. */
+  /** Returns the number of the node (trimming block) that holds the entry at `rank`. The entry must exist. */
   nodeAt(rank: number): number {
     assert(this.#probe.seekRank(this.tree, rank), "an entry whose node is asked for exists");
     return this.#probedNode();
   }
 
-  /** The position at which the node of the entry at `rank` begins. The end of the stream counts as such a position. */
+  /** Returns the position of the first entry in the same node (trimming block) as `rank`. At the stream's end, it returns `rank`. */
   findNodeStart(rank: number): number {
     if (rank === 0 || rank === this.tree.count) return rank;
     const firstNode = this.nodeAt(0);
@@ -130,7 +133,10 @@ export class StreamEntries {
     else tree.removeRange(0, count);
   }
 
-  /** Removing takes time for each page that goes. The collector does that in the background for a tree that is given up. */
+  /**
+   * Copies the entries from `rank` on to a new tree, and discards the old tree.
+   * The collector frees the old pages in the background, whereas removing them here would take time for each page.
+   */
   #renewFrom(rank: number): void {
     const probe = this.#probe;
     const renewed = new KeyedTree();

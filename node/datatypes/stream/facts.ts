@@ -1,2 +1,5 @@
-/** Counts of what neither the reply nor the record of a stream command shows. Keyspace notifications look at their growth. */
+/**
+ * Counts stream changes that neither a command's reply nor its record reveals.
+ * Keyspace notifications compare the counters before and after a command.
+ */
 export const streamFacts = { createdConsumers: 0, deletedConsumers: 0, trims: 0, deletions: 0 };

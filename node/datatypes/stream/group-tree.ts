@@ -1,6 +1,7 @@
 /**
  * The one tree that holds all groups of a stream, with their consumers and pending entries. It exists while there is a group.
- * What belongs together shares a prefix, so it is counted by two ranks and removed as one range. consumer-group.ts has the keys.
+ * Related keys share a prefix, so they can be counted by subtracting two ranks, and removed as one range.
+ * consumer-group.ts describes the keys.
  */
 
 import { compareRanges } from "../../base/bytes/bytes.ts";
@@ -29,7 +30,7 @@ export class GroupTree {
     this.isEdited = true;
   }
 
-  /** The value of a key. The View holds until the next call. */
+  /** Returns the value of a key, or undefined. The View is valid until the next call. */
   get(key: Buffer): View | undefined {
     return this.exists && this.tree.get(key, 0, key.length, this.#found) ? this.#found : undefined;
   }
@@ -52,14 +53,14 @@ export class GroupTree {
     this.isEdited = true;
   }
 
-  /** A cursor at the last key with a prefix that some key has. */
+  /** Returns a cursor at the last key that starts with `prefix`. Such a key must exist. */
   lastWith(prefix: Buffer): TreeCursor {
     const cursor = new TreeCursor();
     cursor.seekRank(this.tree, this.#rankBehind(prefix) - 1);
     return cursor;
   }
 
-  /** Gives one cursor again and again: at each key with the prefix, from the key `first` on. The tree must not change meanwhile. */
+  /** Yields one reused cursor, positioned at each key with `prefix` from `first` on. The tree must not change meanwhile. */
   *walk(prefix: Buffer, first = prefix): Generator<TreeCursor> {
     if (!this.exists) return;
     const cursor = new TreeCursor();
@@ -75,7 +76,10 @@ export class GroupTree {
     return this.tree.countBelow(key, 0, key.length);
   }
 
-  /** A prefix ends with a kind or with the last byte of a varint, which are both below 0x80. */
+  /**
+   * Returns the rank after the last key with `prefix`. Incrementing the prefix's last byte cannot overflow: it is a kind or the
+   * end of a varint, so it is below 0x80.
+   */
   #rankBehind(prefix: Buffer): number {
     const next = Buffer.from(prefix);
     next[next.length - 1] = (prefix.at(-1) as number) + 1;

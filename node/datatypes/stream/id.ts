@@ -8,13 +8,13 @@ import { copyRange, readU32 } from "../../base/bytes/bytes.ts";
 export type StreamId = bigint;
 
 export const ID_BYTES = 16;
-/** The largest milliseconds, and the largest sequence number. */
+/** The maximum of either half of an id: the milliseconds or the sequence number. */
 export const MAX_ID_PART = 2n ** 64n - 1n;
 export const MAX_ID: StreamId = 2n ** 128n - 1n;
 
-/** A half whose upper word is below this is a safe integer. */
+/** A 64-bit half of an id is a safe integer if its upper 32 bits are below this value. */
 const SAFE_UPPER_WORD = 2 ** 21;
-/** Redis reads each half with C's `strtoull`, which takes space, a plus and zeros before the number. */
+/** Redis parses each half of an id with C's `strtoull`, which accepts leading white space, a plus sign and leading zeros. */
 const ID_TEXT = /^[ \t-\r]*\+?(\d+)(?:-[ \t-\r]*\+?(\d+))?$/;
 /** A DataView converts a bigint natively, and keeps its low 64 bits. Buffer's methods make several bigints on the way. */
 const HALVES = new DataView(new ArrayBuffer(ID_BYTES));
@@ -33,14 +33,14 @@ export function readId(buf: Buffer, at: number): StreamId {
   return makeId(HALVES.getBigUint64(0), HALVES.getBigUint64(8));
 }
 
-/** Returns the position behind the id. */
+/** Writes an id at `buf[at]`, and returns the offset after it. */
 export function writeId(buf: Buffer, at: number, id: StreamId): number {
   HALVES.setBigUint64(0, msOfId(id));
   HALVES.setBigUint64(8, id);
   return copyRange(SCRATCH, 0, ID_BYTES, buf, at);
 }
 
-/** The id that `ms-sequence` or `ms` spells, or undefined. The latter form gets `missingSequence`. */
+/** Parses `<ms>-<sequence>` or `<ms>`, whose sequence defaults to `missingSequence`. Returns undefined for invalid text. */
 export function parseId(text: string, missingSequence: bigint): StreamId | undefined {
   const [, msText, sequenceText] = ID_TEXT.exec(text) ?? [];
   if (msText === undefined) return undefined;
@@ -53,7 +53,7 @@ export function formatId(id: StreamId): string {
   return `${msOfId(id)}-${id & MAX_ID_PART}`;
 }
 
-/** The text of a stored id. Long replies need no bigint for each entry this way. */
+/** Formats the id stored at `buf[at]`. Unlike `readId`, it usually allocates no bigint, which speeds up long replies. */
 export function formatStoredId(buf: Buffer, at: number): string {
   return `${readHalf(buf, at)}-${readHalf(buf, at + 8)}`;
 }

@@ -20,7 +20,7 @@ export function advanceGroup(stream: Stream, group: StreamGroup, { id, rank }: {
   group.lastId = id;
 }
 
-/** The same as 0.2.0 executes it, for log entries below LAG_LEVEL. Replicas would diverge if this changed. */
+/** `advanceGroup` as version 0.2.0 implements it, for log entries below LAG_LEVEL. Changing it would make replicas diverge. */
 export function advanceGroupAtLevel2(stream: Stream, group: StreamGroup, { id }: { id: StreamId }): void {
   if (group.entriesRead !== UNKNOWN_READ && !hasGapFrom(stream, id)) group.entriesRead++;
   else if (stream.entriesAdded !== 0n) group.entriesRead = countAddedUpTo(stream, id);
@@ -48,8 +48,8 @@ export function progressOf(stream: Stream, group: StreamGroup): GroupProgress {
 }
 
 /**
- * How many entries were ever added up to `id`. That is known at the ends of the stream only, and else UNKNOWN_READ.
- * RESTORE and log entries of level 2 store the result, so a change needs a feature level.
+ * Returns how many entries were ever added up to `id`. This is known only at the stream's two ends, and is UNKNOWN_READ
+ * elsewhere. RESTORE and log entries of level 2 store the result, so a change needs a feature level.
  */
 export function countAddedUpTo(stream: Stream, id: StreamId): bigint {
   const { entriesAdded, lastId, length } = stream;
@@ -60,7 +60,10 @@ export function countAddedUpTo(stream: Stream, id: StreamId): bigint {
   return entriesAdded - BigInt(length) + (id === stream.firstId() ? 1n : 0n);
 }
 
-/** Only XSETID can put the largest deleted id after the last id. */
+/**
+ * Like `countAddedUpTo`, but returns UNKNOWN_READ if a later entry was deleted.
+ * For the stream's last id, only XSETID can cause that.
+ */
 function estimateCounter(stream: Stream, id: StreamId): bigint {
   return id < stream.maxDeletedId ? UNKNOWN_READ : countAddedUpTo(stream, id);
 }
@@ -71,8 +74,8 @@ function isCounterUsable(stream: Stream, { entriesRead, lastId }: StreamGroup): 
 }
 
 /**
- * Raises a usable counter that is too low for a group that has passed `rank` of the stream's entries. A stream that never
- * lost an entry cannot have caused that, so its counter stays as ENTRIESREAD set it.
+ * Returns a group's read counter, raised to cover all removed entries plus the `rank` remaining entries that the group has read.
+ * If the stream never lost an entry, a low counter comes from ENTRIESREAD and is kept.
  */
 function correctCounter({ entriesAdded, length }: Stream, counter: bigint, rank: number): bigint {
   const removedCount = entriesAdded - BigInt(length);
@@ -80,7 +83,7 @@ function correctCounter({ entriesAdded, length }: Stream, counter: bigint, rank:
   return removedCount > 0n && counter < exact ? exact : counter;
 }
 
-/** Whether an entry was deleted at or after both `id` and the first entry. */
+/** Whether XDEL has left a gap at or after `id`. Deletions before the stream's first entry do not count. */
 function hasGapFrom(stream: Stream, id: StreamId): boolean {
   const { maxDeletedId } = stream;
   return maxDeletedId !== 0n && maxDeletedId >= id && stream.length > 0 && maxDeletedId >= stream.firstId();

@@ -1,6 +1,6 @@
 /**
- * What a stream's groups still need of its entries, for the deletion policies of Redis 8.2. A group refers to an entry
- * that it has not read yet, or that is pending in it. There is no index of references: each group is asked.
+ * Finds the stream entries that consumer groups still refer to, for the deletion policies of Redis 8.2. A group refers to an
+ * entry that it has not read yet, or that is pending in it. There is no index of references: each group is asked.
  */
 
 import { View } from "../../engine/transaction.ts";
@@ -16,7 +16,7 @@ interface Run {
   readonly to: number;
 }
 
-/** Valid while no group of the stream is created, moved or destroyed. */
+/** The references of a stream's groups to its entries. Valid until a group is created or destroyed, or its `lastId` changes. */
 export class StreamReferences {
   readonly #stream: Stream;
   readonly #groups: readonly StreamGroup[];
@@ -41,7 +41,7 @@ export class StreamReferences {
     }
   }
 
-  /** The same for the oldest `count` entries. Pending ids whose entries went earlier stay, as in Redis. */
+  /** Removes the oldest `count` entries from all groups' pending lists. As in Redis, pending ids of already deleted entries stay. */
   dropOldest(count: number): void {
     if (count === 0) return;
     const { entries } = this.#stream;
@@ -56,16 +56,19 @@ export class StreamReferences {
     }
   }
 
-  /** Removes at most `maxCount` entries without references, oldest first, from the first `amongCount`. Answers how many. */
+  /** Removes up to `maxCount` unreferenced entries among the first `amongCount`, oldest first. Returns how many it removed. */
   trimFree(maxCount: number, amongCount: number): number {
     if (maxCount === 0) return 0;
     const runs = this.#findFreeRuns(maxCount, Math.min(amongCount, this.#stream.countUpTo(this.#readId)));
-    // From the last to the first, so that the positions stay true.
+    // Remove the last run first, so that the positions of the earlier runs stay valid.
     for (const { from, to } of runs.toReversed()) this.#stream.trimRange(from, to);
     return runs.reduce((sum, { from, to }) => sum + to - from, 0);
   }
 
-  /** Takes time for each pending entry that it passes, and none for the entries of a run. */
+  /**
+   * Returns runs of non-pending entries before `end`, with at most `maxCount` entries in total.
+   * The cost depends on the pending entries passed, not on the length of the runs.
+   */
   #findFreeRuns(maxCount: number, end: number): Run[] {
     const { entries } = this.#stream;
     const { cursor } = entries;
@@ -92,7 +95,7 @@ export class StreamReferences {
   }
 }
 
-/** The pending ids of all groups from `first` on, in ascending order, each once. */
+/** Yields the pending ids of all groups from `first` on, in ascending order, each once. */
 function* mergePendingIds(groups: readonly StreamGroup[], first: StreamId): Generator<StreamId, undefined> {
   const walks = groups.map((group) => group.pending(first));
   const heads: (Pending | undefined)[] = walks.map((walk) => walk.next().value);

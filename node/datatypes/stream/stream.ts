@@ -1,10 +1,10 @@
 /**
- * A stream: a record with a header, a tree of entries and, while it has groups, a tree of these (docs/formats/keys.md).
+ * A stream: a record with a header, a tree of entries and, while it has groups, a tree of groups (docs/formats/keys.md).
  * An object is a handle for one key at a time: `open` it, work, and `save` it. An empty stream keeps its key.
  *
  * Invariants
  * 1. No entry's id is above `lastId`, so entries are only added at the end of their tree.
- * 2. Every change writes the record, even where its bytes stay the same: watchers and blocked readers go by that.
+ * 2. Every change writes the record, even if its bytes stay the same. WATCH and blocked readers rely on that write.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -20,12 +20,15 @@ import { streamFacts } from "./facts.ts";
 import { GroupTree } from "./group-tree.ts";
 import { readId, type StreamId, writeId } from "./id.ts";
 
-/** A node ends at either of these: Redis's defaults. They decide what trimming removes, so a change needs a feature level. */
+/**
+ * A node (a block of entries for approximate trimming) ends at NODE_ENTRIES or NODE_BYTES, which are Redis's defaults.
+ * They decide what trimming removes, so changing them needs a feature level.
+ */
 export const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;
 
 const VERSION = 1;
-/** Where the fields of the header are. */
+/** The offsets of the fields in the stream's header. */
 const NODE_COUNT_AT = 1;
 const NODE_BYTES_AT = 2;
 const NODE_AT = 4;
@@ -47,7 +50,7 @@ export class Stream {
   /** Stored as 64 bits, and read as signed. */
   entriesAdded = 0n;
   readonly #groups = new GroupTree();
-  /** The last node, with how many entries and bytes were added to it. */
+  /** The number of the last node (trimming block), and how many entries and bytes were added to it. */
   #node = 0;
   #nodeCount = 0;
   #nodeBytes = 0;
@@ -62,7 +65,7 @@ export class Stream {
     return this.record.type === RECORD_STREAM;
   }
 
-  /** Looks up the key that is argument `index`. False where it holds another type. */
+  /** Opens the key in argument `index`. Returns false if it has another type. */
   open(tx: Transaction, argv: Argv, index: number): boolean {
     if (!this.record.findArgument(tx, argv, index)) return true;
     if (this.record.type !== RECORD_STREAM) return false;
@@ -70,7 +73,7 @@ export class Stream {
     return true;
   }
 
-  /** Opens the stream that the record has found. */
+  /** Loads the stream from `record`, which must already be looked up. */
   load(tx: Transaction): void {
     const { buf, payloadStart: at, payloadSize } = this.record;
     const groups = this.#groups;
@@ -91,7 +94,7 @@ export class Stream {
     groups.tree.pageLimit = readU32(buf, at + GROUPS_LIMIT_AT);
   }
 
-  /** Begins an empty stream in place of whatever the key holds. It must be saved. */
+  /** Starts an empty stream that replaces the key's value. The caller must call `save`. */
   create(tx: Transaction): void {
     this.record.discardTrees(tx);
     this.entries.tree.create(tx);
@@ -131,7 +134,7 @@ export class Stream {
     return this.#groups.isEdited;
   }
 
-  /** Saves it if a group has changed. A command that finds nothing to do makes no log entry this way. */
+  /** Saves the stream only if a group has changed, so that a command without an effect makes no log entry. */
   saveGroups(): void {
     if (this.#groups.isEdited) this.save();
   }
@@ -142,18 +145,18 @@ export class Stream {
     return this.entries.count();
   }
 
-  /** 0 where the stream is empty. */
+  /** Returns the id of the first entry, or 0 if the stream is empty. */
   firstId(): StreamId {
     this.#firstId ??= this.entries.idAt(0);
     return this.#firstId;
   }
 
-  /** How many entries are not above `id`. For a reader that has seen them all, the record is enough. */
+  /** Returns the number of entries with an id up to and including `id`. For a reader that is up to date, it reads no page. */
   countUpTo(id: StreamId): number {
     return id >= this.lastId ? this.length : this.entries.countBelow(id + 1n);
   }
 
-  /** Nodes from the first entry's to the last one. Those that XDEL has emptied in between count too. */
+  /** Counts the nodes (trimming blocks) from the first entry to the last, including nodes in between that XDEL has emptied. */
   countNodes(): number {
     const { entries, length } = this;
     return length === 0 ? 0 : Math.min(length, entries.nodeAt(length - 1) - entries.nodeAt(0) + 1);
@@ -176,7 +179,7 @@ export class Stream {
     this.#firstId = undefined;
   }
 
-  /** False where there is no such entry. */
+  /** Deletes an entry. Returns false if it does not exist. */
   delete(id: StreamId): boolean {
     if (!this.entries.delete(id)) return false;
     if (id > this.maxDeletedId) this.maxDeletedId = id;
@@ -185,7 +188,10 @@ export class Stream {
     return true;
   }
 
-  /** Removes the oldest `count` entries, or only the whole nodes among them. Answers how many it removed. */
+  /**
+   * Removes the oldest `count` entries. With `isByNodes`, it removes only the complete nodes among them.
+   * Returns how many it removed.
+   */
   trim(count: number, isByNodes: boolean): number {
     const removed = isByNodes ? this.entries.findNodeStart(count) : count;
     if (removed > 0) {
@@ -206,7 +212,7 @@ export class Stream {
 
   // ---- groups
 
-  /** Undefined also where the key has no stream. */
+  /** Returns the group, or undefined if the group or the stream does not exist. */
   findGroup(name: Buffer): StreamGroup | undefined {
     return this.exists ? StreamGroup.find(this.#groups, name) : undefined;
   }
@@ -219,7 +225,7 @@ export class Stream {
     return StreamGroup.all(this.#groups);
   }
 
-  /** A group under a name that no other has. It must be stored. */
+  /** Returns a new group, which the caller must `store`. The name must be unused. */
   createGroup(name: Buffer): StreamGroup {
     this.#groups.ensure(this.entries.tree.tx);
     return StreamGroup.create(this.#groups, name);

@@ -1,6 +1,7 @@
 /**
- * What a read or a claim does to its consumer. From VISIT_LEVEL on it follows Redis 7.2: every attempt creates the consumer
- * and is noted, and the time of its last new entry is kept apart. Below that level only a success counts, as in 0.2.0.
+ * Updates a consumer's timestamps after a read or a claim (a "visit"). From VISIT_LEVEL on, it follows Redis 7.2: every attempt
+ * is recorded and creates the consumer, and the time of the last delivery is stored separately.
+ * Below that level, only successful attempts count, as in version 0.2.0.
  */
 
 import { NEVER_ACTIVE, type StreamGroup } from "./consumer-group.ts";
@@ -13,11 +14,11 @@ export interface Visit {
   readonly nowMs: number;
   /** The feature level of the log entry. */
   readonly level: number;
-  /** `empty`: it got nothing. `served`: it got a reply that made nothing pending. `active`: entries became pending for it. */
+  /** What the consumer received. `empty`: nothing. `served`: a reply that made no entry pending. `active`: newly pending entries. */
   readonly outcome: "empty" | "served" | "active";
 }
 
-/** Creates or updates the consumer, and answers its number. An empty visit needs VISIT_LEVEL. */
+/** Creates or updates the consumer, and returns its number. The outcome `empty` is allowed only from VISIT_LEVEL on. */
 export function noteVisit(group: StreamGroup, { name, nowMs, level, outcome }: Visit): number {
   if (level < VISIT_LEVEL) return group.seeConsumer(name, nowMs);
   const known = group.findConsumer(name);

@@ -1,7 +1,7 @@
 /**
- * BitCombination: the bitwise AND, OR or XOR of strings, or the NOT of one. A shorter string counts as filled up with zeros.
- * The result is made in blocks of one chunk, and only in those where holes do not decide it. Blocks of zeros become
- * holes again, so sparse bitmaps stay sparse.
+ * BitCombination: the bitwise AND, OR or XOR of strings, or the NOT of one. A shorter string counts as padded with zeros. The
+ * result is computed in blocks of one chunk's size. A block is skipped if holes in the sources already make it zero.
+ * Blocks of zeros become holes again, so sparse bitmaps stay sparse.
  *
  * `add` and `plan` read none of the sources' chunks, so the caller can refuse the work by its size before `store` does it.
  */
@@ -18,9 +18,9 @@ import { listPieces, loadPiecesInSteps } from "./string-pieces.ts";
 
 export type BitOperator = "and" | "or" | "xor" | "not";
 
-/** A multiple of four, so a block is whole words. */
+/** The block size is a multiple of four, so that a block can be processed as 32-bit words. */
 const BLOCK_BYTES = CHUNK_MAX_BYTES;
-/** Pieces that are listed between two pauses. */
+/** The number of a source's pieces that `add` lists between two pauses. */
 const LISTED_PIECES = 256;
 const NO_BYTES = Buffer.alloc(0);
 const NO_SOURCES: readonly Source[] = [];
@@ -32,21 +32,21 @@ const operandBytes = Buffer.from(operandWords.buffer);
 
 interface Source {
   readonly record: LiveRecord;
-  /** Its pieces that are no holes. */
+  /** The source's stored pieces, without its holes. */
   chunks: BytePiece[];
-  /** The chunks before this one end before the block at hand. */
+  /** The index of the first chunk that may overlap the current block or a later one. */
   next: number;
 }
 
 export class BitCombination {
   /** The length of the result, which is that of the longest source. */
   sizeBytes = 0;
-  /** What the sources store, without their holes. A source counts as often as it was added. */
+  /** The total stored size of the sources, without their holes. A source that is added twice counts twice. */
   storedBytes = 0;
   readonly #tx: Transaction;
   readonly #operator: BitOperator;
   readonly #sources: Source[] = [];
-  /** The sources that store something in a block, by its number. */
+  /** For each block number, the sources that have stored bytes in that block. */
   readonly #blocks = new Map<number, Source[]>();
 
   constructor(tx: Transaction, operator: BitOperator) {
@@ -80,7 +80,7 @@ export class BitCombination {
     }
   }
 
-  /** Called when all sources are added. Answers the most bytes that `store` then reads and writes. */
+  /** Call this after adding all sources. Returns an upper bound for the bytes that `store` will read and write. */
   plan(): number {
     if (this.#operator === "and") this.#dropWhatHolesDecide();
     let sizeBytes = this.#operator === "not" ? this.sizeBytes : this.#blocks.size * BLOCK_BYTES;
@@ -88,9 +88,9 @@ export class BitCombination {
     return sizeBytes;
   }
 
-  /** Makes `target` the result, without an expiry and whatever it held. It may be one of the sources. */
+  /** Stores the result in `target`, replacing its value and removing its expiry. `target` may be one of the sources. */
   *store(target: LiveRecord): Steps {
-    // All is read first, so that a miss throws no computed blocks away.
+    // Load all sources first, so that a cache miss does not discard computed blocks.
     for (const { record, chunks } of this.#sources) yield* loadPiecesInSteps(this.#tx, record, chunks);
     target.expireAtMs = 0;
     if (this.sizeBytes <= INLINE_STRING_MAX_BYTES) yield* this.#storeInline(target);
@@ -101,7 +101,7 @@ export class BitCombination {
     const blocks = this.#blocks;
     for (const [block, sources] of blocks) if (sources.length < this.#sources.length) blocks.delete(block);
     for (const source of this.#sources) {
-      // Only an inline string is longer than a block, and that has been read with its record.
+      // Skip inline strings, which are already loaded. Only their single piece can be longer than a block.
       if (!source.record.isTree) continue;
       source.chunks = source.chunks.filter(({ from, to }) => blocks.has(blockOf(from)) || blocks.has(blockOf(to - 1)));
     }
@@ -128,7 +128,7 @@ export class BitCombination {
     target.replace(tx, RECORD_STRING | TREE_FORM, descriptor, 0, descriptor.length);
   }
 
-  /** Calls `visit` for the blocks that may have a set bit, in order, each while it lies in `resultBytes`. */
+  /** Computes each block into `resultBytes`, in order, and calls `visit` if it may have a set bit. */
   *#visitResult(visit: (offset: number, sizeBytes: number) => void): Steps {
     const blocks =
       this.#operator === "not"
@@ -155,7 +155,7 @@ function blockOf(position: number): number {
   return Math.floor(position / BLOCK_BYTES);
 }
 
-/** Makes the operand `sizeBytes` of a source from `offset` on. Offsets must ascend from call to call. */
+/** Copies `sizeBytes` of a source from `offset` on into `operandBytes`. Offsets must ascend from call to call. */
 function takeOperand(source: Source, offset: number, sizeBytes: number): void {
   const end = offset + sizeBytes;
   operandBytes.fill(0, 0, sizeBytes);

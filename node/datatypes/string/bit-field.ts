@@ -1,6 +1,6 @@
 /**
- * Integers of 1 to 64 bits at any bit offset of a string, most significant bit first, and what becomes of values that
- * do not fit them. Source: redis.io/docs/latest/commands/bitfield.
+ * Reads and writes BITFIELD's integers, and handles their overflow. They have 1 to 64 bits at any bit offset of a string, with
+ * the most significant bit first. Source: redis.io/docs/latest/commands/bitfield.
  */
 
 import type { StringEditor } from "./editor.ts";
@@ -15,7 +15,7 @@ export interface BitField {
 
 export type Overflow = "wrap" | "sat" | "fail";
 
-/** Room for the bytes that a field touches, by their number: 64 bits that begin within a byte touch nine. */
+/** Reusable buffers for the bytes that a field spans, indexed by length. An unaligned 64-bit field spans nine bytes. */
 const SPANS = Array.from({ length: 10 }, (_, sizeBytes) => Buffer.alloc(sizeBytes));
 const MAX_INT64 = 2n ** 63n - 1n;
 
@@ -24,7 +24,7 @@ export function fieldEndBytes({ offset, width }: BitField): number {
   return Math.ceil((offset + width) / 8);
 }
 
-/** Bits behind the string's end are 0. */
+/** Returns the field's value. Bits past the string's end read as 0. */
 export function readField(string: StringEditor, field: BitField): bigint {
   return wrap(field, readSpan(string, field) >> bitsBehind(field));
 }
@@ -39,7 +39,7 @@ export function writeField(string: StringEditor, field: BitField, value: bigint)
   string.write(Math.floor(field.offset / 8), span);
 }
 
-/** What the field holds when `value` is to be stored in it; undefined where that fails. */
+/** Applies the overflow mode to `value`. Returns the value to store, or undefined if it overflows in the mode `fail`. */
 export function fitToField(field: BitField, value: bigint, overflow: Overflow): bigint | undefined {
   const wrapped = wrap(field, value);
   if (wrapped === value || overflow === "wrap") return wrapped;
@@ -49,8 +49,8 @@ export function fitToField(field: BitField, value: bigint, overflow: Overflow): 
 }
 
 /**
- * The value that SET's 64-bit argument stands for. Redis takes it as unsigned for an unsigned field. For a signed one
- * it measures the distance to the maximum in 64 bits, so that the very lowest arguments count as too high.
+ * Interprets the 64-bit argument of BITFIELD SET as Redis does. For an unsigned field, the argument is unsigned.
+ * For a signed field, Redis's overflow check wraps at 64 bits, so the most negative arguments count as too large.
  */
 export function valueOfSetArgument(field: BitField, argument: bigint): bigint {
   const isTakenAsUnsigned = !field.isSigned || (field.width < 64 && maxOf(field) - argument > MAX_INT64);
@@ -78,7 +78,7 @@ function readSpan(string: StringEditor, field: BitField): bigint {
   return bits;
 }
 
-/** How many bits of its last byte are not the field's. */
+/** Returns the number of bits that follow the field in its last byte. */
 function bitsBehind(field: BitField): bigint {
   return BigInt(8 * fieldEndBytes(field) - field.offset - field.width);
 }

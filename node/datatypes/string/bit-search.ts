@@ -1,9 +1,9 @@
 /**
- * Counts and finds bits in a buffer. Bit 0 is the most significant one of the first byte, as in Redis's bitmaps.
- * Ranges are [from, to) in bits, and not empty. Positions may pass 2^32, so they are never shifted.
+ * Counts and finds bits in a buffer. Bit 0 is the most significant one of the first byte, as in Redis's bitmaps. Ranges are
+ * [from, to) in bits, and not empty. Positions can exceed 2^32, so the code divides them instead of using 32-bit shifts.
  */
 
-/** Fewer bytes are not worth a view that reads them four at a time. */
+/** From this size on, creating a DataView to read four bytes at a time pays off. */
 const LEAST_VIEWED_BYTES = 32;
 
 /** The number of set bits in a range. */
@@ -22,7 +22,7 @@ export function countSetBits(buf: Buffer, from: number, to: number): number {
   return count - countInWord(before) - countInWord(behind);
 }
 
-/** The position of the first bit of a range that equals `bit`, or -1. */
+/** Returns the position of the first bit of a range that equals `bit`, or -1. */
 export function findBit(bit: 0 | 1, buf: Buffer, from: number, to: number): number {
   // Bytes are inverted in a search for 0, so that a set bit is looked for in both cases.
   const inversion = bit === 1 ? 0 : 0xff;
@@ -38,7 +38,7 @@ export function findBit(bit: 0 | 1, buf: Buffer, from: number, to: number): numb
   return position < to ? position : -1;
 }
 
-/** Where the first byte of `buf[start, end)` lies that is not `skipped`; `end` where there is none. */
+/** Returns the offset of the first byte in `buf[start, end)` that differs from `skipped`, or `end`. */
 function skipBytes(skipped: number, buf: Buffer, start: number, end: number): number {
   let at = start;
   if (end - start >= LEAST_VIEWED_BYTES) {
@@ -50,7 +50,7 @@ function skipBytes(skipped: number, buf: Buffer, start: number, end: number): nu
   return at;
 }
 
-/** Adds the bits up in pairs, then in nibbles, and lets a multiplication add the bytes. */
+/** Counts the set bits of a word. It sums them in pairs, then in nibbles, and adds the bytes with one multiplication. */
 function countInWord(word: number): number {
   const pairs = (word - ((word >>> 1) & 0x55555555)) | 0;
   const nibbles = (pairs & 0x33333333) + ((pairs >>> 2) & 0x33333333);

@@ -1,11 +1,12 @@
 /**
- * The longest common subsequence of two strings, by the bit-parallel form of the usual table L, where L(i, j) is its
- * length for the first i bytes of one string and the first j bytes of the other. Along a row L grows by 0 or 1, so a
- * row is one bit for each column: bit j - 1 is clear where L(i, j) > L(i, j - 1). One addition over those bits gives the
- * next row. That takes a 32nd of the table's memory and about as little of its time.
+ * Finds the longest common subsequence (LCS) of two strings, with the bit-parallel form of the usual table L.
+ * L(i, j) is the LCS length for the first i bytes of one string and the first j bytes of the other.
+ *
+ * Along a row, L grows by 0 or 1, so a row needs one bit per column: bit j - 1 is clear if L(i, j) > L(i, j - 1).
+ * One addition over those bits gives the next row. This takes 1/32 of the usual memory, and about 1/32 of the time.
  */
 
-/** Equal bytes that follow each other in both strings. */
+/** A run of consecutive bytes that both strings contain. */
 export interface Match {
   readonly firstStart: number;
   readonly secondStart: number;
@@ -17,7 +18,7 @@ export function tableBytes(firstSize: number, secondSize: number): number {
   return 4 * wordsFor(secondSize) * (firstSize + 2 + Math.min(firstSize, 256));
 }
 
-/** The length of the longest common subsequence. It keeps one row only. */
+/** Returns the length of the longest common subsequence, keeping only one row of the table in memory. */
 export function commonLength(first: Buffer, second: Buffer): number {
   const row = new Int32Array(wordsFor(second.length));
   fillRows(first, second, { rows: row, stride: 0 });
@@ -27,8 +28,8 @@ export function commonLength(first: Buffer, second: Buffer): number {
 }
 
 /**
- * The parts of a longest common subsequence, the last one first. Of several such subsequences it is the one that Redis
- * chooses: walking back, equal bytes are always taken, and else a byte of `second` is dropped unless that loses length.
+ * Returns the runs of a longest common subsequence, last run first. Ties are broken as in Redis. Going backwards, equal bytes are
+ * always taken. Otherwise a byte of `second` is skipped, unless that would shorten the result.
  */
 export function findMatches(first: Buffer, second: Buffer): Match[] {
   const stride = wordsFor(second.length);
@@ -73,7 +74,10 @@ function fillRows(first: Buffer, second: Buffer, { rows, stride }: { rows: Int32
   }
 }
 
-/** For each byte that `first` has, a row of bits that says where `second` has it, and where in `masks` that row begins. */
+/**
+ * Builds a bit mask for each distinct byte of `first`, marking where it occurs in `second`.
+ * `maskStarts[byte]` is its offset in `masks`.
+ */
 function makeMasks(first: Buffer, second: Buffer): { readonly masks: Int32Array; readonly maskStarts: Int32Array } {
   const width = wordsFor(second.length);
   // The bytes that `first` lacks share the row at 0, which nobody reads.

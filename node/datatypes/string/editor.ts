@@ -1,6 +1,6 @@
 /**
- * StringEditor: many small reads and writes of one string within a command. A long string is changed in its pages at
- * once. An inline one is changed in a copy that `finish` stores, because each write of it would copy all of it.
+ * StringEditor: many small reads and writes of one string within a command. A long string is changed in its pages at once.
+ * An inline string is changed in a copy that `finish` stores, because each direct write would copy the whole string.
  */
 
 import type { Transaction } from "../../engine/transaction.ts";
@@ -13,16 +13,16 @@ const NO_BYTES = Buffer.alloc(0);
 export class StringEditor {
   readonly #tx: Transaction;
   readonly #record: LiveRecord;
-  /** The inline string as it is to be stored; undefined while it is unchanged, and for a long one. */
+  /** The edited copy of an inline string. Undefined before the first change, and for a string in tree form. */
   #copy: Buffer | undefined;
 
-  /** @param record a string, or absent. */
+  /** @param record a record that holds a string, or a missing key. */
   constructor(tx: Transaction, record: LiveRecord) {
     this.#tx = tx;
     this.#record = record;
   }
 
-  /** Makes the string at least `sizeBytes` long, by zeros. It is called at most once, before all writes. */
+  /** Pads the string with zeros to at least `sizeBytes`. Call it at most once, before any write. */
   extend(sizeBytes: number): void {
     const record = this.#record;
     if (sizeBytes <= (record.exists ? stringSize(record) : 0)) return;
@@ -48,7 +48,7 @@ export class StringEditor {
     this.#copy.set(bytes, offset);
   }
 
-  /** Stores what is not stored yet. The editor is not used afterwards. */
+  /** Stores the pending changes of an inline string. The editor must not be used afterwards. */
   finish(): void {
     if (this.#copy !== undefined) writeString(this.#tx, this.#record, this.#copy, 0, this.#copy.length);
   }

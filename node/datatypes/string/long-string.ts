@@ -1,8 +1,9 @@
 /**
- * Strings in tree form: beyond INLINE_STRING_MAX_BYTES a string's payload is the descriptor of a tree of bytes
- * (docs/formats/keys.md). datatypes/string/string.ts decides which form a string has; nothing here knows records.
- * A descriptor is given as `buf[at, at + 32)`, the record's payload; what changes a string answers its new
- * descriptor, in a buffer of its own, for the record that is written then.
+ * Strings in tree form. Above INLINE_STRING_MAX_BYTES, a string's payload is the descriptor of a byte tree
+ * (docs/formats/keys.md). datatypes/string/string.ts chooses the form and handles the records.
+ *
+ * The functions here take a descriptor as `buf[at, at + 32)`. Those that change a string return its new descriptor in a new
+ * buffer, which the caller writes to the record.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -11,7 +12,7 @@ import type { Transaction } from "../../engine/transaction.ts";
 import { ByteTree } from "../../engine/trees/byte-tree.ts";
 import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
 
-/** Level 1: a string of more bytes is made a tree when it is written; once a tree, it stays one until it is overwritten. */
+/** A longer string is stored as a tree, and stays a tree until it is replaced. Feature level 1 fixes this value. */
 export const INLINE_STRING_MAX_BYTES = 16_384;
 
 const tree = new ByteTree();
@@ -22,7 +23,10 @@ export function longStringSize(buf: Buffer, at: number): number {
   return readU48(buf, at + 18);
 }
 
-/** Runs a command that stores at most one long string, whose tree was built beforehand: `adopt` answers its descriptor. */
+/**
+ * Runs `execute` with a prebuilt tree: `createLongString` returns the descriptor from `adopt` instead of building one.
+ * `execute` may store at most one long string.
+ */
 export function withPreparedString(adopt: () => Buffer, execute: () => void): void {
   adoptPrepared = adopt;
   try {
@@ -32,7 +36,7 @@ export function withPreparedString(adopt: () => Buffer, execute: () => void): vo
   }
 }
 
-/** Makes a new tree of the string `buf[start, end)`; answers its descriptor. */
+/** Creates a tree that holds `buf[start, end)`, and returns its descriptor. */
 export function createLongString(tx: Transaction, buf: Buffer, start: number, end: number): Buffer {
   if (adoptPrepared !== undefined) return adoptPrepared();
   tree.create(tx);
@@ -46,7 +50,7 @@ export interface LongStringPlace {
   readonly at: number;
 }
 
-/** Bytes and where in the string they go. */
+/** The bytes `buf[start, end)`, to be written at `offset` in a string. */
 export interface LongStringPatch {
   readonly offset: number;
   readonly buf: Buffer;
@@ -55,7 +59,8 @@ export interface LongStringPatch {
 }
 
 /**
- * Writes the patch over the string of a descriptor, with zero bytes before it where the string is too short. Only the pages of that part change. Answers the new descriptor.
+ * Writes `patch` into a long string, and returns the new descriptor. A string that is too short is first padded with zeros.
+ * Only the affected pages change.
  */
 export function overwriteLongString(tx: Transaction, place: LongStringPlace, patch: LongStringPatch): Buffer {
   tree.open(tx, place.buf, place.at);

@@ -10,7 +10,7 @@ import type { LiveRecord } from "../record.ts";
 
 const tree = new BytePieces();
 
-/** The pieces of a range within the live string, in order and without gaps. They must be loaded before they are read. */
+/** Returns the pieces that cover a range of the live string, in order and without gaps. Call `loadPieces` before reading them. */
 export function listPieces(tx: Transaction, record: LiveRecord, range: PieceRange): BytePiece[] {
   const { from, to } = range;
   if (from >= to) return [];
@@ -19,7 +19,7 @@ export function listPieces(tx: Transaction, record: LiveRecord, range: PieceRang
   return tree.list(range);
 }
 
-/** Gives listed pieces of the string their bytes. No piece may be loaded twice. */
+/** Loads the bytes of pieces that `listPieces` returned. No piece may be loaded twice. */
 export function loadPieces(tx: Transaction, record: LiveRecord, pieces: readonly BytePiece[]): void {
   if (!record.isTree) return;
   tree.open(tx, record.buf, record.payloadStart);

@@ -1,10 +1,10 @@
 /**
- * String values: inline in the record while they are short, a tree of bytes beyond that (docs/formats/keys.md).
- * All functions take a record that was looked up; those that write keep the expiry that `record.expireAtMs` says.
+ * String values: inline in the record while they are short, a tree of bytes beyond that (docs/formats/keys.md). All functions
+ * take a record that was looked up. Writes store `record.expireAtMs` as the expiry.
  * The caller checks the record's type and the limits of length.
  *
- * JSON documents and Bloom filters store their bytes in the same way. A function that creates a value takes its type,
- * and one that changes a live value keeps its type.
+ * JSON documents and Bloom filters store their bytes in the same way.
+ * A function that creates a value takes the type as a parameter. A function that changes a live value keeps its type.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -23,7 +23,7 @@ import {
   visitLongString,
 } from "./long-string.ts";
 
-/** Redis's proto-max-bulk-len: no string is longer, except by the last field of a BITFIELD, as in Redis. */
+/** The maximum string size, Redis's proto-max-bulk-len. As in Redis, a BITFIELD field at the very end may exceed it slightly. */
 export const MAX_STRING_BYTES = 512 * 1024 * 1024;
 
 const LONG_STRING = RECORD_STRING | TREE_FORM;
@@ -37,7 +37,7 @@ export function stringSize(record: LiveRecord): number {
   return record.isTree ? longStringSize(record.buf, record.payloadStart) : record.payloadSize;
 }
 
-/** Makes the record the string `buf[start, end)`, whatever it held. The bytes must stay until the transaction ends. */
+/** Replaces the record's value with the string `buf[start, end)`. The bytes must not change until the transaction ends. */
 export function writeString(tx: Transaction, record: LiveRecord, buf: Buffer, start: number, end: number): void {
   if (end - start <= INLINE_STRING_MAX_BYTES) {
     record.replace(tx, RECORD_STRING, buf, start, end);
@@ -49,14 +49,14 @@ export function writeString(tx: Transaction, record: LiveRecord, buf: Buffer, st
 
 /** The bytes `buf[start, end)` as a value of a type. */
 export interface BytesValue {
-  /** A string, where this is absent. */
+  /** The record type. Defaults to RECORD_STRING. */
   readonly type?: BytesType;
   readonly buf: Buffer;
   readonly start: number;
   readonly end: number;
 }
 
-/** As `writeString`, for any type that stores bytes. SET has its own function, which needs no object. */
+/** Like `writeString`, for any type that stores bytes. `writeString` is separate, so that SET need not allocate a `BytesValue`. */
 function writeBytes(tx: Transaction, record: LiveRecord, value: BytesValue): void {
   const { type = RECORD_STRING, buf, start, end } = value;
   if (end - start <= INLINE_STRING_MAX_BYTES) {
@@ -89,14 +89,14 @@ export function appendToString(tx: Transaction, record: LiveRecord, buf: Buffer,
   overwriteString(tx, record, { offset: stringSize(record), buf, start, end });
 }
 
-/** Bytes and where in a string they go. The type counts only where the key is absent. */
+/** Bytes to write at `offset` in a string. `type` is used only if the key is missing. */
 export interface StringPatch extends BytesValue {
   readonly offset: number;
 }
 
 /**
- * Writes the patch over the string (an absent one is empty), with zero bytes before it where it is too short.
- * In a long string only that part is touched, and the zeros are a hole that takes no space. Returns the new length.
+ * Writes `patch` into the string, and returns the new length. A missing key counts as empty, and a string that is too short is
+ * padded with zeros. In a long string, only the affected part is touched, and the padding is a hole that takes no space.
  */
 export function overwriteString(tx: Transaction, record: LiveRecord, patch: StringPatch): number {
   const before = record.exists ? stringSize(record) : 0;
@@ -123,7 +123,7 @@ function overwriteLong(tx: Transaction, record: LiveRecord, patch: StringPatch):
 }
 
 function overwriteInline(tx: Transaction, record: LiveRecord, patch: StringPatch): void {
-  // The payload of an expired record is still known: it is nobody's value any more.
+  // An expired record still has its old payload, which must be treated as empty.
   const before = record.exists ? record.payloadSize : 0;
   const size = Math.max(before, patch.offset + patch.end - patch.start);
   const start = scratch.take(size);

@@ -23,10 +23,10 @@ export interface NameBound {
   readonly end: number;
 }
 
-/** Reads a double from a byte range; undefined where it is none. */
+/** Parses a double from a byte range. Returns undefined for invalid text. */
 export type DoubleParser = (buf: Buffer, start: number, end: number) => number | undefined;
 
-/** Undefined where it is no bound. As in Redis, spaces may come first and nothing at all is 0. */
+/** Parses a score bound, or returns undefined if it is invalid. As in Redis, leading spaces are allowed, and an empty number is 0. */
 export function parseScoreBound(buf: Buffer, start: number, end: number, parse: DoubleParser): ScoreBound | undefined {
   const isExclusive = start < end && buf[start] === OPEN;
   let from = isExclusive ? start + 1 : start;
@@ -35,7 +35,7 @@ export function parseScoreBound(buf: Buffer, start: number, end: number, parse: 
   return score === undefined ? undefined : { score, isExclusive };
 }
 
-/** Undefined where it is no bound. */
+/** Parses a lexicographic bound, or returns undefined if it is invalid. */
 export function parseNameBound(buf: Buffer, start: number, end: number): NameBound | undefined {
   const first = start < end ? buf[start] : 0;
   if (first === OPEN) return { kind: "exclusive", buf, start: start + 1, end };
@@ -50,7 +50,7 @@ export interface PositionRange {
   to: number;
 }
 
-/** The positions with scores from `min` to `max`. An open end needs no search, and so reads no page. */
+/** Returns the positions with scores from `min` to `max`. An inclusive infinite bound needs no search, and so reads no page. */
 export function findScoreRange(zset: Zset, min: ScoreBound, max: ScoreBound): PositionRange {
   const isFromFirst = min.score === Number.NEGATIVE_INFINITY && !min.isExclusive;
   const isToLast = max.score === Number.POSITIVE_INFINITY && !max.isExclusive;
@@ -60,7 +60,7 @@ export function findScoreRange(zset: Zset, min: ScoreBound, max: ScoreBound): Po
   };
 }
 
-/** The positions with names from `min` to `max`, where all members have the same score. */
+/** Returns the positions with names from `min` to `max`, assuming that all members have the same score. */
 export function findNameRange(zset: Zset, min: NameBound, max: NameBound): PositionRange {
   return { from: positionOf(zset, min, min.kind === "exclusive"), to: positionOf(zset, max, max.kind === "inclusive") };
 }
@@ -71,7 +71,7 @@ function positionOf(zset: Zset, bound: NameBound, isAfterEqual: boolean): number
   return zset.rankOfName(bound.buf, bound.start, bound.end, isAfterEqual);
 }
 
-/** The positions from `first` to `last`, both inclusive and from the end where negative, as in LRANGE. */
+/** Returns the positions from `first` to `last`, both inclusive and from the end where negative, as in LRANGE. */
 export function findIndexRange(count: number, first: number, last: number): PositionRange {
   const from = first < 0 ? Math.max(0, count + first) : first;
   const to = (last < 0 ? count + last : Math.min(last, count - 1)) + 1;

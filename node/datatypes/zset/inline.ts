@@ -17,12 +17,12 @@ export class InlineZset extends InlineEntries {
     return readScore(this.buf, this.entryStart);
   }
 
-  /** The number of entries before (score, member), including an equal one if `isAfterEqual`. */
+  /** Returns the number of entries before (score, member), including an equal one if `isAfterEqual`. */
   rankOf(score: number, member: Buffer, range: { start: number; end: number; isAfterEqual: boolean }): number {
     const { start, end, isAfterEqual } = range;
     let low = 0;
     let high = this.count;
-    // The last entry is tried first, because scores are often times.
+    // Probe the last entry first, because scores are often timestamps and a new member then belongs at the end.
     for (let middle = high - 1; low < high; middle = (low + high) >>> 1) {
       const other = readScore(this.buf, this.offsetOf(middle));
       let isBefore = other < score;
@@ -37,7 +37,7 @@ export class InlineZset extends InlineEntries {
     return low;
   }
 
-  /** The number of entries with a lower score, or also an equal one if `isAfterEqual`. */
+  /** Returns the number of entries with a lower score, or also an equal one if `isAfterEqual`. */
   rankOfScore(score: number, isAfterEqual: boolean): number {
     let low = 0;
     let high = this.count;
@@ -55,21 +55,21 @@ export class InlineZset extends InlineEntries {
     this.index = Math.min(index, this.count);
   }
 
-  /** Goes to the entry before the current one. False at the beginning. */
+  /** Goes to the entry before the current one. Returns false at the beginning. */
   previous(): boolean {
     if (this.index <= 0) return false;
     this.at(this.index - 1);
     return true;
   }
 
-  /** Adds a member for which `find` has just returned false. False, without a change, if it does not fit. */
+  /** Adds a member for which `find` has just returned false. Returns false and changes nothing if it does not fit. */
   insert(score: number, member: Buffer, start: number, end: number): boolean {
     if (!this.fitsEntry(end - start)) return false;
     this.#insertInOrder(score, member, start, end);
     return true;
   }
 
-  /** Adds a member that comes behind all others. False, without a change, if it does not fit. */
+  /** Adds a member that sorts after all others. Returns false and changes nothing if it does not fit. */
   append(score: number, member: Buffer, start: number, end: number): boolean {
     if (!this.fitsEntry(end - start)) return false;
     this.insertEntry(this.count, member, start, end);

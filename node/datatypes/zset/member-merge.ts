@@ -1,11 +1,13 @@
 /**
- * Union, intersection and difference of sets and sorted sets, one member after the other in the order of
- * (hash, member): nothing is gathered in memory. A union merges its sources; an intersection walks over the smallest
- * and looks into the others; a difference walks over the first. Another source that is not much larger is walked along.
+ * Streams the union, intersection or difference of sets and sorted sets in (hash, member) order, without collecting it in memory.
+ * - A union merges all its sources.
+ * - An intersection iterates over the smallest source, and looks each member up in the others.
+ * - A difference does the same with the first source.
+ * If another source is not much larger, it is iterated in parallel instead of being searched.
  *
- * Scores are Redis's: each source's times its weight, put together by the aggregate in the order of the sources'
- * sizes. A sum that is not a number (∞ − ∞) is 0, and so is such a product (0 · ∞), but for those of an
- * intersection's second and later sources: with them the whole sum becomes 0. A difference has the first's scores.
+ * Scores follow Redis. Each score is multiplied by its source's weight, and the products are aggregated from the smallest source
+ * to the largest. A NaN sum (∞ − ∞) or product (0 · ∞) becomes 0. In an intersection, a NaN product from any source but the first
+ * makes the whole sum 0 instead. A difference keeps the first source's scores.
  */
 
 import { compareRanges } from "../../base/bytes/bytes.ts";
@@ -21,17 +23,17 @@ export interface MergeSource {
 }
 
 export interface MemberMerge {
-  /** The member that `next` stands on. */
+  /** The current member, set by `next`. */
   readonly element: ByteRange;
   readonly hash: number;
   readonly score: number;
-  /** Whether that member belongs to the result. The others are shown too, so that each call does little work. */
+  /** Whether the current member belongs to the result. `next` also stops at rejected members, so that each call does little work. */
   readonly isInResult: boolean;
-  /** Stands on the next member; false at the end. */
+  /** Moves to the next member. Returns false at the end. */
   next(): boolean;
 }
 
-/** The sources from the one with the fewest members on; those with as many keep their order. */
+/** Returns the sources sorted by member count, smallest first. The sort is stable. */
 export function orderBySize(sources: readonly MergeSource[]): MergeSource[] {
   return sources.toSorted((a, b) => a.stream.count() - b.stream.count());
 }
@@ -50,7 +52,7 @@ function aggregateScores(aggregate: Aggregate, one: number, other: number): numb
   return aggregate === "min" ? Math.min(one, other) : Math.max(one, other);
 }
 
-/** What all sources have. `sources` as `orderBySize` gives them. */
+/** The intersection of `sources`, which must be sorted with `orderBySize`. */
 export class IntersectionMerge implements MemberMerge {
   readonly element: ByteRange;
   score = 0;
@@ -87,7 +89,7 @@ export class IntersectionMerge implements MemberMerge {
   }
 }
 
-/** What the first source has and no other. */
+/** The members of the first source that are in no other source. */
 export class DifferenceMerge implements MemberMerge {
   readonly element: ByteRange;
   score = 0;
@@ -119,7 +121,7 @@ export class DifferenceMerge implements MemberMerge {
   }
 }
 
-/** Counts the members of the result, up to `limit` unless that is 0, and calls `visit` while the merge stands on each. */
+/** Calls `visit` for each member of the result, and returns their count. Stops after `limit` members, unless `limit` is 0. */
 export function* visitMerged(members: MemberMerge, visit: () => void, limit = 0): Steps<number> {
   let count = 0;
   while ((limit === 0 || count < limit) && members.next()) {
@@ -132,7 +134,7 @@ export function* visitMerged(members: MemberMerge, visit: () => void, limit = 0)
   return count;
 }
 
-/** What any source has, once. `sources` as `orderBySize` gives them. A binary heap holds the sources' next members. */
+/** The union of `sources`, which must be sorted with `orderBySize`. A binary heap orders the sources by their next member. */
 export class UnionMerge implements MemberMerge {
   readonly element: ByteRange = new ByteRange();
   hash = 0;
@@ -140,11 +142,14 @@ export class UnionMerge implements MemberMerge {
   readonly isInResult = true;
   readonly #sources: readonly MergeSource[];
   readonly #aggregate: Aggregate;
-  /** Indexes of sources that stand on a member, the lowest (hash, member, index) at 0. */
+  /** A min-heap of the indexes of sources that have a current member, ordered by (hash, member, index). */
   readonly #heap: number[] = [];
-  /** The sources that stand on `element`: it lies in the first one's bytes, so they go on only when it is left. */
+  /**
+   * The sources whose current member is `element`. They advance only in the following `next`, because `element` points into the
+   * first one's bytes.
+   */
   readonly #held: number[] = [];
-  /** The hash that each source in the heap stands on. They lie together, and decide nearly every comparison. */
+  /** The hash of each source's current member. Hashes decide nearly every comparison, so they are kept in one compact array. */
   readonly #hashes: Uint32Array;
 
   constructor(sources: readonly MergeSource[], aggregate: Aggregate) {

@@ -1,7 +1,7 @@
 /**
- * The members of a set or a sorted set in the order of (hash, member), with their scores (1 in a set): what unions,
- * intersections and differences are made of. Trees are read as they go; only an inline sorted set is put in order
- * in memory, and that is at most the inline limit.
+ * Iterates over a set or sorted set in (hash, member) order, as the input of a union, intersection or difference. A plain set's
+ * members have the score 1. Trees are read incrementally. Only an inline sorted set is sorted in memory, and the inline limit
+ * bounds its size.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -12,12 +12,12 @@ import { ByteRange } from "../collections/collection.ts";
 import { RedisSet } from "../collections/set.ts";
 import { Zset } from "./zset.ts";
 
-/** A search in a tree costs about as much as so many steps of a walk. */
+/** One tree lookup costs about as much as iterating over this many members. */
 const STEPS_A_SEARCH = 4;
 const WALK_MIN_FINDS = 64;
 const MAX_STEPS_A_FIND = 256;
 
-/** Hash, start, end and score. */
+/** The numbers stored per member in `#ordered`: hash, start, end and score. */
 const MEMBER_NUMBERS = 4;
 
 interface OrderedMember {
@@ -28,17 +28,17 @@ interface OrderedMember {
 }
 
 export class MemberStream {
-  /** The member that `next` stands on, its hash and score. */
+  /** The current member, with its hash and score. `next` sets them. */
   readonly element: ByteRange = new ByteRange();
   hash = 0;
   score = 1;
   readonly #hashKey: HashKey;
   readonly #set: RedisSet | undefined;
   readonly #zset: Zset | undefined;
-  /** The members of an inline sorted set, as MEMBER_NUMBERS each. Objects would take three times the memory. */
+  /** An inline sorted set's members in hash order, as MEMBER_NUMBERS numbers each. Objects would take three times the memory. */
   #ordered: number[] | undefined;
   #index = 0;
-  /** Whether `find` walks on to each member, and does not search for it. */
+  /** Whether `find` iterates forward to each member instead of looking it up. */
   #isWalkedAlong = false;
   #isOnMember = false;
 
@@ -48,13 +48,13 @@ export class MemberStream {
     this.#zset = zset;
   }
 
-  /** Opens the set that is argument `index`; undefined where the key holds another type. */
+  /** Opens the set in argument `index`. Returns undefined if the key has another type. */
   static ofSet(tx: Transaction, argv: Argv, index: number): MemberStream | undefined {
     const set = new RedisSet();
     return set.open(tx, argv, index) ? new MemberStream(tx.hashKey, set, undefined) : undefined;
   }
 
-  /** Opens the sorted set or set that is argument `index`; undefined where the key holds another type. */
+  /** Opens the sorted set or set in argument `index`. Returns undefined if the key has another type. */
   static ofScored(tx: Transaction, argv: Argv, index: number): MemberStream | undefined {
     const zset = new Zset();
     if (zset.open(tx, argv, index)) return new MemberStream(tx.hashKey, undefined, zset);
@@ -65,7 +65,7 @@ export class MemberStream {
     return this.#set?.count() ?? this.#zset?.count() ?? 0;
   }
 
-  /** About the memory that the stream's record and its order take. */
+  /** The approximate memory used by the source's record and its sorted members. */
   get heldBytes(): number {
     return ((this.#set ?? this.#zset)?.record.payloadSize ?? 0) + 8 * (this.#ordered?.length ?? 0);
   }
@@ -75,7 +75,7 @@ export class MemberStream {
     if (this.#zset?.isTree === false) this.#ordered ??= orderByHash(this.#zset, this.#hashKey);
   }
 
-  /** Prepares for about so many calls of `find`. It is not to be mixed with `next`. */
+  /** Prepares for about `count` calls of `find`. The caller must not use `next` afterwards. */
   expectFinds(count: number): void {
     this.#isWalkedAlong = count >= WALK_MIN_FINDS && this.count() <= STEPS_A_SEARCH * count;
     if (!this.#isWalkedAlong) return;
@@ -83,7 +83,7 @@ export class MemberStream {
     this.#isOnMember = this.next();
   }
 
-  /** Whether it has the member that `other` stands on, and if so reads its score. The members that are asked for ascend. */
+  /** Whether this source contains the current member of `other`. If so, it sets `score`. Calls must come in (hash, member) order. */
   find(other: MemberStream): boolean {
     if (!this.#isWalkedAlong) return this.#search(other.element);
     const { element } = this;
@@ -93,7 +93,8 @@ export class MemberStream {
       const order =
         this.hash < other.hash ? -1 : compareRanges(element.buf, element.start, element.end, buf, start, end);
       if (order >= 0) return order === 0;
-      // It is asked for few members after all, as when another source has ruled most of them out.
+      // Switch to lookups, because the requested members are far apart.
+      // That happens if another source has ruled out most of them.
       if (++stepCount > MAX_STEPS_A_FIND) {
         this.#isWalkedAlong = false;
         return this.#search(other.element);
@@ -109,7 +110,7 @@ export class MemberStream {
     return true;
   }
 
-  /** Stands before the first member. */
+  /** Restarts the iteration, so that `next` moves to the first member. */
   rewind(): void {
     this.#index = 0;
     this.#set?.seek(0);
@@ -117,7 +118,7 @@ export class MemberStream {
     else this.putInOrder();
   }
 
-  /** Stands on the next member; false at the end. */
+  /** Moves to the next member. Returns false at the end. */
   next(): boolean {
     if (this.#set) return this.#nextOfSet(this.#set);
     if (this.#zset?.isTree) return this.#nextOfTree(this.#zset);

@@ -21,7 +21,7 @@ export interface MemberBound {
   readonly buf: Buffer;
   readonly start: number;
   readonly end: number;
-  /** Whether the bound lies behind the member of this name, not before it. */
+  /** Whether the bound is just after the member with this name, rather than just before it. */
   readonly isAfterEqual: boolean;
 }
 
@@ -30,14 +30,14 @@ export class ScoreTree {
   readonly #tree = new KeyedTree();
   readonly #cursor = new TreeCursor();
   readonly #key = new TreeKey();
-  /** What `next` and `previous` do: 0 nothing more, 1 take what the cursor stands on, 2 move it. */
+  /** The state for `next` and `previous`. 0: at the end. 1: the cursor is already on the entry to return. 2: it must move first. */
   #step = 0;
 
   create(tx: Transaction): void {
     this.#tree.create(tx);
   }
 
-  /** Makes a new tree of these members. @param order their indexes by (score, member). */
+  /** Creates a tree of these members. @param order the members' indexes, sorted by (score, member). */
   *createFilled(tx: Transaction, members: ScoredMembers, order: Uint32Array): Steps {
     this.create(tx);
     const appender = new TreeAppender(this.#tree);
@@ -78,32 +78,33 @@ export class ScoreTree {
     this.#tree.delete(key.buf, 0, key.end);
   }
 
-  /** See `KeyedTree.missAlso`. */
+  /** After a MISS, prefetches a page for this entry. See `KeyedTree.missAlso`. */
   missAlso(score: number, member: Buffer, start: number, end: number): void {
     const key = this.#makeKey(score, member, start, end);
     this.#tree.missAlso(key.buf, 0, key.end);
   }
 
-  /** Removes what lies at positions [from, to). */
+  /** Removes the entries at the positions [from, to). */
   removeRange(from: number, to: number): void {
     this.#tree.removeRange(from, to);
   }
 
-  /** Number of entries before a bound among those of `score`. */
+  /** Returns the number of entries that sort before (`score`, `bound`). */
   rankOf(score: number, bound: MemberBound): number {
     const key = this.#makeKey(score, bound.buf, bound.start, bound.end);
     if (!bound.isAfterEqual) return this.#tree.countBelow(key.buf, 0, key.end);
-    // The first name behind a name is that name and a zero byte.
+    // Append a zero byte, which gives the smallest name greater than the bound.
     key.reserve(key.end + 1);
     writeScore(key.buf, 0, score);
     key.buf[copyRange(bound.buf, bound.start, bound.end, key.buf, SCORE_BYTES)] = 0;
     return this.#tree.countBelow(key.buf, 0, key.end);
   }
 
-  /** Number of entries with a lower score, or also an equal one where `isAfterEqual`. */
+  /** Returns the number of entries with a lower score. With `isAfterEqual`, equal scores count too. */
   rankOfScore(score: number, isAfterEqual: boolean): number {
     const key = this.#makeKey(score, NO_VALUE, 0, 0);
-    // The score behind a score is the next number; the highest score is not the highest 64-bit number.
+    // Increment the encoded score as a 64-bit integer, to get the next score.
+    // No score is encoded as all ones, so this cannot overflow.
     if (isAfterEqual) {
       let at = SCORE_BYTES - 1;
       while (key.buf[at] === 0xff) key.buf[at--] = 0;
@@ -112,27 +113,27 @@ export class ScoreTree {
     return this.#tree.countBelow(key.buf, 0, key.end);
   }
 
-  /** Stands before the entry of a position. */
+  /** Positions the cursor so that `next` moves to the entry at `index`. */
   seek(index: number): void {
     this.#step = this.#cursor.seekRank(this.#tree, index) ? 1 : 0;
   }
 
-  /** Stands behind the last entry before a position. */
+  /** Positions the cursor so that `previous` moves to the entry at `index - 1`. */
   seekBack(index: number): void {
     this.seek(index - 1);
   }
 
-  /** Stands on the next entry; false at the end. */
+  /** Moves to the next entry. Returns false at the end. */
   next(): boolean {
     return this.#stand(this.#step === 1 || (this.#step === 2 && this.#cursor.next()));
   }
 
-  /** Stands on the entry before; false at the beginning. */
+  /** Moves to the previous entry. Returns false at the beginning. */
   previous(): boolean {
     return this.#stand(this.#step === 1 || (this.#step === 2 && this.#cursor.previous()));
   }
 
-  /** The score of the entry stood on. */
+  /** Returns the score of the current entry. */
   score(): number {
     return readScore(this.#cursor.key.buf, this.#cursor.key.start);
   }

@@ -39,7 +39,7 @@ export function writeScore(buf: Uint8Array, at: number, score: number): void {
   buf[at + 7] = low & 255;
 }
 
-/** Word `depth` of the key (stored score, name), for radix-sort.ts. The name is `buf[start, end)`. */
+/** Returns 32-bit word number `depth` of the sort key (encoded score, name), for radix-sort.ts. */
 export function scoredWordAt(score: number, name: { buf: Buffer; start: number; end: number }, depth: number): number {
   if (depth >= 2) return prefixOf(name.buf, name.start + 4 * (depth - 2), name.end) | 0;
   // Adding 0 turns −0 into 0.

@@ -1,7 +1,7 @@
 /**
- * Members with scores in memory, to be put in another order: results of ZUNION and its kin come by (hash, member)
- * and are wanted by (score, member), what ZRANGESTORE copies comes by score and is wanted by hash too.
- * Packed: 16 bytes and the member for each, and no objects.
+ * Collects members with scores in memory, so that they can be sorted. The results of ZUNION and similar commands arrive in hash
+ * order, and are needed in score order. ZRANGESTORE reads in score order, and also needs hash order.
+ * Each member takes its own bytes plus 16, and no object.
  */
 
 import { compareRanges, copyRange } from "../../base/bytes/bytes.ts";
@@ -11,13 +11,13 @@ import { ByteRange } from "../collections/collection.ts";
 import { scoredWordAt } from "./score.ts";
 
 const INITIAL_ROOM = { count: 64, sizeBytes: 1024 };
-/** A member's end and score. */
+/** The overhead per member: its end offset and its score. */
 const PACKED_MEMBER_BYTES = 16;
-/** What both trees of a sorted set and both orders take for a member, beside its bytes. */
+/** The overhead per member for building a sorted set: its entries in both trees and in both sort orders. */
 const TREE_MEMBER_BYTES = 48;
 
 export class ScoredMembers {
-  /** The member that `stand` stands on, and its score. */
+  /** The member that `stand` selected, and its score. */
   readonly element: ByteRange = new ByteRange();
   score = 0;
   count = 0;
@@ -28,8 +28,8 @@ export class ScoredMembers {
   #scores: Float64Array<ArrayBuffer>;
 
   /**
-   * @param checkRoom learns how much more memory is about to be taken, and may throw.
-   * @param room for at least one member. It grows when more are added.
+   * @param checkRoom called before more memory is allocated, with its size. It may throw.
+   * @param room the initial capacity, for at least one member. It grows as needed.
    */
   constructor(
     checkRoom: (sizeBytes: number) => void,
@@ -51,18 +51,18 @@ export class ScoredMembers {
     this.count++;
   }
 
-  /** Stands on member `index` in the order of adding. */
+  /** Sets `element` and `score` to the member at `index`, counted in insertion order. */
   stand(index: number): void {
     this.element.set(this.#buf, this.#startOf(index), this.#endOf(index));
     this.score = this.#scores[index] as number;
   }
 
-  /** To be called before a sorted set is built of these members. */
+  /** Checks that there is enough memory to build a sorted set from these members. */
   checkRoomForTrees(): void {
     this.#checkRoom(2 * this.#startOf(this.count) + TREE_MEMBER_BYTES * this.count);
   }
 
-  /** The indexes of all members by (score, member). */
+  /** Returns the indexes of all members, sorted by (score, member). */
   orderByScore(): Steps<Uint32Array> {
     const scores = this.#scores;
     const name = new ByteRange();

@@ -1,5 +1,5 @@
 /**
- * Shortlist: of any number of rows that are offered, the first `limit` by (score, name). Rows are copied and packed, without
+ * Shortlist keeps the first `limit` rows by (score, name), out of any number of offered rows. Rows are copied and packed, without
  * an object for each. It holds at most twice the limit, so the best ten of a million rows take the memory of a few dozen.
  */
 
@@ -14,32 +14,32 @@ export const NO_BYTES: BufferRange = { buf: Buffer.alloc(0), start: 0, end: 0 };
 export interface ShortlistRow {
   readonly score: number;
   readonly name: BufferRange;
-  /** The caller's, as is the note. */
+  /** `payload` and `note` are the caller's own data, which the list stores with the row. */
   readonly payload: BufferRange;
   readonly note: number;
 }
 
 export interface ShortlistOptions {
-  /** From 1 on, or Infinity. */
+  /** The number of rows to keep: at least 1, or Infinity. */
   readonly limit: number;
   readonly isDescending: boolean;
-  /** Whether payloads decide between rows that are otherwise equal. Else those keep the order in which they were offered. */
+  /** Whether ties are broken by comparing payloads. Otherwise equal rows keep the order in which they were offered. */
   readonly ordersPayloads?: boolean;
-  /** Learns how much memory the list is about to take, and may throw. */
+  /** Called before the list grows, with the memory that it will need. It may throw. */
   readonly checkRoom: (sizeBytes: number) => void;
 }
 
-/** The numbers of a row. Its name begins where the row before it ends, and its payload where its name ends. */
+/** The fields of a row in `#numbers`. In `#buf`, a row's name follows the previous row, and its payload follows its name. */
 const SCORE = 0;
 const NOTE = 1;
 const NAME_END = 2;
 const PAYLOAD_END = 3;
 const WIDTH = 4;
-/** A short list is not sorted after every other row. */
+/** The list is cut only from this many rows on, so that a small limit does not cause a sort after every other row. */
 const MIN_ROWS = 16;
 
 export class Shortlist implements ShortlistRow {
-  /** The row that `stand` stands on. */
+  /** `score`, `note`, `name` and `payload` describe the row that `stand` selected. */
   score = 0;
   note = 0;
   readonly name: ByteRange = new ByteRange();
@@ -64,7 +64,7 @@ export class Shortlist implements ShortlistRow {
     if (this.add(row)) finishSteps(this.cut());
   }
 
-  /** The first half of `offer`. True: the list is full, and `cut` must follow. */
+  /** Like `offer`, but leaves the cutting to the caller. Returns true if the list is full, and the caller must then run `cut`. */
   add(row: ShortlistRow): boolean {
     const { limit } = this.#options;
     if (this.#isCut && this.#compareWith(limit - 1, row) < 0) return false;
@@ -72,7 +72,7 @@ export class Shortlist implements ShortlistRow {
     return this.#rowCount >= Math.max(MIN_ROWS, 2 * limit);
   }
 
-  /** The numbers of the rows that have made the list, the first one first. They are valid until the next offer. */
+  /** Returns the indexes of the first `limit` rows in sorted order, for `stand`. They are valid until the next row is offered. */
   order(): Uint32Array {
     return finishSteps(this.orderInSteps());
   }
@@ -137,7 +137,7 @@ export class Shortlist implements ShortlistRow {
     return isDescending ? -order : order;
   }
 
-  /** Negative where row `index` comes before the new row, whatever their payloads are. */
+  /** Compares row `index` with a new row, ignoring payloads. Returns a negative number if row `index` sorts first. */
   #compareWith(index: number, { score, name }: ShortlistRow): number {
     const own = this.#number(index, SCORE);
     const end = this.#number(index, NAME_END);

@@ -1,8 +1,9 @@
 /**
- * A sorted set: members with scores, inline by (score, member), or as two trees, member → score and (score, member).
- * Every range (by score, by name, by position) is first made a range of positions, so that counting, reading in both
- * directions and removing are the same code for all of them.
- * Reads stand on a member: `element` and `score`, valid until the next call.
+ * A sorted set. The inline form is ordered by (score, member). The tree form has two trees: one maps members to scores, and one
+ * is ordered by (score, member).
+ *
+ * Every range, whether by score, name or index, is first resolved to positions. So all ranges share the code for counting,
+ * reading and removing. A read sets `element` and `score`, which are valid until the next call.
  */
 
 import { present } from "../../base/assert.ts";
@@ -19,13 +20,13 @@ import { ScoreTree } from "./score-tree.ts";
 import type { ScoredMembers } from "./scored-members.ts";
 
 /**
- * Removing one member by its name costs about as much as copying so many bytes of that tree to a new one. A large range goes
- * the cheaper way. Both numbers are constants of FULL_PAGES_LEVEL.
+ * Removing one member from the by-member tree costs about as much as copying this many bytes to a new tree.
+ * To remove at least RENEW_MIN_COUNT members, the tree is rebuilt if that is cheaper. FULL_PAGES_LEVEL fixes both values.
  */
 const REMOVAL_BYTES = 512;
 const RENEW_MIN_COUNT = 256;
 
-/** A score is put together here, and copied at once. */
+/** A temporary buffer for an encoded score, which the tree copies at once. */
 const scoreBytes = Buffer.alloc(SCORE_BYTES);
 
 interface ScoredName {
@@ -38,7 +39,7 @@ export class Zset extends Collection {
   /** The score that `find` or `next` found. */
   score = 0;
   readonly #inline: InlineZset;
-  /** Made on first use. A handle takes kilobytes, and a union may open thousands of small sorted sets. */
+  /** The tree handles, created on first use. A handle takes kilobytes, and a union may open thousands of small sorted sets. */
   #madeMembers: HashedTree | undefined;
   #madeScores: ScoreTree | undefined;
 
@@ -67,7 +68,7 @@ export class Zset extends Collection {
     if (this.isTree) this.#members.allowBuffers();
   }
 
-  /** Reads a member's score into `score`. False where it is not there. */
+  /** Reads a member's score into `score`. Returns false if the member is missing. */
   find(member: Buffer, start: number, end: number): boolean {
     if (this.isTree) {
       if (!this.#members.find(member, start, end)) return false;
@@ -79,7 +80,7 @@ export class Zset extends Collection {
     return true;
   }
 
-  /** Adds a member for which `find` has just answered false. */
+  /** Adds a member for which `find` has just returned false. */
   add(member: Buffer, start: number, end: number, score: number): void {
     this.isChanged = true;
     if (!this.isTree) {
@@ -92,8 +93,8 @@ export class Zset extends Collection {
   }
 
   /**
-   * Takes all of `members`, which are different, as the elements of a set that `openEmpty` has opened.
-   * @param knownOrder their order by hash, where the caller has it already.
+   * Fills a sorted set opened with `openEmpty` with `members`, which must be distinct.
+   * @param knownOrder the members' order by hash, if the caller already has it.
    */
   *fill(members: ScoredMembers, knownOrder?: HashOrder): Steps {
     members.checkRoomForTrees();
@@ -112,7 +113,7 @@ export class Zset extends Collection {
     yield* this.#scores.createFilled(this.tx, members, order);
   }
 
-  /** Changes the score of a member for which `find` has just answered true. */
+  /** Changes the score of a member for which `find` has just returned true. */
   update(member: Buffer, start: number, end: number, score: number): void {
     this.isChanged = true;
     if (!this.isTree) {
@@ -125,7 +126,7 @@ export class Zset extends Collection {
     this.#scores.put(score, member, start, end);
   }
 
-  /** Removes a member. False where it is not there. */
+  /** Removes a member. Returns false if it is missing. */
   remove(member: Buffer, start: number, end: number): boolean {
     if (!this.find(member, start, end)) return false;
     this.isChanged = true;
@@ -138,12 +139,12 @@ export class Zset extends Collection {
     return true;
   }
 
-  /** After a MISS: has the next uncached page of this member read with it. */
+  /** After a MISS, prefetches the next uncached page on the path to this member. */
   readonly missAlso = (member: Buffer, start: number, end: number): void => {
     if (this.isTree) this.#members.missAlso(member, start, end);
   };
 
-  /** As `missAlso`, for a member that is about to be removed, or to get `newScore`. */
+  /** Like `missAlso`, but also prefetches the score tree's pages, for a member that will be removed or get `newScore`. */
   missAlsoToChange(member: Buffer, start: number, end: number, newScore?: number): void {
     if (!this.isTree) return;
     const isScoreKnown = !this.#members.missAlso(member, start, end) && this.find(member, start, end);
@@ -151,7 +152,7 @@ export class Zset extends Collection {
     if (newScore !== undefined) this.#scores.missAlso(newScore, member, start, end);
   }
 
-  /** Removes the members of positions [from, to), in a write of this feature level. */
+  /** Removes the members at the positions [from, to). `level` is the feature level of the write. */
   *removeRange(from: number, to: number, level: number): Steps {
     if (from >= to) return;
     if (from === 0 && to === this.count()) {
@@ -198,20 +199,22 @@ export class Zset extends Collection {
     return { score: this.score, name: Buffer.from(buf.subarray(start, end)) };
   }
 
-  /** The position of a member for which `find` has just answered true. */
+  /** Returns the position of the member that `find` has just found. */
   rankOf(member: Buffer, start: number, end: number): number {
     if (!this.isTree) return this.#inline.index;
     return this.#scores.rankOf(this.score, { buf: member, start, end, isAfterEqual: false });
   }
 
-  /** Number of members with a lower score, or also an equal one where `isAfterEqual`. */
+  /** Returns the number of members with a lower score. With `isAfterEqual`, equal scores count too. */
   rankOfScore(score: number, isAfterEqual: boolean): number {
     return this.isTree ? this.#scores.rankOfScore(score, isAfterEqual) : this.#inline.rankOfScore(score, isAfterEqual);
   }
 
   /**
-   * Number of members with a lower name, or also an equal one where `isAfterEqual`, where all have the same score.
-   * Redis leaves open what ranges by name mean otherwise, and finds them as long as the names are in order by position.
+   * Returns the number of members with a lower name. With `isAfterEqual`, an equal name counts too.
+   *
+   * Redis specifies ranges by name only if all scores are equal. In practice it also handles different scores, as long as the
+   * names ascend by position, and so does this method.
    */
   rankOfName(name: Buffer, start: number, end: number, isAfterEqual: boolean): number {
     const count = this.count();
@@ -226,7 +229,7 @@ export class Zset extends Collection {
       : this.#inline.rankOf(score, name, { start, end, isAfterEqual });
   }
 
-  /** The same by halving, whatever the scores. */
+  /** Implements `rankOfName` for differing scores, by a binary search over the positions. */
   #searchName(name: Buffer, start: number, end: number, isAfterEqual: boolean): number {
     let low = 0;
     let high = this.count();
@@ -246,37 +249,37 @@ export class Zset extends Collection {
     this.next();
   }
 
-  /** Stands before the member of a position, for `next`. */
+  /** Positions the cursor so that `next` moves to the member at `index`. */
   seek(index: number): void {
     if (this.isTree) this.#scores.seek(index);
     else this.#inline.seek(index);
   }
 
-  /** Stands behind the last member before a position, for `previous`. */
+  /** Positions the cursor so that `previous` moves to the member at `index - 1`. */
   seekBack(index: number): void {
     if (this.isTree) this.#scores.seekBack(index);
     else this.#inline.seekBack(index);
   }
 
-  /** Stands on the next member by (score, member); false at the end. */
+  /** Moves to the next member in (score, member) order. Returns false at the end. */
   next(): boolean {
     if (this.isTree) return this.#takeScoreTree(this.#scores.next());
     return this.#takeInline(this.#inline.next());
   }
 
-  /** Stands on the member before; false at the beginning. */
+  /** Moves to the previous member. Returns false at the beginning. */
   previous(): boolean {
     if (this.isTree) return this.#takeScoreTree(this.#scores.previous());
     return this.#takeInline(this.#inline.previous());
   }
 
-  /** For scans: stands before the first member with at least this hash; before all of an inline one. */
+  /** Positions a scan before the first member whose hash is at least `hash`. An inline set always starts at its beginning. */
   seekHash(hash: number): void {
     if (this.isTree) this.#members.seekHash(hash);
     else this.#inline.rewind();
   }
 
-  /** After `seekHash`: stands on the next member by (hash, member), inline by (score, member); false at the end. */
+  /** Moves to the next member after `seekHash`: in hash order for a tree, and in score order if inline. Returns false at the end. */
   nextByHash(): boolean {
     if (!this.isTree) return this.next();
     const members = this.#members;
@@ -286,7 +289,7 @@ export class Zset extends Collection {
     return true;
   }
 
-  /** In a tree: the hash of the member that `nextByHash` is at. */
+  /** Returns the hash of the member that `nextByHash` moved to. Valid only in tree form. */
   hash(): number {
     return this.#members.hash();
   }
@@ -336,7 +339,7 @@ export class Zset extends Collection {
   }
 }
 
-/** The members with their scores as the tree by member has them. */
+/** Adapts `members` for building the by-member tree, in which each member's value is its encoded score. */
 function withStoredScores(members: ScoredMembers): ValuedElements {
   const value = new ByteRange();
   value.set(Buffer.alloc(SCORE_BYTES), 0, SCORE_BYTES);

@@ -8,13 +8,13 @@ import { kindOf, makeValue } from "./values.ts";
 /** A bigint is an integer, signed or unsigned, of 64 bits. A number is a double. */
 export type Operand = bigint | number;
 
-/** Undefined for a value that is not a number. */
+/** Returns the value as a number, or undefined if it has another type. */
 export function readOperand(value: Value): Operand | undefined {
   // Unsigned identifiers must not compare equal just because they round to the same double.
   return kindOf(value) === "number" ? readWideNumber(value.text, value.start, value.end) : undefined;
 }
 
-/** Undefined also for a result that is not finite. */
+/** Converts a number to a JSON value. Returns undefined if `number` is undefined or not finite. */
 export function makeNumber(number: Operand | undefined): Value | undefined {
   if (number === undefined || (typeof number === "number" && !Number.isFinite(number))) return undefined;
   return makeValue(formatNumber(number));

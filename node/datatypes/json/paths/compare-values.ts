@@ -29,7 +29,7 @@ function nameAt(text: Buffer, children: Children): Value {
   return { text, start: children.memberStart, end: children.start - 1 };
 }
 
-/** Negative, zero or positive for two numbers or two strings. NaN for other values, which have no order. */
+/** Compares two numbers or two strings, and returns a negative, zero or positive result. Returns NaN for any other pair. */
 function* compare(one: Value, other: Value, meter: Meter): Steps<number> {
   const kind = kindOf(one);
   if (kind !== kindOf(other)) return Number.NaN;

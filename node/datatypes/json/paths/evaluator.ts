@@ -1,11 +1,11 @@
 /**
  * Evaluates the queries and expressions of one path on one document.
  *
- * The order of matches is Redis's, and a constant of the feature level:
+ * The order of matches is the same as in Redis. Changing it needs a new feature level:
  * 1. A step is applied to the results of the step before it, in their order.
  * 2. A wildcard, a filter and a slice go in document order; a slice with a negative step goes backwards.
  * 3. A union goes in the order of its alternatives, and keeps duplicates.
- * 4. `..` applies its selector to a container before the containers inside it, and to those in document order.
+ * 4. `..` applies its selector to a container before the containers inside it. Inner containers follow in document order.
  */
 
 import { unreachable } from "../../../base/assert.ts";
@@ -31,7 +31,7 @@ import { FALSE, kindOf, makeArray, NUMBER_COST, readBoolean, TRUE } from "./valu
 
 /** A value and its place in the document. */
 export interface Located extends Value {
-  /** UNKNOWN until it is needed, so that a path does not scan the containers that it only enters. */
+  /** The value's end offset. It stays UNKNOWN until needed, so that containers that the path only passes through are not scanned. */
   end: number;
   childCount: number | undefined;
   readonly depth: number;
@@ -39,7 +39,7 @@ export interface Located extends Value {
 }
 
 interface Search {
-  /** Receives the matches. Without it the search only asks whether there is one. */
+  /** Collects the matches. If undefined, the search only tests whether any match exists. */
   readonly found: Located[] | undefined;
   /** The step before which the search ends, or undefined for all steps. */
   readonly stopAt: Segment | undefined;
@@ -48,7 +48,7 @@ interface Search {
 const UNKNOWN = -1;
 const EXISTENCE: Search = { found: undefined, stopAt: undefined };
 const MAX_CACHED_PATTERNS = 16;
-/** The price of parsing a byte of a pattern, and of compiling an instruction. */
+/** The work units charged per parsed byte of a regular expression, and per compiled instruction. */
 const COMPILE_COST = 256;
 
 function childOf(parent: Located, children: Children, end: number): Located {
@@ -63,14 +63,17 @@ function childOf(parent: Located, children: Children, end: number): Located {
   };
 }
 
-/** The lowest and highest index that a slice may select from an array of `count` elements. */
+/** Returns the lowest and highest index that a slice may select from an array of `count` elements. */
 function boundsOf({ from, to, step }: Slice, count: number): [low: number, high: number] {
   const absolute = (index: number): number => (index < 0 ? index + count : index);
   if (step > 0) return [Math.max(0, absolute(from ?? 0)), (to === undefined ? count : absolute(to)) - 1];
   return [to === undefined ? 0 : Math.max(0, absolute(to) + 1), Math.min(count - 1, absolute(from ?? -1))];
 }
 
-/** The methods throw a PathFault at a limit. Those that take a Search return true when it needs no more matches. */
+/**
+ * Evaluates one path on one document. Its methods throw a PathFault if a limit is exceeded.
+ * Methods that take a `Search` return true once the search can stop.
+ */
 export class Evaluator {
   readonly meter: Meter;
   readonly root: Located;
@@ -238,7 +241,7 @@ export class Evaluator {
     return isTrue;
   }
 
-  /** The values of an expression. The empty list is "nothing". */
+  /** Returns the values of an expression. The empty list is "nothing". */
   *evaluate(expression: Expression, current: Located): Steps<readonly Value[]> {
     if (this.meter.isDue(OPERATION_COST)) yield;
     switch (expression.kind) {
@@ -309,7 +312,7 @@ export class Evaluator {
     return [FALSE];
   }
 
-  /** Undefined for a value that is not a valid pattern, which matches nothing. */
+  /** Returns the compiled pattern, using a cache. Returns undefined for an invalid pattern, which matches nothing. */
   *#compile(pattern: Value): Steps<RegexMatcher | undefined> {
     const sizeBytes = pattern.end - pattern.start;
     if (this.meter.isDue(2 * OPERATION_COST + sizeBytes)) yield;

@@ -12,11 +12,11 @@ import { makeArray } from "./values.ts";
 export interface Match {
   readonly start: number;
   readonly end: number;
-  /** For a container, if its children have been counted. */
+  /** The number of children, if the value is a container and they have been counted. */
   readonly childCount?: number | undefined;
   /** The number of containers around the value. */
   readonly depth: number;
-  /** The opening quote of the member's name. For an element and for the root it equals `start`. */
+  /** The offset of the opening quote of the member's name. For an array element or the root, it equals `start`. */
   readonly memberStart: number;
 }
 
@@ -40,22 +40,26 @@ function asFault(error: unknown): PathFault {
   throw error;
 }
 
-/** Passes on the work since the last pause, so that a command with many short paths pauses too. */
+/**
+ * Ends an evaluation, and counts its remaining work towards the command's next pause.
+ * A command with many short paths thus pauses too.
+ */
 function isPauseDueAfter({ meter }: Evaluator): boolean {
   return isPauseDue(meter.finish());
 }
 
 interface MatchOptions {
-  /** The text is large and never changes: see scan-memo.ts. */
+  /** Whether scan results may be cached (scan-memo.ts). Set it only for a large text that never changes. */
   readonly mayRemember?: boolean;
   readonly shared?: SharedWork | undefined;
 }
 
-/** The matches in Redis's order, which is not that of their offsets. They may nest and repeat. */
+/** Returns the matches in Redis's order, which is not that of their offsets. They may nest and repeat. */
 export function* findMatches(text: Buffer, path: JsonPath, options?: MatchOptions): Steps<Match[] | PathFault> {
   const { expression } = path;
   if (expression.kind !== "query") return NO_PROJECTION;
-  // Replicas remember different scans. The memo bypasses the meter, so it serves only paths that cannot reach the limit.
+  // Use the scan cache only for paths that cannot reach the work limit.
+  // A cache hit is not metered, and each replica's cache differs.
   const isRemembered = options?.mayRemember && path.isDefinite && !hasNegativeIndex(expression.first);
   const evaluator = new Evaluator(text, isRemembered ? measureWithMemo : measureValue, options?.shared);
   if (expression.first === undefined) return [evaluator.root];
@@ -69,7 +73,7 @@ export function* findMatches(text: Buffer, path: JsonPath, options?: MatchOption
   return found;
 }
 
-/** Such a step scans its array twice. Without one, a definite path scans each byte once at most. */
+/** Whether any step has a negative index, which scans its array twice. Otherwise a definite path scans each byte at most once. */
 function hasNegativeIndex(segment: Segment | undefined): boolean {
   if (segment === undefined) return false;
   return (
@@ -102,7 +106,10 @@ export function* findValues(text: Buffer, path: JsonPath, shared?: SharedWork): 
   }
 }
 
-/** The objects that lack the member which the path's last step names, each once. None if that step is not one name, or follows `..`. */
+/**
+ * Returns the distinct objects to which the path's last step could be added as a new member.
+ * Returns none if that step is not a single name, or if it follows `..`.
+ */
 export function* findInsertions(
   text: Buffer,
   { expression }: JsonPath,
@@ -120,7 +127,7 @@ export function* findInsertions(
   const insertions: Insertion[] = [];
   try {
     yield* evaluator.select({ found: parents, stopAt: last }, expression.first, evaluator.root);
-    // One bit for each offset. A Set would rehash hundreds of thousands of entries at once.
+    // Mark the visited parents in a bitmap by offset. A Set would rehash hundreds of thousands of entries at once.
     const seen = parents.length > 1 ? new Uint8Array((text.length >>> 3) + 1) : undefined;
     for (const parent of parents) {
       if (evaluator.meter.isDue(OPERATION_COST)) yield;
@@ -140,7 +147,7 @@ export function* findInsertions(
   return insertions;
 }
 
-/** The children of a container that a path has matched. `text` must be a stored document's. */
+/** Returns the number of children of a matched container. `text` must be the text of a stored document. */
 export function* countChildrenOf(text: Buffer, { start, childCount, depth }: Match): Steps<number> {
   if (childCount !== undefined) return childCount;
   const measure = depth === 0 && text.length > INLINE_STRING_MAX_BYTES ? measureWithMemo : measureValue;

@@ -135,7 +135,10 @@ function* concatenate(operands: Operands, meter: Meter): Steps<Value[]> {
   return [yield* joinPieces(pieces, { around: [QUOTE, QUOTE] }, meter)];
 }
 
-/** The elements of a single array, or else the subjects themselves, followed by one value for each addition. */
+/**
+ * The function append(). Returns the subjects, followed by one value per addition.
+ * A single array subject is replaced by its elements.
+ */
 function* append(subjects: readonly Value[], additions: Operands, meter: Meter): Steps<Value[]> {
   if (additions.length === 0 || additions.some((addition) => addition.length === 0)) return [];
   const single = only(subjects);

@@ -1,8 +1,8 @@
 /**
- * Counts the work and the memory of one evaluation of a path. It says when to pause, and ends an evaluation that goes too far.
+ * Counts the work and the memory of one evaluation of a path. It says when to pause, and ends an evaluation that exceeds a limit.
  *
- * A unit of work is one scanned byte; other operations have fixed prices. The counts depend only on the document and the path,
- * so a follower that executes a write again reaches the same result. The prices and limits are constants of the feature level.
+ * A unit of work is one scanned byte; other operations have fixed prices. The counts depend only on the document and the path, so
+ * a follower that executes a write again reaches the same result. Changing a price or limit needs a new feature level.
  */
 
 import { PAUSE_BYTES } from "../../../base/steps.ts";
@@ -29,7 +29,7 @@ export interface SharedWork {
 export class Meter {
   /** The work that is left before the next pause. Always positive. */
   credit = PAUSE_BYTES;
-  /** Values that are held now. A filter restores this count when it has tested a value. */
+  /** The number of values currently held. A filter restores this count after testing each value. */
   heldCount = 0;
   #keptCount = 0;
   #workLeft: number;
@@ -60,7 +60,7 @@ export class Meter {
     return doneWork;
   }
 
-  /** @throws PathFault beyond MAX_MATCHES. */
+  /** Counts `count` more values as held in memory. @throws PathFault beyond MAX_MATCHES. */
   hold(count: number): void {
     this.heldCount += count;
     if (this.heldCount + this.#keptCount <= MAX_MATCHES) return;
@@ -69,7 +69,7 @@ export class Meter {
     );
   }
 
-  /** Marks held values as held until the evaluation ends. */
+  /** Keeps `count` held values counted until the evaluation ends, even when a filter restores `heldCount`. */
   keep(count: number): void {
     this.heldCount -= count;
     this.#keptCount += count;

@@ -36,15 +36,15 @@ import { MAX_PATTERN_BYTES, parseRegex, RegexFault } from "./regex-syntax.ts";
 import { makeValue } from "./values.ts";
 
 export const MAX_PATH_BYTES = 16 * 1024;
-/** Parsing a byte of a filter costs about as much as scanning this many. A command with many paths counts that for its pauses. */
+/** The cost of parsing one byte of a filter, in scanned bytes. Commands with many paths use it to decide when to pause. */
 export const PARSE_COST = 128;
 /** These two bound the depth of recursion in the parser and the evaluator. */
 const MAX_STEPS = 512;
 const MAX_NESTING = 32;
-/** Parsing cannot pause, and operands are its most expensive part. */
+/** Limits the operands of a path, because parsing cannot pause and operands are its most expensive part. */
 const MAX_OPERANDS = 512;
 
-/** A symbol comes before its prefixes. */
+/** The comparison operators. Longer ones come first, so that `<=` is tried before `<`. */
 const SYMBOLS = ["==", "!=", "<=", ">=", "=~", "<", ">"] as const;
 const WORDS = ["in", "nin", "subsetof", "anyof", "noneof", "sizeof", "size", "empty"] as const;
 const SUM_OPERATORS: readonly ArithmeticOperator[] = ["+", "-"];
@@ -89,7 +89,7 @@ class PathParser extends PathReader {
     return this.#arithmetic(SUM_OPERATORS);
   }
 
-  /** Skips the white space that level 4 does not allow. */
+  /** Skips white space from feature level 5 on, at places where level 4 allows none. */
   #skipGap(): void {
     if (this.#isCorrected) this.skipSpaces();
   }
@@ -129,7 +129,7 @@ class PathParser extends PathReader {
     return { kind: "query", isRelative, first };
   }
 
-  /** Undefined at the end of the query. */
+  /** Parses the next segment. Returns undefined at the end of the query. */
   #segment(previous: Segment | undefined): Segment | undefined {
     this.#skipGap();
     if (previous?.kind === "descendants") return this.#afterDot();
@@ -142,7 +142,7 @@ class PathParser extends PathReader {
     const segment = this.#afterDot();
     this.#skipGap();
     if (this.peek() !== "(" || !isName) return segment;
-    // The name is that of a method.
+    // A name followed by `(` is a method call, not a segment. Rewind, so that the caller parses it.
     this.at = from;
     return undefined;
   }
@@ -204,7 +204,10 @@ class PathParser extends PathReader {
     return token === "nin" ? { kind: "not", operand: test } : test;
   }
 
-  /** An invalid literal is an error after `=~`. In match() and search() it matches nothing, as Redis documents. */
+  /**
+   * Parses a regular expression operand. An invalid literal is an error after `=~`.
+   * In match() and search() it matches nothing, as Redis documents.
+   */
   #pattern(mustBeValid: boolean): Expression {
     this.skipSpaces();
     const from = this.at;
@@ -262,7 +265,7 @@ class PathParser extends PathReader {
     return value === undefined ? this.#call([]) : { kind: "literal", values: [value] };
   }
 
-  /** `operands` has the subject of a method, and receives the others. */
+  /** Parses a function or method call, and adds its arguments to `operands`. For a method, `operands` already holds the subject. */
   #call(operands: Expression[]): Expression {
     this.#skipGap();
     const from = this.at;
@@ -287,9 +290,12 @@ class PathParser extends PathReader {
   }
 }
 
-/** `$` that does not begin a name such as `$ref`, or the start of a projection: `(`, `-$`, `length(`. */
+/**
+ * Recognizes a JSONPath, as opposed to a legacy path. It starts with `$`, or like a projection: `(`, `-$`, `length(`.
+ * A name such as `$ref` does not count.
+ */
 const JSONPATH_START = /^(?:[+-]*(?:\$(?![\w$])|[a-z]*\()|[\d.]+ +[-+*/%] )/;
-/** The same with white space: `- $`, `length (`. */
+/** Like JSONPATH_START, but allows white space, as in `- $` and `length (`. */
 const SPACED_JSONPATH_START = /^(?:[+-]\s*)*(?:\$(?![\w$])|(?:[a-z]+\s*)?\()/;
 
 export function parsePath(

@@ -11,7 +11,7 @@ const IS_NAME_BYTE = Uint8Array.from({ length: 256 }, (_, byte) =>
   Number(byte > 0x20 && byte !== 0x7f && !".[](){},'\"\\*?=!<>&|~".includes(String.fromCharCode(byte))),
 );
 const TILDE = 0x7e;
-/** Beyond the length of any array, and small enough for exact arithmetic. */
+/** Indexes are clamped to this value. It exceeds the length of any array, and is small enough for exact arithmetic. */
 const MAX_INDEX = 2 ** 30 - 1;
 
 const INTEGER = /-?\d+/y;
@@ -53,7 +53,7 @@ export class PathReader {
     return this.take(token);
   }
 
-  /** Like `takeToken`, unless more letters follow. */
+  /** Like `takeToken`, but does not match if another lower-case letter follows the word. */
   protected takeWord(word: string): boolean {
     this.skipSpaces();
     const following = this.source.charAt(this.at + word.length);
@@ -73,7 +73,7 @@ export class PathReader {
     return NUMBER.test(this.source);
   }
 
-  /** A name without quotes, as a canonical string. `~` is part of it only inside, because at its end it is an operator. */
+  /** Reads an unquoted name, and returns it as a canonical JSON string. A trailing `~` is an operator, and not part of the name. */
   protected readName(): string {
     const { source } = this;
     const from = this.at;
@@ -92,8 +92,8 @@ export class PathReader {
   }
 
   /**
-   * A string in single or double quotes, as a canonical string. It has JSON's escapes and `\'`. Any other backslash stays, so
-   * that `\d` reaches a regular expression. In a pattern `\b` stays too.
+   * Reads a string in single or double quotes, and returns it as a canonical JSON string. It accepts JSON's escapes and `\'`.
+   * Any other backslash is kept, so that `\d` reaches a regular expression. With `isPattern`, `\b` is kept too.
    */
   protected readString(isPattern: boolean): string {
     const from = this.at;
@@ -120,7 +120,7 @@ export class PathReader {
     return `\\${letter}`;
   }
 
-  /** Letters, digits and underscores, or "". */
+  /** Reads a run of letters, digits and underscores. Returns "" if there is none. */
   protected readWord(): string {
     return this.#read(WORD) ?? "";
   }
@@ -131,7 +131,7 @@ export class PathReader {
     return digits === undefined ? undefined : Math.max(-MAX_INDEX, Math.min(MAX_INDEX, Number(digits))) | 0;
   }
 
-  /** Any JSON value, whose strings may have single quotes. Undefined if none begins here. */
+  /** Reads a JSON value, whose strings may use single quotes. Returns undefined if no value begins here. */
   protected readLiteral(): Value | undefined {
     const from = this.at;
     if (this.isAtString()) return makeValue(this.readString(false));

@@ -10,7 +10,7 @@ export interface Value {
 /** A client's error. `message` is the reply's text without its code. */
 export class PathFault {
   readonly message: string;
-  /** The offset in the path of a syntax error. Undefined for an error of evaluation. */
+  /** The position of a syntax error within the path. Undefined for an evaluation error. */
   readonly offset: number | undefined;
 
   constructor(message: string, offset?: number) {
@@ -27,13 +27,13 @@ export interface Slice {
 }
 
 export type Selector =
-  /** A member by its canonical name with quotes, one character for each byte, or an element by its index. */
+  /** Selects one child. `key` is an array index, or a member's canonical name as a latin1 string with its quotes. */
   | { readonly kind: "child"; readonly key: string | number }
   | { readonly kind: "wildcard" }
   /** The value and all containers in it. `..a` is this segment followed by a child. */
   | { readonly kind: "descendants" }
   | { readonly kind: "filter"; readonly condition: Expression }
-  /** Each alternative has the union's `next`. */
+  /** A list of selectors, such as `[0,2]`. Each alternative's `next` is the same as the union's. */
   | { readonly kind: "union"; readonly alternatives: readonly Segment[] }
   | Slice;
 
@@ -109,7 +109,7 @@ export interface JsonPath {
   /** True for the dialect without `$`. It selects the same values, but commands reply differently. */
   readonly isLegacy: boolean;
   readonly isRoot: boolean;
-  /** True if it has only single names and indexes, and so selects at most one value. */
+  /** True if the path has only single names and indexes, and so selects at most one value. */
   readonly isDefinite: boolean;
   /** A query selects values of the document. Anything else is a projection, which computes values. */
   readonly expression: Expression;
@@ -120,7 +120,7 @@ export function selectsOne({ isLegacy, expression }: JsonPath): boolean {
   return isLegacy && expression.kind === "query";
 }
 
-/** True if the last step is one index, which can name only an element that exists. */
+/** Whether the path's last step is a single array index. Such a path cannot create a new element. */
 export function endsWithIndex({ expression }: JsonPath): boolean {
   let last = expression.kind === "query" ? expression.first : undefined;
   while (last?.next !== undefined) last = last.next;

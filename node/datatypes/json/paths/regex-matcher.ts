@@ -26,7 +26,10 @@ type Instruction =
   | { readonly kind: "anchor"; readonly anchor: Anchor }
   | { readonly kind: "match" };
 
-/** Capital letters of Latin, Greek and Cyrillic, and the distance to their small ones. At distance 1 the two alternate. */
+/**
+ * Ranges of upper-case Latin, Greek and Cyrillic letters, each with the offset to its lower-case letters.
+ * In a range with the offset 1, upper and lower case alternate.
+ */
 const CAPITALS: readonly (readonly [first: number, last: number, distance: number])[] = [
   [0xc0, 0xd6, 32],
   [0xd8, 0xde, 32],
@@ -119,12 +122,12 @@ function compile(node: RegexNode, program: Instruction[]): void {
   for (const exit of exits) exit.target = program.length;
 }
 
-/** It keeps the state of a match, so it runs one match at a time. */
+/** A compiled regular expression. It holds the state of the current match, so it can run only one match at a time. */
 export class RegexMatcher {
   readonly #program: Instruction[] = [];
   /** For each instruction, the last `#position` at which it ran. */
   readonly #ranAt: number[];
-  /** Counts the characters of all matches, so that `#ranAt` never needs clearing. */
+  /** A character counter that keeps growing across calls of `matches`, so that `#ranAt` never needs clearing. */
   #position = 0;
 
   constructor(tree: RegexNode) {

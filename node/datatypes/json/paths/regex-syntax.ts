@@ -1,21 +1,21 @@
 /**
- * Parses the regular expressions of filters into a tree, in linear time. The syntax is the common part of Rust's, which Redis
- * documents: literals, `.`, classes, `\d \w \s` and POSIX classes (ASCII only), anchors, `\b`, groups, `|`, repetition, and the
- * flags `i`, `m` and `s`. Back-references and look-around are errors, as in Redis.
+ * Parses the regular expressions of filters into a tree, in linear time. The syntax is a subset of Rust's regex syntax, which
+ * Redis documents. It has literals, `.`, classes, `\d \w \s` and POSIX classes (ASCII only), anchors, `\b`, groups, `|`,
+ * repetition, and the flags `i`, `m` and `s`. Back-references and look-around are errors, as in Redis.
  */
 
 import type { Value } from "./path.ts";
 import { Characters } from "./values.ts";
 
 export const MAX_PATTERN_BYTES = 2048;
-/** The most instructions of a compiled pattern, in which counted repetitions are written out. */
+/** The maximum number of instructions in a compiled pattern, after counted repetitions are expanded. */
 const MAX_SIZE = 4096;
 const MAX_NESTING = 32;
 const MAX_CODE_POINT = 0x10ffff;
 
 export class RegexFault {
   readonly reason: string;
-  /** True if Redis may accept the pattern, so that "no match" could be a wrong answer. */
+  /** True if the pattern may be valid in Redis but is unsupported here. Treating it as "no match" could then give a wrong result. */
   readonly isUnsupported: boolean;
 
   constructor(reason: string, isUnsupported = false) {
@@ -29,13 +29,13 @@ type Range = readonly [first: number, last: number];
 
 export interface CharacterSet {
   readonly kind: "set";
-  /** Ascending and disjoint. */
+  /** The set's ranges of code points, ascending and disjoint. */
   readonly ranges: readonly Range[];
   readonly isNegated: boolean;
   readonly ignoresCase: boolean;
 }
 
-/** `size` is an upper bound of the node's instructions, and at least 1. */
+/** A node of a parsed pattern. `size` is an upper bound for the number of its instructions, and is at least 1. */
 export type RegexNode = { readonly size: number } & (
   | CharacterSet
   | { readonly kind: "anchor"; readonly anchor: Anchor }
@@ -43,7 +43,7 @@ export type RegexNode = { readonly size: number } & (
   | { readonly kind: "repeat"; readonly body: RegexNode; readonly min: number; readonly max: number }
 );
 
-/** Each two characters of `bounds` are a range. */
+/** Converts each pair of characters into a range: "09az" gives 0-9 and a-z. */
 function rangesOf(bounds: string): Range[] {
   return Array.from({ length: bounds.length / 2 }, (_, i) => [bounds.charCodeAt(2 * i), bounds.charCodeAt(2 * i + 1)]);
 }
@@ -129,7 +129,7 @@ class RegexParser {
     return true;
   }
 
-  /** `token` is one of this file's sticky expressions, never a user's. */
+  /** Consumes a match of `token` at the current position. `token` is a sticky RegExp from this file, never a client's pattern. */
   #read(token: RegExp): RegExpExecArray | null {
     token.lastIndex = this.#at;
     const found = token.exec(this.#source);
@@ -158,7 +158,7 @@ class RegexParser {
   }
 
   #repetition(body: RegexNode): RegexNode {
-    // A lazy repetition matches the same strings as a greedy one.
+    // Ignore a trailing `?`, because a lazy repetition matches the same strings as a greedy one.
     const found = this.#read(/(?:([*+?])|\{(\d{1,9})(,(\d{0,9}))?\})\??/y);
     if (found === null) return body;
     const [, sign, least, comma, most] = found;
@@ -172,7 +172,7 @@ class RegexParser {
     return limited({ kind: "repeat", body, min, max, size: Math.max(1, min * body.size + optional) });
   }
 
-  /** Undefined for a group that only sets flags. */
+  /** Parses one character, class, anchor or group. Returns undefined for a group that only sets flags, such as `(?i)`. */
   #atom(): RegexNode | undefined {
     if (this.#take("(")) return this.#group();
     if (this.#take("[")) return this.#class();
@@ -231,7 +231,7 @@ class RegexParser {
     return this.#set(merge(ranges), isNegated);
   }
 
-  /** A character, or the ranges of an escape such as `\d`. */
+  /** Parses one character or escape. Returns its code point, or the ranges of a class escape such as `\d`. */
   #item(): number | readonly Range[] {
     if (!this.#take("\\")) return this.#codePoint();
     const code = this.#codePoint();
@@ -259,7 +259,7 @@ class RegexParser {
   }
 }
 
-/** `pattern` is a JSON string. */
+/** Parses the regular expression in the JSON string `pattern`. */
 export function parseRegex(pattern: Value): RegexNode | RegexFault {
   if (pattern.end - pattern.start - 2 > MAX_PATTERN_BYTES)
     return new RegexFault(`it is longer than ${MAX_PATTERN_BYTES} bytes`, true);

@@ -1,15 +1,15 @@
 /**
- * Remembers how the large values that were measured last were scanned. Comparing bytes is thirty times as fast as scanning
- * them, so a value that begins as a remembered one is scanned only from where they differ. That makes repeated commands on a
- * large array cheap, above all appends.
+ * Caches the scanner's states for recently measured large JSON values. If a value starts with the same bytes as a cached one,
+ * scanning resumes where they differ. Comparing bytes is thirty times as fast as scanning them.
+ * This makes repeated commands on a large array cheap, especially appends.
  *
- * It goes by the bytes alone, so nothing has to invalidate it. The garbage collector may take a remembered text at any time.
+ * The cache is matched by content, so it never needs invalidation. The garbage collector may free a cached text at any time.
  */
 
 import { isPauseDue, type Steps } from "../../../base/steps.ts";
 import { type Extent, type ScanState, Skipper } from "./scanner.ts";
 
-/** A document of the largest size, or several smaller ones. */
+/** The limit on the total size of the cached texts. It fits one document of the maximum size, or several smaller ones. */
 const MAX_TEXT_BYTES = 16 * 1024 * 1024;
 const MAX_SCANS = 64;
 /** Comparing costs about as much as scanning 2^-5 of the bytes. */
@@ -23,10 +23,10 @@ interface Scan {
   readonly states: readonly ScanState[];
 }
 
-/** The latest first. */
+/** The cached scans, most recent first. */
 let scans: readonly Scan[] = [];
 
-/** As `measureValue` without a meter. `text` must never change. */
+/** Like `measureValue`, but uses the cache and no meter. `text` must never change. */
 export function* measureWithMemo(text: Buffer, start: number): Steps<Extent> {
   const skipper = new Skipper(text);
   const states: ScanState[] = [];
@@ -41,7 +41,7 @@ export function* measureWithMemo(text: Buffer, start: number): Steps<Extent> {
   skipper.begin(start + skipper.at);
   while (!skipper.finish()) {
     const { at, depth, isInString, commaCount } = skipper;
-    // Outside a container and a string, the state does not say whether the value has ended.
+    // Save a state only inside a container or a string. Elsewhere it would not show whether the value has ended.
     if (depth > 0 || isInString) states.push({ at: at - start, depth, isInString, commaCount });
     yield;
   }

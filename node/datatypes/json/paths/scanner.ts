@@ -24,7 +24,7 @@ const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
 /** Setting this bit turns a square bracket into a brace. */
 const BRACE_BIT = 0x20;
-/** The price of passing a name or a value, in addition to its bytes. */
+/** The work units charged for skipping a name or a value, in addition to its bytes. */
 const SKIP_COST = 8;
 
 /** Paces the scans that are not part of a path. It has no limit, so it affects no result. */
@@ -56,7 +56,7 @@ function isCloserAt(text: Buffer, at: number): boolean {
   return ((text[at] as number) | BRACE_BIT) === CLOSE_BRACE;
 }
 
-/** The offset after the string's closing quote. If that is not before `stop`, the negated offset at which to continue. */
+/** Scans a string up to `stop`. Returns the offset after its closing quote, or the negated resume offset if it has not ended yet. */
 function passString(text: Buffer, from: number, stop: number): number {
   let at = from;
   while (at < stop) {
@@ -67,12 +67,12 @@ function passString(text: Buffer, from: number, stop: number): number {
   return -at;
 }
 
-/** Where a scan stands in a value. */
+/** The resumable state of a scan through one value. */
 export interface ScanState {
   at: number;
   depth: number;
   isInString: boolean;
-  /** The commas that it has passed directly in a container. */
+  /** The number of commas seen so far between the container's direct children. */
   commaCount: number;
 }
 
@@ -96,12 +96,12 @@ export class Skipper implements ScanState {
     this.#isAtEnd = false;
   }
 
-  /** After `finish`, for the first value that it has passed. */
+  /** Returns the end and the child count of the value at `start`. Call it after `finish`, and only for the skipper's first value. */
   extentFrom(start: number): Extent {
     return { end: this.at, childCount: this.at - start === 2 ? 0 : this.commaCount + 1 };
   }
 
-  /** False if a pause is due first. */
+  /** Advances to the end of the name or value. Returns false if the caller should pause and then call it again. */
   finish(): boolean {
     if (this.#isAtEnd) return true;
     const text = this.#text;
@@ -132,7 +132,7 @@ export class Skipper implements ScanState {
   }
 }
 
-/** The offset after the value that starts at `at`. */
+/** Returns the offset after the value that starts at `at`. */
 export function* skipValue(text: Buffer, at: number, meter = unlimited): Steps<number> {
   const skipper = new Skipper(text, meter);
   skipper.begin(at);
@@ -143,7 +143,7 @@ export function* skipValue(text: Buffer, at: number, meter = unlimited): Steps<n
 export interface Extent {
   /** The offset after the value. */
   readonly end: number;
-  /** It has a meaning only for a container. */
+  /** The number of children. Meaningful only for an array or an object. */
   readonly childCount: number;
 }
 
@@ -163,7 +163,7 @@ function hasNameAt(text: Buffer, at: number, name: string): boolean {
 /** A cursor over the members of an object or the elements of an array. */
 export class Children {
   index = -1;
-  /** The opening quote of a member's name, which ends at `start - 1`. For an element it equals `start`. */
+  /** The offset of the opening quote of the member's name, which ends at `start - 1`. For an array element it equals `start`. */
   memberStart = 0;
   start = 0;
   /** The end of the value. After DONE, the offset of the closing bracket. */
@@ -187,7 +187,7 @@ export class Children {
   }
 
   /**
-   * Moves forward to the member with a canonical, quoted name (one character for each byte), or to the element with an index.
+   * Moves forward to the child `key`: an array index, or a member's canonical name as a latin1 string with its quotes.
    * It does not scan the value that it finds, so `end` is not set, and the cursor must not be moved again.
    */
   seek(key: string | number): ScanStep {
@@ -205,7 +205,7 @@ export class Children {
     }
   }
 
-  /** Steps over the opening bracket or a comma. False if there is no further child. */
+  /** Steps over the opening bracket or a comma. Returns false if there is no further child. */
   #enter(): boolean {
     if (isCloserAt(this.#text, this.end)) return false;
     const at = this.end + 1;
@@ -222,7 +222,7 @@ export class Children {
     return true;
   }
 
-  /** Moves to the end of the child. False if a pause is due first. */
+  /** Moves to the end of the child. Returns false if a pause is due first. */
   #pass(): boolean {
     const skipper = this.#skipper;
     if (this.#isInName) {
@@ -264,7 +264,7 @@ export class Descendants {
     if (this.depth < 0) return DONE;
     const text = this.#text;
     const from = this.#at;
-    // The last unit of credit is left, so that a pause never coincides with a find.
+    // Stop one unit before the meter's credit runs out, so that a pause is never due in a call that returns FOUND.
     const stop = from + this.#meter.credit - 1;
     let step: ScanStep = PAUSE;
     let at = this.#isInString ? passString(text, from, stop) : from;

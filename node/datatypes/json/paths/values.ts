@@ -9,7 +9,7 @@ import { Children, countChildren, DONE, type JsonKind, kindAt, PAUSE } from "./s
 export const NUMBER_COST = 128;
 /** The price of decoding a character. */
 export const CHARACTER_COST = 4;
-/** Computed text counts as one held value for this many bytes. */
+/** For the limit on held values, this many bytes of computed text count as one value. */
 const BYTES_PER_VALUE = 64;
 
 export function makeValue(source: string): Value {
@@ -26,7 +26,7 @@ export function kindOf(value: Value): JsonKind {
   return kindAt(value.text, value.start);
 }
 
-/** Undefined for a value that is not a boolean. */
+/** Returns the value as a boolean, or undefined if it has another type. */
 export function readBoolean(value: Value): boolean | undefined {
   return kindOf(value) === "boolean" ? value.text[value.start] === TRUE.text[0] : undefined;
 }
@@ -64,7 +64,7 @@ export class Characters {
   }
 }
 
-/** The characters of a string, or the children of a container. Undefined for other values. */
+/** Returns the number of characters in a string, or of children in a container. Returns undefined for other values. */
 export function* sizeOf(value: Value, meter: Meter): Steps<number | undefined> {
   const kind = kindOf(value);
   if (kind === "array" || kind === "object") return yield* countChildren(value.text, value.start, meter);
@@ -75,7 +75,7 @@ export function* sizeOf(value: Value, meter: Meter): Steps<number | undefined> {
   return count;
 }
 
-/** The elements of an array, or the names of an object's members. */
+/** Returns the elements of an array, or the names of an object's members. */
 export function* listChildren({ text, start }: Value, meter: Meter): Steps<Value[]> {
   const values: Value[] = [];
   const isObject = kindAt(text, start) === "object";

@@ -6,7 +6,7 @@ import { JsonFault, TOO_LARGE } from "./fault.ts";
 import { Validator } from "./validator.ts";
 
 export interface CompactJson {
-  /** A view of the input if that was compact already, and otherwise new memory. */
+  /** The compact text. It is a view of the input if that was already compact, and otherwise a new buffer. */
   readonly text: Buffer;
   /** 0 for a scalar, 1 for a container of scalars, and so on. */
   readonly depth: number;
@@ -14,7 +14,10 @@ export interface CompactJson {
 
 const COPY_STEP_BYTES = 256 * 1024;
 
-/** A validator is expensive to make. A run takes this one, so a run that is paused or abandoned never shares it. */
+/**
+ * A reusable validator, because creating one is expensive. `compactJson` removes it from here while using it, so a paused or
+ * abandoned call never shares it.
+ */
 let spare: Validator | undefined;
 
 /** Validates `buf[start, end)`, which must not change meanwhile. The size limit applies to the input, with its white space. */
@@ -44,7 +47,7 @@ export function* compactJson(buf: Buffer, start: number, end: number): Steps<Com
   spare = validator;
   if (text instanceof JsonFault) return text;
   if (duplicates === undefined) return { text, depth: maxDepth };
-  // The deepest value may be among those that are dropped, so the depth is measured again.
+  // Validate again after removing duplicate members, because the deepest value may have been among them.
   const unique = yield* duplicates.remove(text);
   return yield* compactJson(unique, 0, unique.length);
 }

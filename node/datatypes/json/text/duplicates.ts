@@ -6,12 +6,15 @@
 import { copyRange } from "../../../base/bytes/bytes.ts";
 import { isPauseDue, PAUSE_BYTES, type Steps } from "../../../base/steps.ts";
 
-/** Two members begin at least 4 bytes apart, so each has its own cell at a quarter of its offset. */
+/**
+ * A member's "cell" is its index in the arrays of `Duplicates`: its offset divided by 4.
+ * Members begin at least 4 bytes apart, so cells are unique.
+ */
 const CELL_SHIFT = 2;
 const CELL_MASK = 3;
 const DROPPED = -1;
 
-/** A range that is still to be copied. Marks count from `cell` on. */
+/** A range of the text that is still to be copied. The search for marked members resumes at `cell`. */
 interface Run {
   from: number;
   cell: number;
@@ -19,9 +22,9 @@ interface Run {
 }
 
 export class Duplicates {
-  /** By a member's cell: where the member begins that replaces it, or DROPPED, or 0. */
+  /** For each member's cell: the offset of the later duplicate that replaces it, DROPPED, or 0 if it is unmarked. */
   readonly #sources: Int32Array;
-  /** By a member's cell: its end, followed by the two low bits of its start. */
+  /** For each marked member's cell: `(end << 2) | (start & 3)`. */
   readonly #ends: Int32Array;
 
   constructor(maxBytes: number) {
@@ -29,19 +32,19 @@ export class Duplicates {
     this.#ends = new Int32Array(this.#sources.length);
   }
 
-  /** The member at `start` repeats the name of the one at `firstStart`. Both need a `setEnd`. */
+  /** Marks the member at `start` as a duplicate of the member at `firstStart`. The caller must call `setEnd` for both. */
   mark(firstStart: number, start: number): void {
     this.#sources[firstStart >> CELL_SHIFT] = start;
     this.#sources[start >> CELL_SHIFT] = DROPPED;
   }
 
-  /** Does nothing for a member without a mark. */
+  /** Records where the member at `start` ends. Does nothing unless the member is marked. */
   setEnd(start: number, end: number): void {
     const cell = start >> CELL_SHIFT;
     if (this.#sources[cell] !== 0) this.#ends[cell] = (end << CELL_SHIFT) | (start & CELL_MASK);
   }
 
-  /** The text without its duplicates, in new memory. */
+  /** Returns the text without its duplicates, in new memory. */
   *remove(text: Buffer): Steps<Buffer> {
     const out = Buffer.allocUnsafe(text.length);
     const runs: Run[] = [{ from: 0, cell: 0, to: text.length }];
@@ -49,7 +52,7 @@ export class Duplicates {
     for (let run = runs.at(-1); run !== undefined; run = runs.at(-1)) {
       const { from } = run;
       const stop = Math.min(run.to, from + PAUSE_BYTES);
-      // The cell of `stop` is included, because a dropped member takes the comma before it along.
+      // Include the cell of `stop`, because dropping a member also drops the comma before it.
       const lastCell = stop >> CELL_SHIFT;
       let { cell } = run;
       while (cell <= lastCell && this.#sources[cell] === 0) cell++;

@@ -3,7 +3,7 @@
 import { MAX_DEPTH, MAX_DOCUMENT_BYTES, MAX_SCANNED_BYTES } from "../limits.ts";
 
 export class JsonFault {
-  /** The error reply without its code word. */
+  /** The error message, without the prefix `ERR`. */
   readonly message: string;
 
   constructor(message: string) {

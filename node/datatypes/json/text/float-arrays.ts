@@ -24,7 +24,7 @@ const MAX_FP32_DIGITS = 9;
 
 const OF_INTEGERS = 1;
 const OF_FLOATS = 2;
-/** The bytes of a list of numbers. 0 for all others. */
+/** Classifies the bytes that can occur in a list of numbers as OF_INTEGERS or OF_FLOATS. All other bytes are 0. */
 const BYTE_KINDS = new Uint8Array(256);
 for (const byte of Buffer.from("0123456789-,")) BYTE_KINDS[byte] = OF_INTEGERS;
 for (const byte of Buffer.from(".eE+")) BYTE_KINDS[byte] = OF_FLOATS;
@@ -39,7 +39,7 @@ const ROUNDINGS: Readonly<Record<FloatType, (value: number) => number>> = {
   FP64: (value) => value,
 };
 
-/** The text with its floating-point arrays rounded, in new memory. */
+/** Returns the text with its floating-point arrays rounded, in new memory. */
 export function* roundFloatArrays(text: Buffer, type: FloatType, level: number): Steps<Buffer | JsonFault> {
   const printedAs = type === "FP64" || hasCorrections(level) ? type : "FP32";
   const out = new ByteWriter(text.length);
@@ -72,7 +72,10 @@ export function* roundFloatArrays(text: Buffer, type: FloatType, level: number):
   return out.length > MAX_DOCUMENT_BYTES ? TOO_LARGE : out.written();
 }
 
-/** The offset of the closing bracket if the elements at `start` are those of a floating-point array, and otherwise `start`. */
+/**
+ * Checks whether the elements from `start` on form a floating-point array.
+ * Returns the offset of its `]` if so, and otherwise `start`.
+ */
 function* findFloatsEnd(text: Buffer, start: number): Steps<number> {
   let kinds = 0;
   let at = start;
@@ -91,7 +94,7 @@ function roundToBfloat16(value: number): number {
   return float32[0] as number;
 }
 
-/** A short decimal that rounds to the same value of the type: 1.1 instead of 1.100000023841858. */
+/** Returns a short decimal that rounds to the same value of the type: 1.1 instead of 1.100000023841858. */
 function shorten(value: number, type: FloatType): number {
   if (type === "FP64") return value;
   // With fewer digits, the 16-bit types would print 4096 as 4100.

@@ -1,32 +1,41 @@
 /**
  * The member names of the objects that are open while a text is validated, for finding duplicates.
  *
- * A small object only keeps a fingerprint of each name, and different fingerprints prove that a name is new. Once two are
- * equal, or the object is large, it gets a crit-bit tree of its names. Adding a name there costs time in proportion to its
- * length, whatever the other names are. Unlike a hash table, the tree needs no secret and no pause for rehashing.
- * A name includes its quotes, so none is a prefix of another.
+ * A small object only keeps a fingerprint of each name, and different fingerprints prove that a name is new. Once two
+ * fingerprints collide or the object grows large, the object gets a crit-bit tree of its names. Adding a name there costs time in
+ * proportion to its length, whatever the other names are. Unlike a hash table, the tree needs no secret and no pause for
+ * rehashing. A name includes its quotes, so none is a prefix of another.
  */
 
 import { MAX_DEPTH, MAX_DOCUMENT_BYTES } from "../limits.ts";
 
-/** A member's row holds its name's offset and the inner node that was added with it. That node always has the member below it. */
+/**
+ * The fields of a member's row: the offset of its name, and the crit-bit node (BIT and two CHILDREN) that was added with it.
+ * The member is always in that node's subtree.
+ */
 const START = 0;
 const BIT = 1;
 const CHILDREN = 2;
-/** Until the object has a tree, a row holds these instead of a node. */
+/** Until the object has a tree, a row holds the name's fingerprint and end offset in place of the node. */
 const FINGERPRINT = 1;
 const END = 2;
 const ROW = 4;
 const MAX_SMALL_MEMBERS = 48;
 const INITIAL_ROWS = 1024;
-/** Rows are copied rarely, and never more than a few megabytes. Memory that is not touched costs nothing. */
+/**
+ * The growth factor of `#rows`. It is large, so that rows are copied rarely and only a few megabytes at a time.
+ * Untouched memory costs nothing.
+ */
 const GROWTH = 16;
-/** Two names begin at least 4 bytes apart. */
+/** An upper bound for the number of members in a document, because names begin at least 4 bytes apart. */
 const MAX_ROWS = MAX_DOCUMENT_BYTES / 4 + 1;
 const NATIVE_COMPARE_BYTES = 1024;
 
 export class MemberNames {
-  /** Row 0 is unused. A link is a row's offset for its inner node, and the negated offset for its name. */
+  /**
+   * The members' rows, of which row 0 is unused. A tree link is a row's offset: positive for its inner node, negative for its
+   * name.
+   */
   #rows = new Int32Array(ROW * INITIAL_ROWS);
   #nextRow = ROW;
   readonly #roots = new Int32Array(MAX_DEPTH + 1);
@@ -58,12 +67,15 @@ export class MemberNames {
     return this.#rows[member + START] as number;
   }
 
-  /** Where a member ends that is not the latest of its object. */
+  /** Returns the end offset of a member, which must not be the latest member of its object. */
   endOf(member: number): number {
     return this.startOf(member + ROW) - 1;
   }
 
-  /** Adds the name `text[start, end)` to the innermost object. Returns its first member with that name, or 0 if the name is new. */
+  /**
+   * Adds the name `text[start, end)` to the innermost object. Returns the row of the first member with that name, or 0 if the
+   * name is new.
+   */
   add(text: Buffer, start: number, end: number): number {
     if (this.#nextRow === this.#rows.length) this.#grow();
     const rows = this.#rows;
@@ -113,7 +125,7 @@ export class MemberNames {
     return 0;
   }
 
-  /** Where the innermost object's member with this name begins in `text`, or -1. The name may come from another text. */
+  /** Returns the offset in `text` of the innermost object's member called `name`, or -1. `name` may point into another text. */
   find(text: Buffer, name: Buffer): number {
     const rows = this.#rows;
     let link = this.#roots[this.#level] as number;
@@ -158,7 +170,10 @@ function bitAt(text: Buffer, start: number, bit: number): number {
   return ((text[start + (bit >> 3)] as number) >> (7 - (bit & 7))) & 1;
 }
 
-/** The first bit in which the name `text[start, end)` differs from the earlier name at `other`, or its count of bits. */
+/**
+ * Returns the index of the first bit in which `text[start, end)` differs from the name at `other`.
+ * If equal, returns the bit length.
+ */
 function findDifferingBit(text: Buffer, start: number, end: number, other: number): number {
   const length = end - start;
   let i = 1;

@@ -38,7 +38,7 @@ export function readNumber(text: Buffer, start: number, end: number): JsonNumber
   return isInt64(integer) ? integer : Number(integer);
 }
 
-/** As `readNumber`, but an unsigned 64-bit integer is an integer too. */
+/** Like `readNumber`, but also returns unsigned 64-bit integers as bigints. */
 export function readWideNumber(text: Buffer, start: number, end: number): JsonNumber {
   const number = readNumber(text, start, end);
   if (typeof number === "bigint" || number < INT64_END || number > UINT64_END) return number;
@@ -46,7 +46,10 @@ export function readWideNumber(text: Buffer, start: number, end: number): JsonNu
   return /^\d+$/.test(digits) && BigInt(digits) < UINT64_END ? BigInt(digits) : number;
 }
 
-/** A result as Redis prints it. A double has its shortest digits, and always a point or an exponent: `3.0`, `1e100`. */
+/**
+ * Formats a number as Redis does. A double gets the fewest digits that identify it, and always a point or exponent: `3.0`,
+ * `1e100`.
+ */
 export function formatNumber(value: JsonNumber): string {
   if (typeof value === "bigint") return String(value);
   assert(Number.isFinite(value), "a JSON number is finite");

@@ -14,11 +14,11 @@ const CLOSE_OBJECT = 0x7d;
 const COPY_STEP_BYTES = 256 * 1024;
 
 export interface Layout {
-  /** Once for each level at the start of a line. */
+  /** Printed at the start of a line, once per nesting level. */
   readonly indent: Buffer;
-  /** Before each member, each element, and the end of a container that is not empty. */
+  /** Printed before each member, each element, and the closing bracket of a non-empty container. */
   readonly newline: Buffer;
-  /** Behind a member's colon. */
+  /** Printed after a member's colon. */
   readonly space: Buffer;
 }
 
@@ -27,7 +27,7 @@ export interface Sink {
 }
 
 export class Printer {
-  /** All that was printed. */
+  /** The number of bytes printed so far. */
   sizeBytes = 0;
   readonly #layout: Layout | undefined;
   readonly #sink: Sink | undefined;
@@ -38,7 +38,7 @@ export class Printer {
   #isEscaped = false;
   #isJustOpened = false;
 
-  /** Without a sink it only counts. */
+  /** Without a `sink`, the printer only counts the bytes. */
   constructor(layout: Layout | undefined, sink?: Sink) {
     this.#layout = layout;
     this.#sink = sink;

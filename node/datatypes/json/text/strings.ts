@@ -10,9 +10,9 @@ const BACKSLASH = 0x5c;
 const LETTER_U = 0x75;
 const FIRST_PRINTABLE = 0x20;
 
-/** The letter of a character's canonical two-byte escape, or 0. */
+/** Maps a character to the letter of its two-byte escape, or to 0 if it has none. */
 const LETTERS = new Uint8Array(128);
-/** The character of a two-byte escape by its letter, or 0. */
+/** Maps the letter of a two-byte escape to its character, or to 0 if there is no such escape. */
 const CHARACTERS = new Uint8Array(256);
 for (const [letter, character] of Object.entries({
   '"': '"',
@@ -35,7 +35,7 @@ export function isShortEscape(letter: number): boolean {
   return (CHARACTERS[letter] ?? 0) !== 0;
 }
 
-/** The value of the four hex digits at `buf[at]`. Negative if one of them is no hex digit. */
+/** Returns the value of the four hex digits at `buf[at]`, or a negative number if any is invalid. */
 export function readHex4(buf: Buffer, at: number): number {
   let value = 0;
   for (let i = at; i < at + 4; i++) value = (value << 4) | (HEX_VALUES[buf[i] as number] as number);
@@ -67,7 +67,7 @@ export function writeCharacter(out: Buffer, start: number, codePoint: number): n
   return at;
 }
 
-/** The canonical JSON string, with its quotes, of a short UTF-8 text. Bytes above 127 are copied unchecked. */
+/** Returns the canonical JSON string, with its quotes, of a short UTF-8 text. Bytes above 127 are copied unchecked. */
 export function quoteString(bytes: Uint8Array): Buffer {
   const out = Buffer.allocUnsafe(6 * bytes.length + 2);
   let at = 0;
@@ -81,8 +81,8 @@ export function quoteString(bytes: Uint8Array): Buffer {
 }
 
 /**
- * The UTF-8 bytes of the canonical string `text[start, end)`, whose range includes its quotes. Without escapes this is a
- * view of `text`. Decoded strings sort by code point when they are compared as bytes.
+ * Returns the UTF-8 bytes of the canonical string `text[start, end)`, whose range includes its quotes.
+ * Without escapes this is a view of `text`. Decoded strings sort by code point when they are compared as bytes.
  */
 export function* decodeString(text: Buffer, start: number, end: number): Steps<Buffer> {
   const body = text.subarray(start + 1, end - 1);

@@ -39,7 +39,7 @@ const NULL = Buffer.from("null");
 /** A number below 10 to this power fits a double. */
 const MAX_SAFE_EXPONENT = 308;
 
-/** The states say what comes next. */
+/** The parser's states, each named for what it expects next or where it is. */
 const VALUE = 0;
 const FIRST_ELEMENT = 1;
 const NAME = 2;
@@ -49,7 +49,7 @@ const AFTER_VALUE = 5;
 const IN_NAME = 6;
 const IN_STRING = 7;
 
-/** Returned instead of an offset. The validator has a `fault`, or it `needsOutput`. */
+/** Returned in place of an offset when the validator must stop. Either `fault` or `needsOutput` is then set. */
 const STOPPED = -1;
 
 /** 1 for the bytes that stand for themselves in a string. */
@@ -88,14 +88,14 @@ export class Validator {
     this.#names.clear();
   }
 
-  /** Takes a buffer as large as the input, which already holds the input before `at`. */
+  /** Sets the output buffer. It must be as large as the input, and already hold a copy of the input before `at`. */
   setOutput(output: Buffer): void {
     this.#output = output;
     this.#copiedTo = this.#outputLength = this.at;
     this.needsOutput = false;
   }
 
-  /** After all the input: the compact text, with any duplicates still in it. */
+  /** Call this after all input is consumed. Returns a fault, or the compact text, which may still have duplicate members. */
   finish(): Buffer | JsonFault {
     if (this.#state !== AFTER_VALUE || this.#depth > 0) this.#refuseUnexpected(this.#state, this.at);
     return this.fault ?? this.#output?.subarray(0, this.#outputLength) ?? this.#input;
@@ -264,7 +264,7 @@ export class Validator {
     return this.#rewrite(at, at + 12, 0x10000 + ((unit - 0xd800) << 10) + (next - 0xdc00));
   }
 
-  /** The value of the \u escape at that offset. Negative if there is none. */
+  /** Returns the value of the \u escape at `at`, or a negative number if there is no valid one. */
   #readCodeUnit(at: number): number {
     const input = this.#input;
     return at + 6 <= input.length && input[at] === BACKSLASH && input[at + 1] === LETTER_U
@@ -292,12 +292,12 @@ export class Validator {
     this.#copiedTo = at;
   }
 
-  /** The offset in the compact text of an input offset that is not before `#copiedTo`. */
+  /** Converts an input offset to an offset in the compact text. `at` must be at least `#copiedTo`. */
   #toCompact(at: number): number {
     return at - this.#copiedTo + this.#outputLength;
   }
 
-  /** 0 behind the end of the input, which is valid nowhere. */
+  /** Returns the input byte at `at`. Past the end it returns 0, a byte that is never valid in JSON. */
   #byteAt(at: number): number {
     return at < this.#input.length ? (this.#input[at] as number) : 0;
   }
@@ -320,7 +320,7 @@ export class Validator {
   }
 }
 
-/** The offset of the first byte in a string that needs attention, or `stop`. */
+/** Returns the offset of the next quote, backslash, control character or non-ASCII byte, or `stop`. */
 function skipPlain(input: Buffer, start: number, stop: number): number {
   let at = start;
   for (; at + 4 <= stop; at += 4) {
