@@ -1,7 +1,7 @@
 /**
  * The protocol between nodes as one table: number, sender and codec of each message (docs/formats/peer-wire.md).
  * Handlers are records keyed by the table's names, so a message without a handler does not compile.
- * Numbers are never reused. Reserved: 0x37–0x3f hand-overs, 0x49–0x4f consensus, 0x52–0x57 migration, 0x5c–0x5f archive, 0x60–0x6f topology.
+ * Numbers are never reused. Reserved: 0x37–0x3f hand-overs, 0x49–0x4f consensus, 0x52–0x57 migration, 0x5f archive, 0x60–0x6f topology.
  */
 
 import { busMessageCodec, rawCodec } from "./bus/bus.ts";
