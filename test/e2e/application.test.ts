@@ -150,7 +150,8 @@ test("a full table refuses what grows it, and a cache evicts", async () => {
     expect(new Set(errors.map((error) => String(error).slice(0, 3)))).toEqual(new Set(["OOM"]));
     expect([await app.get("fill:0"), await app.del("secret")]).toEqual([VALUE, 1]);
     await expect.poll(async () => (await describeTable(table)).quota?.isFull, POLL).toBe(true);
-    expect(Math.abs((await describeTable(table)).bytes / MAX_BYTES - 1)).toBeLessThan(0.1);
+    // Any node's heartbeat can report that the table is full, but only the leader's has its size.
+    await expect.poll(async () => Math.abs((await describeTable(table)).bytes / MAX_BYTES - 1), POLL).toBeLessThan(0.1);
   }
   expect(await overfill(connect(2, "cache", "trial-cache"), "first")).toEqual([]);
   const isWithin = ({ bytes, quota }: TableReply) => bytes < 1.1 * MAX_BYTES && (quota?.evictedKeys ?? 0) > 900;
