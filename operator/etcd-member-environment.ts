@@ -75,7 +75,10 @@ const OWN = /^(config-file|wal-dir|discovery(-.*)?)$/;
 /** Options that etcd accepts only as flags, and not in its configuration file. */
 const FLAGS_ONLY = new Set(["client-crl-file", "peer-crl-file", "raft-read-timeout", "raft-write-timeout"]);
 
-/** Converts the `ETCD_…` variables to settings. `given` names the options that the operator sets; variables for those are ignored. */
+/**
+ * Converts `ETCD_…` environment variables to settings for etcd's configuration file.
+ * @param given the etcd options that the operator sets itself. Variables for these options are ignored.
+ */
 export function readEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
   given: ReadonlySet<string>,

@@ -47,7 +47,10 @@ const CARRIED = [
   "x-kubernetes-validations",
 ] as const;
 
-/** @throws AssertionError with the path of a field that a CRD cannot express or that lacks a maximum. */
+/**
+ * Converts a zod schema to the structural OpenAPI schema of a CRD.
+ * @throws AssertionError if a CRD cannot express a field, or if a field has no maximum size. The message gives the field's path.
+ */
 export function toStructuralSchema(schema: z.ZodType): StructuralSchema {
   const json = z.toJSONSchema(schema, { target: "openapi-3.0", io: "input", unrepresentable: "any" });
   return convert(json as JsonNode, "$");

@@ -28,7 +28,10 @@ export interface ImportOptions {
 export interface FollowOptions extends Omit<ImportOptions, "isReplacing"> {
   /** If true, the target need not be empty, and the import deletes the target's keys that the source lacks. */
   readonly deletesExtra: boolean;
-  /** The value of `--overwrite`. If the import looks like a mistake, the user must confirm it by passing the target's name here. */
+  /**
+   * The value of `--overwrite`. The user sets it to the target's name to start an import that the safety checks would otherwise
+   * refuse as a likely mistake.
+   */
   readonly overwritten?: string | undefined;
   /** If set, the import finds out which keys have changed by reading this archive, instead of asking the source server. */
   readonly archive?: FeedArchive | undefined;

@@ -221,9 +221,9 @@ export class ChildWriter {
       if (statusOf(error) !== 403) throw error;
     }
     const { metadata, data, ...object } = secret as KubeObject & { readonly data?: unknown; readonly type?: string };
-    // Other Secrets are first created empty (below), so that another operator's data is never overwritten.
-    // Kubernetes rejects an empty TLS Secret, so apply that type directly.
-    // Overwriting another operator's certificate is harmless, since both are valid.
+    // Apply a TLS Secret in one step, because Kubernetes rejects an empty one.
+    // This may overwrite a certificate that another operator process has just written, which is harmless: both are valid.
+    // Every other Secret is created empty and then filled, so that another process's data is never overwritten.
     if (object.type === "kubernetes.io/tls") {
       return await this.#client.apply(call.resource, secret, { ...options, isForced: true });
     }

@@ -102,7 +102,7 @@ export class EventRecorder implements EventSink {
     const nowMs = clock.wallMs();
     this.#lastStamp = Math.max(this.#lastStamp + 1, nowMs * 1000 + Math.floor(random() * 1000));
     const about = {
-      // An object without a namespace has its events in `default`.
+      // Events about a cluster-scoped object go into the namespace `default`.
       metadata: { namespace, name: `${name.slice(0, 200)}.${this.#lastStamp.toString(16)}` },
       eventTime: microTime(nowMs),
       reportingInstance: this.#options.instance.slice(0, 128),

@@ -120,7 +120,7 @@ export class LeaseElector implements Service, Fence {
 
   async #round(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
-    // The leader knows the Lease from its own last write. Any other operator must read it.
+    // While this process leads, skip reading the Lease, because its last renewal returned the current object.
     const step = this.#isLeading ? this.#record.step(clock.monotonicMs()) : await this.#poll(signal);
     if (step === "wait") return this.#lose("another operator holds the Lease");
     try {

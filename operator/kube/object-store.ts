@@ -101,8 +101,8 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
   }
 
   /**
-   * Whether there is no need to wait for the cache. Either it has synced, or it cannot sync because the resource is forbidden or
-   * not installed.
+   * True once callers can stop waiting for the cache to fill. Either the cache has synced, or it cannot sync because access is
+   * forbidden or the CRD is missing.
    */
   get isSettled(): boolean {
     return this.#hasSynced || this.#forbidden !== undefined || this.#wasUndefined;

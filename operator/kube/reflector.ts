@@ -263,7 +263,11 @@ export class Reflector implements Service {
     return true;
   }
 
-  /** Passes each watch event to `take`, until the server ends the watch. `take` returns whether the initial list is complete. */
+  /**
+   * Opens a watch, and passes each event to `take` until the server ends the watch.
+   * `take` returns false while a streamed list is still sending the existing objects, and true afterwards.
+   * The result selects the timeout for the next event.
+   */
   async #follow(
     query: { readonly resourceVersion: string; readonly isInitialList: boolean; readonly signal: AbortSignal },
     take: (event: ObjectEvent) => boolean,

@@ -93,7 +93,8 @@ export class KubernetesCluster implements FoundCluster {
     const [password, served] = await inOrder([this.#readPassword(ref), this.#readCertificate()]);
     const tls = chooseTls(login, served);
     const { entry, route } = await this.#relayToNodes(pods);
-    // The label omits the port, which changes between runs, because an import finds its saved progress by this label.
+    // An import finds its saved progress by this label, so the label must be the same in every run.
+    // It therefore omits the local port of the port-forward.
     const label = `table ${table} of ${link.name} (${this.describe().place})`;
     return {
       table,

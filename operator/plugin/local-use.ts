@@ -1,7 +1,7 @@
 /**
  * Recognizes `kubectl pika` command lines that are meant for a cluster outside Kubernetes.
- * In 0.1.0 and 0.2.0, kubectl-pika was only an alias of `pika`. Commands written for those versions must keep their target, and
- * must not reach a cluster from the kubeconfig instead.
+ * In 0.1.0 and 0.2.0, `kubectl pika` was only an alias of `pika`. A script written for those versions must still act on the same
+ * cluster, and not on one that the kubeconfig points to.
  */
 
 import { existsSync } from "node:fs";

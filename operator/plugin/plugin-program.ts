@@ -60,7 +60,10 @@ export function createPluginProgram(finder: KubernetesFinder, deps: PluginDeps):
   return program;
 }
 
-/** Collects `--as-group` without splitting at commas, which a group's name may contain, as in LDAP. */
+/**
+ * Appends one value of the repeatable flag `--as-group`. The value is not split at commas, because an LDAP group name can contain
+ * them.
+ */
 function addGroup(group: string, previous: readonly string[] = []): readonly string[] {
   return [...previous, group];
 }

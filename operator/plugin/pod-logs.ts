@@ -62,8 +62,8 @@ class ContainerLog implements LogSource {
    */
   #last = { stamp: "", timeMs: 0, count: 0 };
   /**
-   * Each restart of the container creates a new instance with its own log.
-   * `#begun` is the latest instance whose log we began to read. `#finished` is the latest whose log we read to the end.
+   * A container has a separate log for each of its runs. These fields identify runs, as returned by `instanceOf`.
+   * `#begun` is the latest run whose log we started to read. `#finished` is the latest run whose log we read to the end.
    */
   #begun: string | undefined;
   #finished: string | undefined;
@@ -86,8 +86,8 @@ class ContainerLog implements LogSource {
 
   async *read(options: LogRead): AsyncGenerator<RawLine> {
     const { status } = this;
-    // If the container has restarted, first read the log of its previous instance, which explains a crash.
-    // This is not needed while it still waits for its restart, because the kubelet then serves that log without `--previous`.
+    // After a container restart, first read the log of the previous run (`--previous`), which shows why it crashed.
+    // Skip this for a container that is still waiting to restart. Its current log is that of the crashed run.
     const hasPrevious = status.lastState?.terminated !== undefined && status.state?.waiting === undefined;
     if (hasPrevious && this.#begun !== instanceOf(status)) {
       try {

@@ -18,7 +18,10 @@ export interface HostAndPort {
 
 export interface Address extends HostAndPort {
   readonly side: Side;
-  /** The URL without its password. `labelWithLogin` adds the login of a combined password. */
+  /**
+   * The URL without its password, for use in messages. If the password also contains the user name, as in `pika~orders~x`,
+   * `labelWithLogin` adds that name to the label.
+   */
   readonly label: string;
   readonly isTls: boolean;
   /** CA certificates (PEM) instead of the system's. */
@@ -83,8 +86,8 @@ export function readAddress(side: Side, given: GivenEnd | Address): Address {
   const inFile = read(given.passwordFile, `--${side}-password-file`);
   const passwordFile = inFile && new PasswordFile(given.passwordFile as string, inFile);
   const chosen = passwordFile?.read() ?? (password || (given.passwordVariable ?? ""));
-  // Refuse `redis://word@host` if no password is given. redis-cli takes `word` as the password, so the user may mean that.
-  // We would take it as a user name, and print it in messages.
+  // Refuse `redis://word@host` unless a file or a variable supplies the password.
+  // The user may mean `word` as the password, as redis-cli does. We would treat it as a user name, and so leak it in messages.
   if (user !== "" && chosen === "") {
     const forms = "redis://:PASSWORD@host for a password alone, or redis://TABLE:any@host for a table without one";
     throw invalid(`the ${side} has a user and no password: write ${forms}`);

@@ -76,8 +76,9 @@ async function logIn(connection: Connection, address: Address, node: ClusterNode
     // They may contain a truncated password, which the masking below would miss.
     const message = reply.text.replace(/, with args beginning with.*/, "");
     const text = password === "" ? message : message.replaceAll(password, "…");
-    // If `node.id` is set, the cluster announced this address, and an unrelated server may be listening there.
-    // A refused login then does not prove that the credentials are wrong, so the error is retryable.
+    // A refused login is normally a permanent error. It is retryable if the refusal is temporary, or if the address came from the
+    // cluster's node list (`node.id` is set).
+    // Such an address may belong to an unrelated server, whose refusal says nothing about our credentials.
     const code = isTemporary(address, text) || node.id !== undefined ? "Interrupted" : "NotLoggedIn";
     throw new OperatingError(code, `the ${side} refuses ${what}: ${text}`);
   };

@@ -8,9 +8,11 @@ import { Server } from "./server.ts";
 import { findLogin, productOf, readInfo } from "./survey.ts";
 
 /**
- * Gives `redis://:pika~orders~x@host` the label of `redis://orders:x@host`.
- * It asks the server, because the text may be a literal password, of which no part may be printed.
- * @throws OperatingError if the server is unreachable or refuses the password, or the signal's reason.
+ * Returns the address with the user name added to its `label`, if that name is embedded in the password.
+ * For example, `redis://:pika~orders~x@host` logs in as `orders`, so its label shows `orders@host`.
+ * The server is asked first who is logged in. The whole text could be an ordinary password, and then no part of it may be
+ * printed.
+ * @throws OperatingError if the server is unreachable or refuses the password. On abort, throws the signal's reason.
  */
 export async function labelWithLogin(
   address: Address,

@@ -19,7 +19,10 @@ import { ASK_RANGES, parseRanges, parseReplicas, type TableRanges } from "./tabl
 /** A command's result: its reply, or an OperatingError `Refused` if the server sent an error reply. */
 export type Result = Reply | OperatingError;
 
-/** The size limit for replies. XINFO STREAM returns two entries, and each may be as large as the largest command. */
+/**
+ * The size limit for replies. It is this high because XINFO STREAM returns a stream's first and last entry, and each can be as
+ * large as the largest allowed command.
+ */
 export const REPLY_BYTES = 2 * 1024 * 1024 * 1024;
 const WAIT_MS = 2000;
 /** After a WAIT has timed out, later writes skip WAIT for this long, because the table seems to have no followers. */
@@ -57,7 +60,7 @@ export class RoutedServer extends Server {
   noWaitUntilMs = 0;
   /** The key ranges of a Range table, as last read by `survey`. Undefined for other tables. */
   ranges: KeyRanges | undefined;
-  /** Whether the user lacks permission to read the ranges. The table may then be a Range table although `ranges` is undefined. */
+  /** True if the server refused PKCLUSTER RANGES with NOPERM. In that case `ranges` is undefined even for a Range table. */
   hidesRanges = false;
   readonly #lanes = new Set<Lane>();
   readonly #unreachableUntilMs = new Map<string, number>();
@@ -68,7 +71,10 @@ export class RoutedServer extends Server {
   #needsLeaders = false;
   #clockOffsetMs = 0;
 
-  /** A new client for the same table, with no open connections and with `isGated` false. */
+  /**
+   * Returns a new client for the same table, with no open connections.
+   * `isGated` is not copied, so the new client does not send PKRESTORE BEGIN.
+   */
   clone(): RoutedServer {
     const clone = new RoutedServer(this.address, this.clock);
     clone.otherNodes = this.otherNodes;
@@ -118,8 +124,8 @@ export class RoutedServer extends Server {
   }
 
   /**
-   * Makes the next `survey` try a direct connection to every leader, even if the table has only one node.
-   * Call it after a MOVED reply, which shows that the nodes do not forward commands.
+   * Call this after a MOVED reply, which shows that the nodes redirect commands instead of forwarding them.
+   * The next `survey` then tries to connect to each leader at its announced address, even if the table has only one node.
    */
   demandLeaders(): void {
     this.#needsLeaders = true;

@@ -1,9 +1,13 @@
 /**
- * A client of a single server or a cluster. It logs in, follows MOVED and ASK, and reconnects at the next command after a
- * failure, to another node if the given one is down. It never repeats a command that may have been executed.
+ * A Redis client for a single server or a cluster. It logs in, and follows MOVED and ASK.
+ * After a connection failure, the next command reconnects. If the node in the URL is down, the client tries another node.
+ * It never repeats a command that may have been executed.
  *
- * Commands reject with an OperatingError. Its code is `Interrupted` if a later try may succeed, `Refused` for any other
- * error reply, and `TooLarge` for a reply beyond its limit. Every other code is permanent.
+ * A failed command rejects with an OperatingError, whose code is:
+ * - `Interrupted` if a retry may succeed,
+ * - `Refused` for any other error reply,
+ * - `TooLarge` if the reply exceeds its size limit,
+ * - any other code for a permanent failure.
  */
 
 import type { Clock } from "../../node/base/clock.ts";

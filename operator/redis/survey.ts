@@ -78,7 +78,9 @@ export async function findLogin(server: Server): Promise<string> {
   if (user !== "" && user !== "default") return user === "admin" ? "default" : user;
   const combined = splitPassword(Buffer.from(password));
   if (combined === undefined) return "default";
-  // The text may also be the real password of `default`. Only a user can be denied ACL WHOAMI, so a refusal rules that out.
+  // A password like `pika~orders~x` normally logs in as `orders`, but it could also be the literal password of `default`.
+  // So ask the server who is logged in.
+  // `default` may always run ACL WHOAMI. If the command is refused, the login is therefore the user named in the password.
   return String((await unlessRefused(server.call(["ACL", "WHOAMI"]))) ?? combined.user);
 }
 
@@ -145,7 +147,8 @@ async function learnNodes(server: Server, command = "CLUSTER"): Promise<readonly
   const lines = String(await server.callAt(entry, [command, "NODES"], INFO_BYTES)).trim();
   const nodes = lines.split("\n").map((line) => {
     const [id = "", announced = "", flags = "", ...rest] = line.trim().split(" ");
-    // For the node that answered, keep the address that we used, which may differ from the address that it announces.
+    // The line with the flag `myself` describes the node that we are connected to.
+    // Keep the address at which we reached it, because it may announce a different one.
     const { host, port } = flags.includes("myself") ? entry : parseAnnounced(announced.replace(/[@,].*/, ""), entry);
     return { node: { host, port, id }, hasSlots: flags.includes("master") && rest.length > 5 };
   });
@@ -198,11 +201,11 @@ export async function findDatabases(server: Server, facts: ServerFacts): Promise
 }
 
 /**
- * Counts the keys in each database of a table. Used when INFO keyspace is empty, which also happens if a slot's leader is missing
- * or slow.
- * PIKA KEYSPACE is reliable, because it waits for every leader or fails.
- * It returns two counts per database: all keys, and expiring keys.
- * If the user may not run PIKA KEYSPACE, each database is probed with SCAN, which is equally reliable.
+ * Counts the keys in each database of a table for which INFO keyspace shows no keys.
+ * INFO cannot prove that the table is empty, because it omits slots whose leader is down or slow.
+ * This function uses PIKA KEYSPACE, which waits for every leader or fails.
+ * Its reply has two counts per database: all keys, and expiring keys.
+ * If the ACL denies that command, each database is probed with SCAN, which is equally reliable.
  */
 async function countTableDatabases(server: Server): Promise<ReadonlyMap<number, number>> {
   const reply = await unlessRefused(server.call(["PIKA", "KEYSPACE"]));

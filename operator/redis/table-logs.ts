@@ -34,8 +34,8 @@ export async function readLogs(server: Server, { product }: ServerFacts): Promis
     unlessRefused(readInfo(server, server.entry, "server")),
     unlessRefused(server.call(["PIKA", "LOGS"], REPLY_BYTES)),
   ]);
-  // Return no reading for a standby, because its log grows even without client writes.
-  // It also gets the replicator's bookkeeping entries, and the entries of the source's background work.
+  // The growth of a standby's log does not show whether clients have written, so return undefined.
+  // That log also grows through the replicator's bookkeeping, and through background work in the source table.
   if (info?.has("table_standby")) return undefined;
   return logReadingSchema.safeParse({ tableId: info?.get("table_id"), slots }).data;
 }

@@ -70,7 +70,10 @@ const location = z.object({ url: archiveUrl.optional(), ...accessFields });
 /** The URL of an archive, and the settings and credentials for accessing it. */
 export type ArchiveLocation = z.infer<typeof location> & { readonly url: string };
 
-/** The URL scheme that each access field requires. */
+/**
+ * Maps each optional field of an archive's location to the URL scheme that it applies to.
+ * For example, `region` is allowed only with an s3:// URL.
+ */
 const SCHEME_OF_FIELD = {
   endpoint: "s3",
   region: "s3",

@@ -32,7 +32,11 @@ import { podTemplate } from "./pod-template.ts";
 export const BACKUP_SINCE = "0.3.0";
 /** The first version whose `pika restore` has `--expiries` and `--clock`. */
 export const EXPIRIES_SINCE = "0.4.0";
-/** The first version whose archiver has `--verify-period-hours`, and whose `pika backup verify` can ask the managers. */
+/**
+ * The first version with these two features for verifying an archive:
+ * - The archiver accepts `--verify-period-hours`.
+ * - `pika backup verify` accepts the flags for connecting to the managers.
+ */
 export const ARCHIVE_CHECKS_SINCE = "0.4.0";
 /** The keys of the Secret in `credentialsSecretRef`, which are also the variables that the AWS SDK reads. */
 export const CREDENTIAL_KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] as const;

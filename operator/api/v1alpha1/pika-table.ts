@@ -160,8 +160,8 @@ export const tableSpec = z
       .describe(
         "Number of replicas of each slot, including the leader. Defaults to 2, or to 1 in a cluster with one node. A consistent table defaults to 3 and cannot have 2.",
       ),
-    // No default: the API server would add it to every stored table, and an operator that is rolled back to 0.1.0 would refuse
-    // them all.
+    // This field must have no default in the CRD. The API server would add a default to every stored PikaTable.
+    // After a rollback to 0.1.0, the operator would then refuse all of those tables.
     minInSyncReplicas: z
       .int()
       .min(0)

@@ -9,7 +9,10 @@ import type { ArchiveLocation } from "./archive-flags.ts";
 import type { RestoreChoice, RestoreRequest } from "./restore-verb.ts";
 
 export interface PreviewQuery extends RestoreChoice, Pick<RestoreRequest, "expiries" | "scratchDir"> {
-  /** Whether to estimate the restored table's size, which reads all data to be restored. */
+  /**
+   * Whether to estimate the size of the restored table. This is expensive, because it reads all the data that the restore would
+   * read.
+   */
   readonly measuresSize: boolean;
 }
 

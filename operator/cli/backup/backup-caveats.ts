@@ -3,10 +3,7 @@
 import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
 
-/**
- * The manager normally records a backup's point in time within this long after the request.
- * If it takes longer, the user gets a warning.
- */
+/** The user gets a warning if the point in time that a backup captures is more than this long after the backup was requested. */
 const PROMPT_MS = 3000;
 
 export function listCaveats({ state, requestedMs, recordedMs, timeMs, omittedTables }: NamedBackup): string[] {

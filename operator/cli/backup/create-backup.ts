@@ -28,7 +28,10 @@ interface Progress {
   readonly archive: BackupStatus | undefined;
   /** Why the backup is still pending, or has failed. */
   readonly cause: string | undefined;
-  /** `waitedMs` is the time since the request. `failingMs` is the time since the managers and the archiver last worked. */
+  /**
+   * `waitedMs` is the time since the backup was requested. `failingMs` is how long the managers or the archiver have been failing
+   * without interruption.
+   */
   readonly waitedMs: number;
   readonly failingMs: number;
 }

@@ -50,8 +50,8 @@ interface Source extends Pick<ObservedRecreation, "restore" | "wanted" | "previe
 }
 
 /**
- * How long to wait for the archive to catch up. It is long enough for the archiver to restart, and for its next log upload of an
- * idle table.
+ * How long to wait for the table's latest writes to reach the archive.
+ * The time covers a restart of the archiver, plus the interval at which it uploads an idle table's log.
  */
 const ARCHIVING_WAIT_MS = 60_000;
 /** How long to wait for the archiver to store the last log entries of a table that was just removed from the backup. */
@@ -146,8 +146,8 @@ async function observeArchive(
     }
   };
   try {
-    // If the table is being archived, check the archive that the archiver writes to now.
-    // `observed.store` comes from the new manifests, and may be a different archive.
+    // While the table is being archived, its latest writes are in the archive of the manifests that were last applied.
+    // Check that archive, and not `observed.store`, because the new manifests may name a different one.
     const store = isArchived ? findLocalArchive(dataDir, plan.cluster) : observed.store;
     return await withStore(store, deps, async (location) => {
       const readArchivedEnd = () => deps.readArchivedEnd({ ...location, clusterId, table });

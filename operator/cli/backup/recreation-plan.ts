@@ -92,8 +92,8 @@ function findBlocker(observed: ObservedRecreation): StepPlan["blocker"] {
 }
 
 /**
- * Returns a warning if the estimated size exceeds the quota only slightly, so that the data may still fit.
- * This happens, for example, when a full cache is restored.
+ * Returns a warning if the restored data may or may not fit the quota: the estimated size exceeds the quota, but by less than the
+ * estimate's margin of error. This is typical when a full cache is restored.
  */
 function findQuotaRisk(observed: ObservedRecreation): string | undefined {
   const excess = findQuotaExcess(observed);
@@ -118,8 +118,8 @@ function findQuotaExcess({ wanted, preview }: ObservedRecreation): QuotaExcess |
 }
 
 /**
- * Returns a message if the table was already promoted, but its manifest still has the old `replicaOf`.
- * To follow the old source again, the user must first apply a manifest without `replicaOf`.
+ * Returns an error message if the table is a promoted standby whose manifest still has the `replicaOf` from before the promotion.
+ * Such a table is not recreated as a standby of the same source until the user has applied a manifest without `replicaOf`.
  */
 function findSpentPromotion(
   { name, spec, standby }: ObservedRecreation["table"],

@@ -25,8 +25,9 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly table: string;
   readonly clusterId: string;
   /**
-   * The id of the cluster that the target belongs to. If the archive has this cluster's table of that name, the restore refuses
-   * to use another cluster's data. Not set if the user has chosen a source cluster.
+   * The id of the cluster that is restored into. Not set if the user has chosen a source cluster.
+   * An archive can hold tables of the same name from several clusters.
+   * If one of them comes from this cluster, the restore refuses to use the others.
    */
   readonly ownClusterId?: string | undefined;
   /**

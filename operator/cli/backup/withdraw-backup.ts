@@ -21,7 +21,7 @@ export function outwaitArchiver({ clock, signal }: StepDeps): Promise<void> {
 }
 
 /**
- * Deletes the backup's request at the manager. Returns the cluster id, and whether such a request existed.
+ * Asks the manager to delete its record of a named backup. Returns the cluster id, and whether the manager had such a record.
  * @throws OperatingError `NameInUse` for a held backup, or `NotSupported` if the managers are too old.
  * Connection errors are passed on.
  */

@@ -5,7 +5,7 @@ import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 
 export interface Progress {
   readonly text: string;
-  /** Describes an outage or a rebuild of the metadata store, if that is what `apply` waits for. */
+  /** A message about the metadata store. Set while `apply` is waiting because the store is down or being rebuilt. */
   readonly fault?: string;
   /** Whether `apply` is waiting for a conversion to another storage engine, which may take hours. */
   readonly isConverting?: boolean;
@@ -80,7 +80,7 @@ export class ApplyDeadlines {
     this.#extend();
   }
 
-  /** Extends the stall deadline if `doneCount` is the highest so far in this step. */
+  /** Records how many items of the current step are done. A new maximum counts as progress, and restarts the no-progress timeout. */
   count(doneCount: number): void {
     if (doneCount <= this.#doneCount) return;
     this.#doneCount = doneCount;

@@ -1,7 +1,9 @@
 /**
- * `pika apply -f FILE…`: gives a running local cluster new manifests (nodes, tables, replicas), as kubectl would.
- * Validates them, passes them to the supervising `pika up`, and waits until they have taken effect.
- * Refuses a changed slot count, and a scale-in at feature level 1. Omitted tables are kept: only `--recreate` deletes a table.
+ * Implements `pika apply -f FILE…`, the equivalent of `kubectl apply` for a running local cluster.
+ * It validates the manifests, passes them to the `pika up` process, and waits until they have taken effect.
+ * - It refuses to change a table's slot count.
+ * - It refuses to remove nodes while the cluster is at feature level 1.
+ * - It keeps tables that the manifests omit. Only `--recreate` deletes a table.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -35,8 +37,8 @@ export interface ApplyDeps {
 }
 
 /**
- * Runs `pika apply`. Returns false if it waited for a standby's promotion, and the promoted table may lack data.
- * Otherwise returns true.
+ * Runs `pika apply`, and normally returns true. It returns false if it waited for the promotion of a standby that may have missed
+ * some of its source's writes.
  * @throws OperatingError that says what is wrong with the manifest, or why it did not take effect.
  */
 export async function runApply(
@@ -143,10 +145,10 @@ function describeGrowth({ heldLevel, placement }: LocalPlan): string {
 }
 
 /**
- * Polls cluster.json until the supervisor has applied the manifests, for at most `deadlineMs`.
- * There are two exceptions to the deadline:
- * - With `waits`, it is lifted once the supervisor has read the manifests, because moving replicas can take arbitrarily long.
- * - It is suspended while nodes convert to another storage engine.
+ * Polls cluster.json until the supervisor has applied the manifests. Gives up after `deadlineMs`, except in two cases:
+ * - If `waits` is set, the deadline covers only the time until the supervisor reads the manifests.
+ *   Moving replicas may then take any time.
+ * - The deadline does not run while nodes convert their data to another storage engine.
  */
 async function untilApplied(
   state: StateDirectory,

@@ -1,6 +1,8 @@
 /**
- * Findings about a local cluster that the managers cannot detect. They concern its processes, the fields that wait for a feature
- * level, and the nodes' files.
+ * Lists the findings about a local cluster that the managers cannot detect:
+ * - processes that have failed or restarted,
+ * - manifest fields that are not applied until the feature level rises,
+ * - files of lost writes in the nodes' directories.
  */
 
 import { existsSync, readdirSync } from "node:fs";

@@ -75,8 +75,9 @@ export class LocalCluster {
   /** Records, for each node process, whether it was started with the flag that requires client certificates. */
   readonly #checksClients = new Map<string, boolean>();
   /**
-   * The generation that the manager had stored before this process applied its first plan.
-   * Plan generations start at 1 in each process, so this offset is added to them before they are sent.
+   * An offset that is added to a plan's generation before it is sent to the manager.
+   * It is the generation that the manager already had when this process applied its first plan.
+   * Each `pika up` counts its plans from 1, so without the offset the generation would go back after a restart.
    */
   #baseGeneration: number | undefined;
 
@@ -277,8 +278,9 @@ export class LocalCluster {
   }
 
   /**
-   * Resolves when no replica is moving and all surplus nodes are removed. A blocker is reported but does not end the wait,
-   * because the user may fix it without new manifests. @throws only the signal's reason.
+   * Waits until no replica is moving, and the nodes that the plan no longer includes are removed.
+   * If a move is blocked, it calls `report` and keeps waiting, because the user may fix the cause without applying new manifests.
+   * @throws only the abort signal's reason.
    */
   async settle(
     plan: LocalPlan,

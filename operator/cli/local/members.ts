@@ -1,7 +1,8 @@
 /**
- * Reads a stopped local cluster's id and node list from the newest topology file in the nodes' data directories.
- * `pika up` must start all of those nodes, even if the manifests now ask for fewer.
- * A surplus node is needed until its data has moved.
+ * Reads the cluster id and the node list of a stopped local cluster.
+ * They come from the newest topology file in the nodes' data directories.
+ * `pika up` must start every listed node, even if the manifests now ask for fewer nodes.
+ * The extra nodes have to run until their replicas have moved away.
  */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";

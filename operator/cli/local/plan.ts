@@ -381,7 +381,10 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   };
 }
 
-/** Refuses fields that need a higher feature level than `spec.featureLevel` allows, because they would be deferred forever. */
+/**
+ * Returns a problem for each table field that needs a feature level above the cluster's `spec.featureLevel`.
+ * The cluster never rises above that level, so the field would never take effect.
+ */
 function refuseHeld(located: Located<PikaTable>, cluster: PikaCluster, { features }: LocalFeatures): ManifestProblem[] {
   const { clientRouting, splitKeys, orderedKeys } = located.object.spec;
   const order = splitKeys ? { splitKeys } : { orderedKeys };

@@ -8,8 +8,8 @@ import { pulseSchema } from "../../../node/meta/api/leadership-api.ts";
 const TIMEOUT_MS = 2000;
 
 /**
- * Returns the reason why the node is not ready, such as `waiting for its start` from its /readyz endpoint.
- * Returns undefined if the node is ready. Never rejects.
+ * Queries the node's /readyz endpoint. Returns undefined if the node is ready, and otherwise the reason, such as "waiting for its
+ * start". Never rejects.
  */
 export async function askReadiness(http: HttpClient, host: string, port: number): Promise<string | undefined> {
   try {

@@ -16,7 +16,10 @@ export interface ScalingDeps {
   readonly removeData: (process: string) => void;
 }
 
-/** The `owner` of the drains that a scale-in starts. Scaling cancels only these drains, and never one that `pika drain` started. */
+/**
+ * A scale-in tags the drains that it starts with this `owner`. If the node count is raised again, only drains with this tag are
+ * cancelled, and those from `pika drain` continue.
+ */
 const OWNER = "local";
 
 interface LocalMember extends NodeReply {
@@ -55,7 +58,8 @@ export async function shrink(plan: LocalPlan, deps: ScalingDeps): Promise<boolea
   const { manager, supervisor } = deps;
   const [last] = (await reconcileDrains(plan, deps)).toSorted((a, b) => b.index - a.index);
   if (last === undefined) {
-    // Surplus processes that never joined the cluster are only stopped. Their data is kept, because it may still be needed.
+    // Stop any node process beyond the planned node count. Such a node never joined the cluster, so it needs no drain.
+    // Keep its data directory, which may still be needed.
     const strays = supervisor.names().filter((name) => Number(/^node-(\d+)$/.exec(name)?.[1]) >= plan.nodes.length);
     await Promise.all(strays.map((name) => supervisor.remove(name)));
     return strays.length === 0;

@@ -63,8 +63,8 @@ export function writeBindings(
 }
 
 /**
- * Returns the directory of the generated test certificate. The certificate stays there while one from a Secret is in use.
- * If the user switches back, clients can still use their old CA file.
+ * Returns the directory of the test certificate that `pika up` generates. The directory is kept when the user switches to a
+ * certificate from a Secret. So after a switch back, the clients' old CA file is still valid.
  */
 function trialDirectory(state: StateDirectory): string {
   return join(state.path, "tls-trial");

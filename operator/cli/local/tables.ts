@@ -56,7 +56,10 @@ interface TableIntent {
   readonly generation: number;
 }
 
-/** With at most this many tables, they are sent to the manager one at a time. That creates them in the order of the manifests. */
+/**
+ * Up to this many tables are sent to the manager one at a time, so that they are created in the order of the manifests.
+ * More tables are sent concurrently.
+ */
 const FEW_TABLES = 32;
 /** The number of tables that are sent to the manager concurrently. The manager can then place them all in one topology update. */
 const TABLES_AT_ONCE = 16;

@@ -40,7 +40,7 @@ type Sortable = readonly [orderMs: number, line: LogLine];
  * its newest lines.
  */
 export const MAX_HELD_LINES = 300_000;
-/** The limit on followed logs. On Kubernetes, each needs its own kubectl process. */
+/** The maximum number of logs that `pika logs --follow` reads at once. On Kubernetes, each log needs its own kubectl process. */
 export const MAX_FOLLOWED = 50;
 const MAX_BATCH_LINES = 10_000;
 const BATCH_MS = 250;

@@ -89,8 +89,8 @@ export class PromptSession {
         yield reply;
         if (!isStreaming && !isAside) break;
       }
-      // UNSUBSCRIBE sends one reply for each channel. Close the connection, so that the extra replies are not mistaken for those
-      // of later commands.
+      // UNSUBSCRIBE with several channels gets one reply per channel, but only the first was read.
+      // Close the connection, so that the others are not mistaken for replies to later commands.
       if (name.endsWith("unsubscribe") && words.length > 2 && !this.#hasTransaction) this.close();
     } catch (error) {
       const lost = this.#hasTransaction ? "; the transaction has ended" : "";

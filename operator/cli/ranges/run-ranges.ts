@@ -12,8 +12,9 @@ import type { StepDeps } from "../steps/at-epoch.ts";
 import { formatSplitKeys, formatVisibleJson } from "./split-keys-text.ts";
 
 /**
- * Retries of the request for split keys. The request fails if a node is slow to send its sample of keys.
- * The manager keeps a sample that arrives late, so a retry can succeed.
+ * How to retry the request that asks the manager to propose split keys.
+ * The manager needs a sample of keys from the nodes, and the request fails if a node is slow to send one.
+ * The manager keeps the late sample, so a retry can succeed.
  */
 const RETRIES = { count: 2, pauseMs: 1000 };
 const NO_PROPOSAL = "the read-only token shows no proposed split keys, because they are names of keys";

@@ -1,4 +1,7 @@
-/** Formats split keys for copying into a manifest. They come from users' keys, so invisible characters are escaped. Pure. */
+/**
+ * Formats split keys so that the user can paste them into a manifest.
+ * Split keys are derived from a table's keys, which can contain anything, so invisible characters are escaped. Pure.
+ */
 
 /** Control characters, text direction marks, and characters that are invisible or look like a space. */
 const INVISIBLE = /(?![ \n])[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/gu;

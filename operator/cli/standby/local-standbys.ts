@@ -87,8 +87,8 @@ export class LocalStandbys {
       state.removeDataOf(process);
     }
     for (const { name, standby } of open) {
-      // If the manifest drops `replicaOf` or names another source, the manager refuses that change.
-      // So leave the replicator as it is.
+      // Leave the replicator alone if the manifest has removed `replicaOf` or changed its source.
+      // The manager refuses both changes, so the standby keeps its old source.
       const known = this.#known.get(name);
       if (standby === undefined || hasOtherSource(known, standby)) continue;
       // Add the table's id to the spec, so that recreating the table changes the spec and restarts the replicator.

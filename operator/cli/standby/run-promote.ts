@@ -89,7 +89,8 @@ export async function runPromote(
     }
     if (!options.isConfirmed && deps.stdio.stdin.isTTY === true) {
       await confirm(table, deps);
-      // Check the request again, because the standby may have passed the requested moment while the user was confirming.
+      // The standby kept applying writes while the user was at the prompt.
+      // Check again that it has not passed the point in time at which it is to be promoted.
       if (unchecked === undefined) await check();
     }
     await cluster.requestPromotion(table, chosen);

@@ -59,7 +59,7 @@ function isFollowingMeanwhile({ state, problem }: StandbyStatus): boolean {
   return state === "Promoting" && (problem?.reason === "PromotionPassed" || problem?.reason === "WaitingForArchive");
 }
 
-/** Distinguishes a standby's transient problems from those that need the user. */
+/** Detects that a standby is stuck and needs the user's help: it has reported a problem, and made no progress, for too long. */
 export class StandbyStall {
   readonly #clock: Clock;
   #progress = "";

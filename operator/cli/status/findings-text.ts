@@ -9,7 +9,10 @@ import type { Output } from "../output.ts";
 
 const LABELS: Readonly<Record<Finding["severity"], string>> = { error: "error", warning: "warning", info: "note" };
 
-/** Formats one finding as lines that are safe for a terminal. If the finding is a problem, its remedy gets a separate line. */
+/**
+ * Formats one finding as lines of text, with control characters escaped.
+ * For an error or a warning, the remedy gets a separate line.
+ */
 export function formatFinding(finding: Finding, target: CommandTarget): string[] {
   const { severity, text, figures = [], remedy, manual } = finding;
   const isBrief = severity === "info";
@@ -25,7 +28,7 @@ export function formatFinding(finding: Finding, target: CommandTarget): string[]
   return lines.map((line) => escapeControls(renderCommands(line, target)));
 }
 
-/** Prints the findings that are problems, which go at the top of the status. */
+/** Prints the findings that go at the top of `pika status`. `printRemarks` prints the less urgent ones at the end. */
 export function printProblems(findings: readonly Finding[], target: CommandTarget, output: Output): void {
   const lines = findings.filter((finding) => !isRemark(finding)).flatMap((finding) => formatFinding(finding, target));
   for (const line of lines) output.line(line);

@@ -97,8 +97,8 @@ function printForecasts(nodes: readonly NodeReply[], output: Output): void {
 }
 
 /**
- * The cluster's readiness in words. It also checks the findings, because managers before 0.3.0 report a cluster with a full disk
- * as ready.
+ * Returns the text for the cluster's readiness, such as "not ready". A `DiskFull` error in `findings` overrides `isReady`,
+ * because managers before 0.3.0 report a cluster with a full disk as ready.
  */
 function readinessOf({ isSettling, isReady, writeFaults }: StatusReply, findings: readonly Finding[]): string {
   if (isSettling) return "not known yet";

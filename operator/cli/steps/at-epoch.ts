@@ -15,8 +15,8 @@ export interface StepDeps {
 
 const MAX_TRIES = 10;
 /**
- * How long a manual operation is retried. It is long enough for a new manager to be elected and to give up on a dead node.
- * It also exceeds the timeout of a hand-over.
+ * How long the CLI retries a manual operation, such as a failover. The time covers the election of a new leading manager, plus
+ * that manager's wait for a dead node. It is also longer than the timeout of a hand-over.
  */
 export const STEP_TIMEOUT_MS = 20_000;
 export const POLL_MS = 100;

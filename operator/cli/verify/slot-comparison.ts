@@ -1,9 +1,9 @@
 /**
- * One attempt to hash all replicas of a slot at the same log index, while writes go on:
- * 1. The followers pause their replay. None of them is ahead of the leader then.
- * 2. The leader takes a snapshot, and names its position.
- * 3. Each follower replays up to that position, takes a snapshot and resumes.
- * A replica that fails at any step drops out, and the others go on.
+ * Makes one attempt to hash all replicas of a slot at the same log index, while clients keep writing:
+ * 1. The followers stop applying log entries, so that none of them can pass the position chosen in step 2.
+ * 2. The leader takes a snapshot, and reports the snapshot's log position.
+ * 3. Each follower applies its log up to that position, takes a snapshot, and resumes.
+ * If a replica fails at any step, the attempt continues without it.
  */
 
 import { randomHex } from "../../../node/base/auth/mac.ts";

@@ -8,7 +8,7 @@
 
 export type EventVerdict =
   | { readonly kind: "create" }
-  /** Update the existing Event, which has now occurred `count` times. `name` is the name that was passed to `created`. */
+  /** Set the count of an existing Event object to `count`. `name` is the object's name, as recorded by `EventSeries.created`. */
   | { readonly kind: "update"; readonly name: string; readonly count: number }
   | { readonly kind: "drop" };
 

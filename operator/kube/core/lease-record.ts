@@ -10,7 +10,10 @@ import type { Wire } from "./api-object.ts";
 export type Lease = Wire<V1Lease> & { readonly metadata: NonNullable<Wire<V1Lease>["metadata"]> };
 
 export interface LeaseOptions {
-  /** The Lease's `holderIdentity` for this process. No other process has it, not even this pod's process after a restart. */
+  /**
+   * The value that this process writes to the Lease's `holderIdentity`.
+   * It is unique to the process, so it changes when the container restarts.
+   */
   readonly identity: string;
   readonly namespace: string;
   readonly name: string;
@@ -74,7 +77,8 @@ export function leaseToWrite(
     metadata: current?.metadata ?? { name: options.name, namespace: options.namespace },
     spec: {
       holderIdentity: now.isHeld ? options.identity : "",
-      // A released Lease can be taken at once. Its duration is 1 because the API requires a positive number.
+      // When releasing the Lease, write a duration of 1 s, because the API does not accept 0.
+      // Another process can still take it at once, since it has no holder.
       leaseDurationSeconds: now.isHeld ? Math.ceil(options.durationMs / 1000) : 1,
       acquireTime: (isOurs ? current?.spec?.acquireTime : undefined) ?? time,
       renewTime: time,

@@ -38,8 +38,8 @@ const MIN_WATCH_MS = 1_000;
  */
 export const RELIST_MS = 30 * 60_000;
 /**
- * A list response that is older than the cache is normally rejected.
- * After this many in a row, we assume that the API server was restored from a backup, and accept the list.
+ * How many list responses in a row are rejected for having an older resourceVersion than the cache.
+ * The next such list is accepted, on the assumption that the API server was restored from a backup.
  */
 export const MAX_STALE_LISTS = 5;
 /**
@@ -78,7 +78,7 @@ export class ReflectorState {
     return this.#refusals >= MAX_REFUSALS;
   }
 
-  /** Whether the server has repeatedly answered that the resource does not exist. */
+  /** Whether the API server has repeatedly answered that this resource type does not exist, as when its CRD is not installed. */
   get isUndefined(): boolean {
     return this.#misses >= MAX_REFUSALS;
   }

@@ -79,7 +79,12 @@ function comparable(status: ConditionedStatus): unknown {
 
 /** The condition reasons whose messages quote an error from the API server or an admission webhook. */
 const QUOTING_REASONS = new Set(["EvictionBlocked", "Failed", "Forbidden", "InvalidSpec", "PodsRefused"]);
-/** A UUID, a time of day, or a word of five or more characters with a digit, such as a request id or a port. */
+/**
+ * Matches the parts of an error message that change with each retry:
+ * - a UUID,
+ * - a time of day,
+ * - a word of five or more characters that contains a digit, such as a request id or a port.
+ */
 const VOLATILE_WORDS = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|\d\d:\d\d:\d\d(\.\d+)?|\b(?=[a-z]*\d)[a-z\d]{5,}/gi;
 
 /**

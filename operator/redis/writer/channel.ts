@@ -1,6 +1,6 @@
 /**
- * The channels through which the writer sends commands to the target.
- * A confirming channel also waits until a follower has the writes.
+ * Defines `Channel`, through which imports and restores send their commands to the target server.
+ * One kind of channel also uses WAIT to confirm that the writes have reached a follower.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -11,8 +11,8 @@ import type { Server } from "../server.ts";
 
 export interface Channel {
   /**
-   * If true, `send` uses WAIT to confirm that a follower has the writes, and only then runs its `reads`.
-   * If false, the caller must check later whether a failover has lost keys.
+   * Whether `send` confirms with WAIT that its writes have reached a follower. The WAIT runs between `writes` and `reads`.
+   * If false, a failover can lose the writes, so the caller must check for missing keys later.
    */
   readonly isConfirming: boolean;
   /**

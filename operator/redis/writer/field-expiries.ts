@@ -66,8 +66,8 @@ export class FieldExpiryReader {
   }
 
   /**
-   * Adds the source's expiries to the field-value pairs. Fields that have disappeared since they were listed are dropped, because
-   * they may have expired.
+   * Reads the expiry of each hash field in `pairs` from the source, and returns the pairs with their expiries.
+   * A field that the source no longer has is left out, because it may have expired since `pairs` was read.
    */
   async addTo(key: Buffer, pairs: readonly Buffer[]): Promise<Elements> {
     if (!this.#mayHaveAny || pairs.length === 0) return pairs;

@@ -25,8 +25,8 @@ export async function* scanFilter(key: Buffer, ask: (command: Command) => Promis
  * Loads a Bloom filter's chunks into the target, and reads them all back to verify them.
  * A chunk lost in a failover would leave zeros in the filter, which cause false negatives.
  *
- * A failover can also happen after this function returns, so it adds a final check to `writer`.
- * That check reads only the last chunk, because a failover loses the newest writes first.
+ * To detect a failover after that verification, it also registers a check that `writer` runs when it finishes the key.
+ * This check reads only the last chunk, because a failover loses the newest writes first.
  */
 export async function buildFilter(
   writer: PieceWriter,

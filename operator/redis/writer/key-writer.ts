@@ -59,7 +59,7 @@ export interface PiecewiseValue {
   fill(writer: PieceWriter): Promise<void>;
   /** Returns the key's expiry. Called after the last piece was added. */
   readExpiry(): Expiry | Promise<Expiry>;
-  /** Called with the size of each batch of pieces that the target has taken. */
+  /** Called after the target has acknowledged a batch of pieces, with the size of that batch. */
   onSent?(sizeBytes: number): void;
 }
 
@@ -124,8 +124,9 @@ export class KeyWriter {
   }
 
   /**
-   * Deletes the work key that belongs to `key`. Do not call this while the target has a partial value under `key`.
-   * The work key may be the only marker that the value is partial.
+   * Deletes the work key that was used to write `key` in pieces.
+   * Do not call this while `key` itself holds a partly written value, because the work key may be the only sign that the value is
+   * incomplete.
    */
   async removePieces(key: Buffer): Promise<void> {
     const { into, marker = into } = placeValue(key, this.#plan);

@@ -94,7 +94,10 @@ export class PieceWriter {
   readonly #expiries: FieldExpiryWriter;
   readonly #checks: Check[] = [];
   #batch: { readonly commands: Command[]; sizeBytes: number; argumentCount: number };
-  /** The value's length so far; NaN if the replies do not reveal it. */
+  /**
+   * The length of the value written so far, as LLEN, HLEN and the like would report it.
+   * NaN if it cannot be computed from the commands and their replies.
+   */
   #length = 0;
   #isEmpty = true;
   #batchCount = 0;
@@ -125,7 +128,8 @@ export class PieceWriter {
     const { type } = this.#value;
     if (type === "document") return void (await this.add(["JSON.SET", this.into, "$", ...elements]));
     const hasLongHset = target.product === "Pika cluster" || (target.product !== "Pika" && isAtLeast(target, 4));
-    // In Pika, an APPEND that creates a key replicates as an empty string, so the first piece uses SET.
+    // Write the first piece of a string with SET if the target is the original Pika server.
+    // If APPEND creates a key there, the replicas get an empty string.
     const string = target.product === "Pika" && this.#isEmpty ? "SET" : "APPEND";
     const names = { string, list: "RPUSH", set: "SADD", hash: hasLongHset ? "HSET" : "HMSET", zset: "ZADD" };
     const parts = type === "zset" ? elements.map((_, index) => elements[index ^ 1] as Buffer) : elements;
@@ -273,8 +277,10 @@ export class PieceWriter {
   }
 
   /**
-   * Returns the command that sets the expiry. A Pika target gets EXPIRE, because PEXPIRE can delete the key there.
-   * Pika 3 rounds PEXPIRE down to whole seconds, possibly to 0. Replicas of Pika 4.0 delete the key on every PEXPIRE.
+   * Returns the command that sets the key's expiry. For the original Pika server it uses EXPIRE, because PEXPIRE can delete the
+   * key there:
+   * - Pika 3 rounds the time down to whole seconds, possibly to 0.
+   * - Replicas of Pika 4.0 delete the key on every PEXPIRE.
    */
   #toExpiryCommand(leftMs: number | undefined, atMs: number | undefined): Command {
     if (leftMs === undefined) return ["PERSIST", this.into];

@@ -51,7 +51,10 @@ export interface SourceGroup {
 export interface Claim {
   readonly id: StreamId;
   readonly consumer: Buffer;
-  /** The last delivery as an XCLAIM option: TIME in ms since 1970, or IDLE in ms since the delivery. */
+  /**
+   * When the entry was last delivered to its consumer, written as an option of XCLAIM.
+   * TIME takes a Unix time in ms. IDLE takes the ms that have passed since the delivery.
+   */
   readonly delivery: readonly ["TIME" | "IDLE", number | string];
   readonly deliveryCount: number | bigint;
   /** Whether XNACK (Redis 8) has released the entry from its consumer. */
@@ -70,7 +73,10 @@ interface BuiltEntries {
   /** `trimmedCount` is the number of placeholder entries to remove with XTRIM. `deletedCount` is the number to remove with XDEL. */
   trimmedCount: number;
   deletedCount: number;
-  /** The ids of the placeholder entries to remove with XDEL. They are recorded only if `SourceStream.isLive` is set. */
+  /**
+   * The ids of the placeholders, which XDEL removes at the end. A placeholder is a temporary entry that lets XCLAIM recreate a
+   * pending entry whose data was deleted. This list is filled only if `SourceStream.isLive` is set.
+   */
   readonly deletedIds: StreamId[];
 }
 

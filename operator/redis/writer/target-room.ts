@@ -85,8 +85,9 @@ export class RoomWatch {
   }
 
   /**
-   * Reads the target's eviction counts as the baseline for `findLosses`. For a resumed import into a nearly full target, the
-   * baseline is 0, because earlier evictions may have removed keys that were already copied.
+   * Records how many keys the target has evicted so far, so that `findLosses` counts only later evictions.
+   * If the import is resumed and the target is nearly full, the earlier evictions count too.
+   * They may have removed keys that the previous run copied.
    */
   async begin(isResumed: boolean): Promise<void> {
     this.#facts = await unlessRefused(identify(this.#server));

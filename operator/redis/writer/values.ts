@@ -18,8 +18,8 @@ export const LENGTH_COMMANDS = {
 export type CoreType = keyof typeof LENGTH_COMMANDS;
 
 /**
- * The type of a copied value. A JSON document has a single element, its text.
- * A Bloom filter has no elements, and is copied in chunks (filter-chunks.ts).
+ * The type of a copied value: a core Redis type, "document" for JSON, or "filter" for a Bloom filter.
+ * A JSON document is copied as a single element that holds its text. A Bloom filter is copied in chunks (filter-chunks.ts).
  */
 export type ValueType = CoreType | "document" | "filter";
 
@@ -37,9 +37,10 @@ export interface Elements extends ReadonlyArray<Buffer> {
 }
 
 /**
- * When a key expires; undefined for never.
- * `monotonicMs` is on this process's clock. It is sent as a TTL, so the clocks of source and target need not agree.
- * `wallMs` is a Unix time. It is sent as an absolute time if the target supports that.
+ * When a key expires, or undefined if it never does. There are two forms:
+ * - `monotonicMs` is a time on this process's monotonic clock. The target gets it as a TTL, so the clocks of source and target
+ *   need not agree.
+ * - `wallMs` is a Unix time. The target gets it as an absolute time, if it supports that.
  */
 export type Expiry = { readonly monotonicMs: number } | { readonly wallMs: number } | undefined;
 
@@ -58,8 +59,8 @@ export interface TargetPlan {
 }
 
 /**
- * Whether a value of this type may be sent with RESTORE. For module types, such as JSON, the target must be a Pika cluster.
- * An old Redis exits if it gets a payload for a module that it has not loaded.
+ * Whether a value of this type may be written to the target with RESTORE. Types from Redis modules, such as JSON, are sent this
+ * way only to a Pika cluster. An old Redis would exit on such a payload if it lacked the module.
  */
 export function takesPayload({ target, canRestore }: TargetPlan, type: ValueType): boolean {
   return canRestore && (isCoreType(type) || target.product === "Pika cluster");

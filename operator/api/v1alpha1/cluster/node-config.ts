@@ -87,7 +87,10 @@ export function liveConfigOf(config: NodeConfig, table: OptionTable): Readonly<R
   );
 }
 
-/** The values of the options that need a restart, keyed by flag and sorted by option name. */
+/**
+ * Returns the configured options that a node reads only at startup, as a map from flag name to value.
+ * The entries are sorted by option name.
+ */
 export function startFlagsOf(config: NodeConfig, table: OptionTable): Readonly<Record<string, string>> {
   return Object.fromEntries(
     sorted(config)

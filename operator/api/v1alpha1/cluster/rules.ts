@@ -91,7 +91,11 @@ function storageTerms(role: "nodes" | "etcd") {
     isClassConfirmed: `${isConfirmed} && has(${request}.storageClassName)`,
     /** The class is unchanged, or is the one in use, or no claim was ever bound. */
     keepsClass: `${isUnchanged(className)} || (${isKnown} && ((has(${known}.wasBound) && !${known}.wasBound) || ${className} == ${classOf(known)}))`,
-    /** The size does not shrink, or returns to the one in use before a replacement has changed a volume. */
+    /**
+     * True if the new size is at least the previous one.
+     * Also true if the edit cancels a `replaceWith` request, by going back to no less than the volumes' actual size in the
+     * status. That is possible only until the first volume is replaced.
+     */
     keepsSize:
       `${size}.compareTo(${before(size)}) >= 0 || ` +
       `(${before(hasRequest)} && ${isKnown} && has(${known}.size) && ${size}.compareTo(quantity(${known}.size)) >= 0)`,

@@ -1,5 +1,6 @@
 /**
- * The spec of a PikaCluster as the API server has stored it, which need not fit this release's schema. Pure.
+ * Parses the spec of a PikaCluster as read from the API server. The spec may have been written for another release, so it need
+ * not match this release's schema. Pure.
  */
 
 import { z } from "zod";

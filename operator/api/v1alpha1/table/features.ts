@@ -39,7 +39,7 @@ export interface FeatureSources {
 export interface ConvertedFeatures {
   readonly features: TableFeatures;
   readonly faults: readonly FieldFault[];
-  /** The passwords by user name, for the users in `features` whose Secret is valid. */
+  /** Maps the name of each user in `features.users` to its passwords. A user whose Secret is invalid has no entry. */
   readonly passwords: ReadonlyMap<string, Passwords>;
 }
 

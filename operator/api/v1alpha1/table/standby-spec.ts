@@ -51,9 +51,10 @@ export function standbyPlanOf(spec: Spec, tableName: string): StandbyPlan {
 }
 
 /**
- * Adds the standby settings to a table's spec for the managers. The spec of a table that never was a standby is unchanged.
- * A standby is sent with 0 slots and no split keys. Older managers then refuse the spec, instead of silently ignoring
- * `replicaOf`.
+ * Returns the table spec to send to the managers, with the standby settings added.
+ * For a table that never was a standby, returns `ordinary` unchanged.
+ * A standby's spec deliberately has 0 slots and no split keys. A manager that is too old to know `replicaOf` then refuses the
+ * spec, instead of creating an ordinary table.
  * @param ordinary the spec without standby settings.
  */
 export function declareStandby(ordinary: TableSpec, plan: StandbyPlan, known: KnownTable | undefined): TableSpec {
