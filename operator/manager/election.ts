@@ -275,9 +275,9 @@ export class Election implements Service {
   }
 
   /**
-   * Resumes leading with the same fencing token, because the leader key still names this manager.
-   * If the key is attached to an older lease, it is first rewritten under the current lease, so that it does not expire.
-   * In the other case nothing is written, so that the manager can resume even if the store is full.
+   * Resumes leading with the same fencing token. Called when the leader key in the store still names this manager.
+   * If the key is attached to the current lease, nothing is written, so this works even if the store is full.
+   * Otherwise the key is rewritten under the current lease, so that it does not expire with the old lease.
    */
   async #leadAgain(token: number): Promise<void> {
     if (this.#keyLease === this.#lease) this.#lead(token);

@@ -20,8 +20,9 @@ export interface LevelRaiserDeps {
   /** The highest feature level that each registered manager supports. */
   readonly managerLevels: () => readonly number[];
   /**
-   * Returns the highest feature level that the archivers support. The cluster's level must not rise above it. An older archiver
-   * would label data in a newer format with its own lower level, so older releases would wrongly accept that data.
+   * Returns the highest feature level that the archivers support. The cluster's level must not rise above it.
+   * Otherwise an old archiver would store data in the new format, but label it with the old level.
+   * Old releases would then accept an archive that they cannot read.
    */
   readonly archiverLevel: () => number;
   /** Whether all nodes and replicas are healthy. Called only while the level could rise. */

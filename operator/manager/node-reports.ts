@@ -62,7 +62,7 @@ interface NodeReportsDeps {
   /** The committed state. @throws OperatingError NotLeader while the metadata is being read. */
   readonly loaded: () => ClusterState;
   readonly requestPlan: () => Promise<void>;
-  /** Whether planning is fast enough that a heartbeat may trigger it before the next tick. */
+  /** Whether planning passes are fast enough that a heartbeat may trigger an extra pass between the periodic ones. */
   readonly isPlanningCheap: () => boolean;
 }
 

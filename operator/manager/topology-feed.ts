@@ -9,7 +9,7 @@ import { encodeTopology } from "../../node/meta/topology/codec.ts";
 import { diffTopology } from "../../node/meta/topology/delta.ts";
 import type { Topology } from "../../node/meta/topology/topology.ts";
 
-/** How many topologies are kept. They share their unchanged objects. */
+/** How many recent topologies are kept as bases for deltas. They need little memory, because they share unchanged objects. */
 const HISTORY_COUNT = 64;
 
 export class TopologyFeed {

@@ -31,8 +31,9 @@ import { diagnoseSession, linkReportsOf } from "./cluster-diagnosis.ts";
 
 const MAX_TABLES_OF_NODE = 100;
 /**
- * After a node comes back, restarts of other nodes wait at most this long for its peers to reach it. This is twice the usual 30 s
- * of DNS caching in Kubernetes. Without a limit, a permanently broken link would block an update forever.
+ * In a rolling update, the next restart waits until the peers can reach the node that has just come back.
+ * This caps that wait, so that a permanently broken link cannot block the update.
+ * It is twice the usual 30 s of DNS caching in Kubernetes.
  */
 const DIALABLE_WITHIN_MS = 60_000;
 
@@ -186,7 +187,10 @@ function allNodes(question: Question): NodeReply[] {
     .map((record) => nodeOf(question, record, holdings.get(record.node.id)));
 }
 
-/** Describes all nodes. Each node's `liveness` is the same as in the time line and in `GET /v1/live`. */
+/**
+ * Describes all nodes, and adds each node's `liveness`. That comes from the same source as the time line and `GET /v1/live`, so
+ * that they all agree.
+ */
 function watchedNodes(question: Question): NodeReply[] {
   const { session, state } = question;
   const conditions = session.insight.nodes.watch(state, session.leadership.viewOf(state));

@@ -25,7 +25,7 @@ export type Body =
   /** Call `release` after the reply, to return the body's bytes to the shared budget. */
   | { readonly kind: "read"; readonly bytes: Buffer; readonly release: () => void }
   | { readonly kind: "tooLarge" }
-  /** The bodies of other requests have used up the shared budget. */
+  /** The body was refused, because concurrent requests have used up the memory that all request bodies share. */
   | { readonly kind: "busy" }
   /** The caller disconnected before the end of the body. */
   | { readonly kind: "gone" };

@@ -138,8 +138,8 @@ interface ApiCall {
 }
 
 /**
- * After this time the client tries the next manager, so that a hung manager does not keep the user waiting.
- * It leaves room for a failover request, which is answered within 3 s.
+ * The default timeout of a request to one manager. After it, the client tries the next manager.
+ * It must exceed the 3 s that a manager may take to answer a failover request.
  */
 const DEFAULT_TIMEOUT_MS = 4_000;
 const changedSchema = z.object({ clusterId: z.string(), epoch: z.number() });

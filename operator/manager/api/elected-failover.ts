@@ -33,8 +33,8 @@ export class ElectedFailover {
    */
   readonly slots: readonly PlacedSlot[];
   /**
-   * Whether the request recovers from a lost majority: some slot cannot elect a leader, and the caller accepts data loss.
-   * If the node is reachable, such a request affects only those stuck slots.
+   * True if some slot has lost its majority and cannot elect a leader, and the request accepts data loss to recover it.
+   * If the node named in the request is reachable, a recovery leaves its other slots alone.
    */
   readonly isRecovery: boolean;
   readonly #stuck: readonly PlacedSlot[];
@@ -94,8 +94,8 @@ export class ElectedFailover {
         const majorities = this.isRecovery ? this.#countMajorities(state) : undefined;
         return { moved: this.slots.length - left.length, left: left.length, reason, majorities };
       }
-      // Try again to name successors. Right after an earlier leader change, no follower qualifies until it has reported that it
-      // is in sync with the new leader.
+      // Retry the hand-overs on each poll, because the first attempt may have found no successor.
+      // Just after a leader change, no follower qualifies until it reports that it is in sync with the new leader.
       if (this.#ask(state) !== state) await session.step((current) => ({ ok: true, state: this.#ask(current) }));
       await delay(session.clock, POLL_MS);
     }

@@ -96,8 +96,9 @@ export async function answerSlotFailover(
 }
 
 /**
- * Runs a manual failover. An unreachable leader is replaced. A reachable leader hands over without data loss, unless the request
- * is to recover a lost majority.
+ * Runs a manual failover. If the leader is unreachable, a follower replaces it.
+ * If the leader is reachable, it hands over its slots instead, which loses no data.
+ * The exception is a request to recover a consistent table that has lost its majority, which is never a hand-over.
  */
 async function failOver(
   { session, state }: Question,

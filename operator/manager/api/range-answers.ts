@@ -90,8 +90,9 @@ function listLeaders(slots: readonly SlotAssignment[] = []): NodeId[] {
 }
 
 /**
- * Rounds a number down to its three most significant bits. Concurrent requests see slightly different sizes of a growing table.
- * After rounding, they send the same query to the nodes and can share the answers.
+ * Rounds a number down to its three most significant bits. For example, 896 to 1023 all become 896.
+ * It is applied to the size of a table, which can change between concurrent API requests.
+ * With the rounded size, those requests send identical queries to the nodes, and can share the answers.
  */
 function coarsen(figure: number): number {
   const step = 2 ** Math.max(0, Math.floor(Math.log2(figure)) - 2);

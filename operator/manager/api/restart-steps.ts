@@ -1,4 +1,7 @@
-/** Chooses a batch of restarts and reserves its nodes in one change of the metadata. */
+/**
+ * Handles the API call that chooses which nodes may restart at the same time.
+ * It chooses and reserves those nodes in a single change of the metadata.
+ */
 
 import { present } from "../../../node/base/assert.ts";
 import type { RestartBatchReply, RestartBatchRequest } from "../../../node/meta/api/restarts-api.ts";

@@ -54,8 +54,8 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
 }
 
 /**
- * Handles the restore step `seed`, which gives the table the hash seed of the table that it is restored from. The table also gets
- * a new id. A retried request finds the seed already set, and only waits for the nodes to apply the change.
+ * Handles the restore step `seed`. It gives the restore's target table a new id, and the hash seed of the archived table.
+ * A retried request finds the seed already set, and only waits for the nodes to apply the change.
  */
 async function answerSeed(call: WaitingCall, record: TableRecord, source: SeedSource | undefined): Promise<ApiReply> {
   const { session, state } = call;

@@ -27,8 +27,8 @@ export function answerUsers({ state }: Question, table: string): ApiReply {
 
 export async function answerChangeUsers(call: WaitingCall, request: ChangeUsersRequest): Promise<ApiReply> {
   const { session, state, nowMs } = call;
-  // Refuse the change if the metadata was restored from an older copy.
-  // The nodes are about to report a newer list of users, and a change made now would override that list.
+  // Refuse the change while restored metadata is still behind the nodes' topology.
+  // The nodes may have a newer list of users, and a change made now would override that list.
   if (session.found.isUnknown(request.knownEpoch) || session.found.isAwaited(state))
     return fault("ManagerSettling", "the metadata was restored from a backup, and nodes are reporting newer changes");
   if (!session.userPace.allows(request.table, nowMs))

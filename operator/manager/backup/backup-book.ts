@@ -65,7 +65,7 @@ export class BackupBook {
     this.#clock = clock;
   }
 
-  /** Called with each committed state. */
+  /** Called with each committed state. Notes whether an archiver is expected, and drops the reports that no longer apply. */
   follow(state: ClusterState): void {
     const { desired, featureLevel } = state.settings;
     if (desired?.spec.backup === undefined || featureLevel < BACKUP_LEVEL) {
@@ -122,10 +122,7 @@ export class BackupBook {
     return { reported: [...known].map(([id, untilMs]) => ({ id, untilMs })) };
   }
 
-  /**
-   * The highest feature level that all archivers support. An archiver that has stopped reporting counts until another replaces
-   * it.
-   */
+  /** The highest feature level that all running archivers support. If none is running, the last one that reported decides. */
   get archiverLevel(): number {
     return levelOfArchivers([...this.#running, ...this.#archivers.slice(0, 1)].map(({ report }) => report));
   }
@@ -189,8 +186,8 @@ export class BackupBook {
   }
 
   /**
-   * The archivers that are running. An archiver counts as replaced, and is left out, if it has not reported since the latest
-   * archiver began reporting.
+   * The archivers that are running now: the one that reported last, and any others that report alongside it.
+   * An archiver that has been silent since that one's first report is taken to have been replaced.
    */
   get #running(): Archiver[] {
     const [latest] = this.#archivers;

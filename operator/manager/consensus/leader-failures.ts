@@ -1,7 +1,8 @@
 /**
- * Decides whether an election was caused by a leader's failure. This affects only how the election is reported to users.
- * The leader counts as failed only if the election's winner was running while it led, and then lost contact with it.
- * That rules out contested elections, and elections after a restart of all nodes.
+ * Decides whether an election in a consistent table was caused by the old leader's failure.
+ * This affects only how the election is reported to users.
+ * As a rule, the winner must have been running under the old leader, and then have lost contact with that leader.
+ * So a contested election does not count as a failure, and neither does an election after all nodes restarted.
  */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -52,7 +53,7 @@ export class LeaderFailures {
       const former = leaderNodeOf(slot);
       if (former === undefined || former === winner) return false;
       if (!state.nodes.has(former) || isRetired(state, former)) return true;
-      // A node whose leaders were evicted has not failed. A node requests this eviction before it stops cleanly.
+      // A node asks for its leaders to be evicted before it stops cleanly. So this leader change is planned, and not a failure.
       if (state.nodes.get(former)?.isRelieved) return false;
       const report = reports.reportOf(winner);
       const restart = this.#restarts.get(former);

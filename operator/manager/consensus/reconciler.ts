@@ -1,7 +1,7 @@
 /**
- * Reconciles consistent tables on the leading manager. It supplies the time and in-memory state to the pure planners of
- * elections, voters and modes, and checks every commit.
- * Losing the in-memory state only delays a step, so a new manager can start without it.
+ * Reconciles consistent tables on the leading manager. It runs the pure planners that record election results, change voters, and
+ * switch a table's consistency mode. It also checks every metadata commit.
+ * A new manager can start without this reconciler's in-memory state, because that only delays the next step.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";

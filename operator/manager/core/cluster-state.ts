@@ -79,7 +79,7 @@ export interface TableRecord extends Intent {
 
 /** The stored state of a table's restores (operator/manager/backup/core/marks.ts). */
 interface RestoreRecord {
-  /** A restore has finished, so `spec.restore` no longer closes the table to clients. */
+  /** Set once a restore has finished. Until then, a table with `spec.restore` is closed to clients. */
   readonly isFinished?: true | undefined;
   /** When the restore finished. Absent if its end was only inferred from the nodes' topology. */
   readonly finishedMs?: number | undefined;
@@ -202,8 +202,8 @@ export function toTopology(state: ClusterState, managers: readonly string[]): To
     if (isAwaitingSource(record)) waiting.push(id);
     else tables.set(id, record.table);
   }
-  // A standby that is waiting for its source is left out of the topology. Add its id to `gaps`, the list of unissued ids.
-  // Nodes treat a table as deleted if its id is neither in the topology nor in `gaps`.
+  // The topology leaves out standbys that are still waiting for their source. Nodes would take them for deleted tables.
+  // To prevent that, list their ids in `gaps`, which tells the nodes that these ids have not been issued.
   const gaps = { ...state.gaps, tables: withMissing(state.gaps.tables, waiting) };
   const external = externalAccessOf(state.settings);
   return {
@@ -240,7 +240,7 @@ export function withMoves(state: ClusterState, change: MoveSettings): ClusterSta
     : { ...state, settings: { ...state.settings, moves } };
 }
 
-/** Lets moves start again after they were cancelled. Called when a new placement is declared. */
+/** Lets moves start again after a user has cancelled them. Called for a drain, and for a spec change that affects placement. */
 export function resumeMoves(state: ClusterState): ClusterState {
   return state.settings.moves?.wish === "cancel" ? withMoves(state, { wish: undefined }) : state;
 }

@@ -114,8 +114,8 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
 }
 
 /**
- * The limit on the average number of replicas per node. It is 10% below the number that a node can report in one call, because
- * replicas are not spread exactly evenly.
+ * The limit on the average number of replicas per node. A node can report at most MAX_POSITIONS replicas to the manager.
+ * The limit is 10% lower, because some nodes get more replicas than the average.
  */
 const MAX_REPLICAS_OF_NODE = Math.floor(0.9 * MAX_POSITIONS);
 

@@ -29,7 +29,7 @@ export interface FieldLevel {
 type FieldRow = FieldLevel & { readonly isUsed: (spec: Partial<RequestedSpec>) => boolean };
 
 const SPEC_PATH = "spec.";
-/** Not a real spec field: this name stands for users' ACL rules that mention commands of a later feature level. */
+/** A pseudo field path. It stands for those ACL rules in `spec.users` that name a command which needs a higher feature level. */
 const USER_RULES = "users.rules";
 /** This name stands for the `readFrom` of all users. */
 const USER_READ_FROM = "users.readFrom";
@@ -44,8 +44,9 @@ export const EXPIRIES_FIELD: FieldLevel = { field: "replicaOf.promote.expiries",
 const IDENTITY_LEVEL = 3;
 
 /**
- * Fields that must not be stored below their feature level, even for a table that is not placed yet.
- * Older processes would erase them, or refuse the whole record and topology. Sorted with the highest level first.
+ * The spec fields that may be stored only once the cluster has reached a certain feature level, highest level first.
+ * Older processes would erase such a field, or refuse the whole record and topology.
+ * The rule also holds for a table that is not placed yet.
  */
 const UNSTORABLE_FIELDS: readonly FieldRow[] = highestFirst([
   {
@@ -107,7 +108,7 @@ export function findUnstorableField({ settings }: ClusterState, spec: RequestedS
   return UNSTORABLE_FIELDS.find(({ level, isUsed }) => settings.featureLevel < level && isUsed(spec));
 }
 
-/** The entries of `UNSTORABLE_FIELDS` that the spec uses, regardless of the cluster's level. */
+/** Lists the fields of `spec` that can be stored only from a certain feature level on. It ignores the cluster's current level. */
 export function listUnstorableFields(spec: Partial<RequestedSpec>): FieldLevel[] {
   return UNSTORABLE_FIELDS.filter(({ isUsed }) => isUsed(spec));
 }

@@ -93,13 +93,16 @@ export class Domains {
     });
   }
 
-  /** Picks one representative domain for each zone that `nodes` are in. */
+  /** Returns one failure domain for each zone that `nodes` are in. A failure domain is a machine within a zone. */
   onePerZone(nodes: readonly number[]): number[] {
     const domains = nodes.map((node) => this.ofNode[node] as number);
     return [...new Map(domains.map((domain) => [this.#zones[domain], domain])).values()];
   }
 
-  /** Returns the `colocationCost` of a pair of replicas of one slot: one on `node`, and one in the failure domain `domain`. */
+  /**
+   * Returns the penalty for placing a replica in the failure domain `domain`, given that `node` has a replica of the same slot.
+   * As in `colocationCost`, a shared machine costs SHARED_MACHINE_COST, and a shared zone costs 1.
+   */
   costOf(domain: number, node: number): number {
     const other = this.ofNode[node] as number;
     const machine = this.#machines[domain];

@@ -74,7 +74,8 @@ export interface PlacementInput {
   readonly ids: ReplicaIdSource;
   /**
    * Whether all slots must be on the same nodes, as in a `Together` table.
-   * A missing replica then goes to the node with the lowest `colocationCost`, and the order of `nodes` breaks ties.
+   * If so, the node for a missing replica is chosen only by `colocationCost`, which favours other machines and zones.
+   * On a tie, the node that comes first in `nodes` wins.
    */
   readonly isTogether?: boolean;
   /**
@@ -96,7 +97,8 @@ export function placeTable(slotCount: number, input: PlacementInput): readonly S
   const firstSlots = quotas.map((_, i) => quotas.slice(0, i).reduce((sum, quota) => sum + quota, 0));
   const groups: NodeId[][] = Array.from({ length: slotCount }, () => []);
   let placedCount = 0;
-  // Go round-robin over the leaders, one slot at a time, so that no leader picks all its followers before the others.
+  // Choose the followers in rounds. Each round handles one slot of every leading node, so that no node gets the first pick of
+  // followers for all its slots.
   for (let round = 0; round < Math.max(...quotas); round++) {
     for (const [i, node] of input.nodes.entries()) {
       if (round >= (quotas[i] as number)) continue;

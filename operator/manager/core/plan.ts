@@ -39,7 +39,10 @@ export interface PlanContext extends Observations {
    * Until then, a table that looks new could already exist on the nodes.
    */
   readonly mayPlace: boolean;
-  /** The nodes' free disk space. It is ignored at feature levels without moves. If absent, every disk is assumed to have space. */
+  /**
+   * The nodes' free disk space. If absent, every disk is assumed to have room.
+   * It is ignored while the cluster's feature level is too low for moving replicas.
+   */
   readonly disks?: DiskView;
 }
 
@@ -168,7 +171,7 @@ function placeTables(state: ClusterState, context: PlanContext): ClusterState {
 }
 
 /**
- * Makes the replica on the fittest node the leader of a newly placed slot.
+ * Chooses the first leader of a newly placed slot: the first replica whose node has the lowest `unfitnessOf`.
  * All slots of a `Together` table list their nodes in the same order, so they get the same leader.
  */
 function withFittestLeader(slot: SlotAssignment, observed: Observations): SlotAssignment {
@@ -228,8 +231,9 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
 type MemberObservations = Observations & { readonly isMember: (node: NodeId) => boolean };
 
 /**
- * Wraps the leader choice `choose` for a `Together` table, so that one node leads as many slots as it can.
- * If another replica of a slot has a longer log, the chosen leader fetches the missing entries from that replica.
+ * Returns a function that chooses new leaders for the slots of a `Together` table, all on one node where possible.
+ * It falls back to `choose` for a slot that this node cannot lead.
+ * The node need not have the longest log of every slot, because a new leader fetches missing entries from the other replicas.
  */
 function onOneNode(
   slots: readonly SlotAssignment[],

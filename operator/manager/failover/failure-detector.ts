@@ -67,7 +67,7 @@ export class FailureDetector {
     });
   }
 
-  /** Returns the latest liveness probe result since the node's peers lost contact with it. Starts the next probe if it is due. */
+  /** Returns the latest result of probing a node that its peers no longer hear. Starts the next liveness probe if it is due. */
   #livenessOf(node: TopologyNode, nowMs: number): Liveness | undefined {
     const watched = this.#watched.get(node.id) ?? { liveness: undefined, probedMs: Number.NEGATIVE_INFINITY };
     this.#watched.set(node.id, watched);

@@ -1,7 +1,7 @@
 /**
- * Decides which nodes lead the slots. It supplies the time and in-memory state to the pure planners of leases, failovers and
- * hand-overs, and runs them when the nodes' status changes.
- * Everything that must outlive this leading manager is in the metadata.
+ * Decides which nodes lead the slots. When a node's status changes, it runs the pure planners of leases, failovers and
+ * hand-overs, and passes them the time and the in-memory state.
+ * That state is lost when another manager takes over. Whatever the next manager needs is stored in the metadata.
  */
 
 import { present } from "../../../node/base/assert.ts";

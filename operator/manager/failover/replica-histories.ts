@@ -6,7 +6,10 @@ import { LOSS_WINDOW_MS, type ReplicaHistory } from "./core/loss-window.ts";
 
 class History implements ReplicaHistory {
   syncedTerm = 0;
-  /** The changes of the log index within LOSS_WINDOW_MS, plus the last change before that, oldest first. */
+  /**
+   * The replica's reported log indexes over the last LOSS_WINDOW_MS, oldest first, with one entry for each change.
+   * One older entry is kept, so that the index at the start of that window is known.
+   */
   readonly #changes: { readonly atMs: number; readonly index: number }[] = [];
 
   record([, term, index, state]: ReplicaPosition, nowMs: number): void {

@@ -11,7 +11,7 @@ export class BackupWatch {
   readonly #timeline: Timeline;
   /** The time of each table's last base copy; 0 before its first. */
   #copiedMs = new Map<TableId, number>();
-  /** When each table's objects were last found damaged; 0 for never. */
+  /** For each table, when damage was last found in its archive. 0 if none was ever found. */
   #damagedMs = new Map<TableId, number>();
   #isFailing = false;
 

@@ -75,9 +75,9 @@ export class RangeWatch {
       const loads = this.#loadsOf(id);
       // The WATCH_MS interval starts only once loads have been reported. Until then, every planning pass checks.
       if (loads !== undefined) this.#watchedMs = view.nowMs;
-      // Do not compare the ranges while the result would mislead. That is so while a restore or a standby's replicator fills them
-      // one by one.
-      // It is also so while a range has no leader, which makes the other ranges look hot.
+      // Skip the comparison of the ranges' loads in two cases, where it would raise false warnings:
+      // - A restore or a standby's replicator is filling the ranges one by one.
+      // - A range has no leader, which makes the other ranges look hot.
       const isFilling = record.table.isRestoring || record.table.standby === "filling";
       const isComparable = !isFilling && state.assignments.get(id)?.every((slot) => isLed(slot, view));
       changes.push(...advance(known, { table: record.table.name, loads: isComparable ? loads : undefined, view }));

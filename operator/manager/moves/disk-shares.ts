@@ -10,8 +10,8 @@ const MARGIN = 1.2;
 interface Held {
   readonly sinceMs: number;
   /**
-   * The minimum of the node's uncompressed data size in the period that began at `sinceMs`.
-   * `leastBefore` is the minimum in the previous period.
+   * The smallest uncompressed data size that the node has had since `sinceMs`. `leastBefore` is the same for the period before.
+   * Any data above these minimums may be too new to be included in the node's reported file size.
    */
   readonly least: number;
   readonly leastBefore: number;
@@ -22,7 +22,8 @@ export class DiskShares {
   #shares = new Map<NodeId, number>();
 
   /**
-   * Updates the compression ratios. Data that may have arrived since the node measured its files counts as uncompressed, so a
+   * Updates each node's compression ratio: the size of its files relative to the uncompressed size of its data.
+   * The reported file size can be out of date. Recently added data therefore counts at its full size, so that the disk use of a
    * bulk load is never underestimated.
    * @param nodes for each node, the uncompressed bytes of its replicas, and the size of its files (0 if unknown).
    */

@@ -25,7 +25,7 @@ const FIRST_RETRY_MS = 30_000;
 interface Failures {
   /** The failed moves to one target, newest first. */
   readonly moves: readonly FailedMove[];
-  /** Failed moves to this node are retried early once it has more free space than this. */
+  /** Once the target node has more free disk space than this, moves to it are retried without waiting for the usual delay. */
   readonly enoughRoomBytes: number;
 }
 

@@ -1,7 +1,6 @@
 /**
- * Moves replicas between nodes. It supplies the time and in-memory state to the pure planner, starts the planned moves, and
- * reports their progress.
- * Everything that must outlive this leading manager is in the metadata.
+ * Moves replicas between nodes. It runs the pure move planner, starts the planned moves, and reports their progress.
+ * Its in-memory state is lost when another manager takes over. Whatever the next manager needs is stored in the metadata.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -45,7 +44,10 @@ export interface MoverDeps {
 const SPARE_SHARE = 0.1;
 /** How long rebalancing leaves a slot alone after a user has moved it. */
 const PINNED_MS = 60 * 60 * 1000;
-/** How long a node that is up but cannot take leaders still counts as a target for moves. The node may just be starting. */
+/**
+ * A running node stops being a target for moves once it has been unable to lead slots for this long.
+ * The delay allows for a node that is just starting.
+ */
 const UNFIT_MS = 30_000;
 const MAX_BLOCKERS = 20;
 

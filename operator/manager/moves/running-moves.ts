@@ -34,8 +34,8 @@ const LINGER_MS = 1200;
 /** A removal is reported as blocked once it has waited this long for replicas to catch up. */
 const OVERDUE_MS = 60_000;
 /**
- * How long moves must make no progress before a node whose leaders are evicted is reported as their blocker.
- * The delay avoids reporting a node that evicted its leaders only because it is stopping.
+ * A node whose leaders are evicted can block moves. It is reported as a blocker only after moves have stalled for this long.
+ * The delay avoids reporting a node that is merely shutting down, which also evicts its leaders.
  */
 const RELIEF_MS = 10_000;
 
@@ -167,8 +167,9 @@ export class RunningMoves {
         .find((text) => text !== undefined);
       if (reason !== undefined) this.#deps.onFailed({ table, slot: index, from, to, reason, atMs: view.nowMs });
       const isUnwanted = stageOf(slot) !== "removing" && !isAllowed(record, state.nodes.get(to)?.node);
-      // After the copy, the target counts towards `minInSyncReplicas` in place of the old replica. If the target becomes
-      // unreachable and writes need every follower, roll the move back so that the old replica counts again.
+      // Roll the move back if its target is unreachable and that blocks writes.
+      // Once the copy is done, the target counts towards `minInSyncReplicas` in place of the old replica.
+      // If that setting requires every follower, no write succeeds until the old replica counts again.
       const isMissed =
         slot.consensus === undefined &&
         stageOf(slot) !== "copying" &&
@@ -199,7 +200,7 @@ export class RunningMoves {
     const { term, index, sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
     if (index === undefined || term !== slot.term || view.nowMs - sinceMs < LINGER_MS || !isLed(slot, view))
       return false;
-    // Exempt the leader from the check against `index`, because it could fail it wrongly.
+    // Whether a replica's log has reached `index`. The leader always passes, because its reported index can go down.
     // A leader whose log has only the initial entry first reports index 1, and then index 0 once it serves.
     const hasIndex = ({ id }: Replica) =>
       id === slot.replicas[slot.leader]?.id || (view.positionOf(id)?.index ?? 0) >= index;

@@ -8,7 +8,7 @@ import { DiskShares } from "./disk-shares.ts";
 
 /** Load is averaged over about this time, so that a short burst causes no moves. */
 const AVERAGE_MS = 10 * 60 * 1000;
-/** In the moving average, a report is weighted by the time since the previous report. That time is capped at this value. */
+/** Caps the weight of one load report in the moving average. The weight is the time since the node's previous report. */
 const MAX_REPORT_MS = 10_000;
 
 interface Report {
@@ -53,8 +53,8 @@ export class SlotLoadBook {
         const report = replica && this.#unread.get(replica.node);
         if (replica === undefined || report === undefined) return;
         const [, bytes, ops = 0] = report.loads.get(replica.id) ?? [];
-        // The report omits a slot if it is empty, but also if this node has only just become its leader.
-        // So let the size of an omitted slot decay instead of dropping it to 0.
+        // A node's report omits empty slots. It also omits slots that the node has only just begun to lead, which may be large.
+        // So reduce the size of an omitted slot gradually, instead of setting it to 0.
         known.bytes[index] = bytes ?? Math.floor((1 - report.share) * (known.bytes[index] ?? 0));
         known.opsPerSecond[index] = report.share * ops + (1 - report.share) * (known.opsPerSecond[index] ?? 0);
         latest.bytes[index] = bytes ?? 0;

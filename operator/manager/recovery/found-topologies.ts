@@ -1,10 +1,10 @@
 /**
- * Collects newer topologies from the nodes after the metadata was restored from a backup (docs/operations/metadata.md).
- * It decides which nodes must send their topology, how long replica placement waits for them, and what the status reports.
+ * After the metadata was restored from a backup, the nodes can have a newer topology than the manager.
+ * This file collects those topologies (docs/operations/metadata.md).
+ * It decides which nodes must send theirs, how long replica placement waits for them, and what the status reports.
  *
  * Invariants
- * 1. The manager sends nothing to replace a node's newer topology until it has merged that topology into the metadata (see
- *    `isUnknown`).
+ * 1. The manager never overwrites a node's newer topology before merging it into the metadata (see `isUnknown`).
  * 2. A node that cannot send its topology keeps its data, and delays placement only for a limited time.
  */
 
@@ -36,7 +36,7 @@ export interface FoundTopologiesDeps {
 
 export class FoundTopologies {
   readonly #deps: FoundTopologiesDeps;
-  /** For each node, the time at which the manager began to wait for its newer topology. */
+  /** For each node whose topology is newer than the metadata, when the manager began to wait for the node to send that topology. */
   readonly #since = new Map<NodeId, number>();
   /**
    * The names of the tables whose spec was declared since this manager's election.

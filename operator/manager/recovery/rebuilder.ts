@@ -70,8 +70,8 @@ export class Rebuilder {
    */
   refuseCall(call: string, { cluster, from }: Record<"cluster" | "from", string | undefined>): ApiReply | undefined {
     if (!this.isRunning) return undefined;
-    // The caller has a different cluster id. Make it wait, and do not answer `WrongCluster`, on which a node exits.
-    // The rebuild may have been started with a mistyped cluster id, and then every node would exit.
+    // The caller has a different cluster id, but the mistake may be ours: the user may have mistyped the id for the rebuild.
+    // So tell the caller to wait. The usual answer, `WrongCluster`, would make every node exit.
     if (cluster !== undefined) {
       this.#otherCluster = cluster;
       return this.#wait();

@@ -14,7 +14,10 @@ import type { NodeId } from "../../../node/meta/ids.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import { relieveNode } from "../failover/core/hand-overs.ts";
 
-/** How long a reservation lasts. This is the pods' default termination grace period, so a stopping node has exited by then. */
+/**
+ * How long a node stays reserved for a restart.
+ * This is the pods' default termination grace period, so a stopping node has exited by then.
+ */
 export const RESERVED_MS = 60_000;
 
 interface Reservation {
@@ -50,8 +53,9 @@ export class RestartReservations {
   }
 
   /**
-   * Applies a request to evict the node's leaders, or to undo that. The request comes from a user or from the node itself.
-   * Call this inside the metadata mutation, so that the node's restart reservation cannot expire before the commit.
+   * Evicts the node's leaders, or ends their eviction, at the request of a user or of the node itself.
+   * An eviction that was requested this way stays in effect when the node's restart reservation expires.
+   * Call this inside the metadata mutation, so that the reservation cannot expire before the commit.
    */
   applyRequest(state: ClusterState, node: NodeId, request: HandOverRequest): ClusterState {
     const reservation = this.#reserved.get(node);

@@ -25,8 +25,8 @@ import { type ClusterState, isAwaitingSource, type TableRecord } from "../core/c
  */
 const CLAIM_MS = 5000;
 /**
- * A user can ask whether a standby could be promoted at a given backup or time.
- * The question is forwarded to the replicator for this long after it was last asked.
+ * A user can ask whether a standby could be promoted at a given backup or time, which only the replicator can answer.
+ * The manager keeps passing the question to the replicator until this long after the user's last request.
  */
 const QUESTION_MS = 5000;
 const SILENT_MS = 30_000;

@@ -77,8 +77,9 @@ export class EmbeddedMetadataStore implements MetadataStore {
   }
 
   /**
-   * Opens or makes the store in a directory.
-   * @throws OperatingError `StoreUnavailable` when another process has it open, or it cannot be read; `StoreCorrupt`.
+   * Opens the store in a directory, or creates it there.
+   * @throws OperatingError `StoreUnavailable` if the store is unreadable or open in another process, `StoreCorrupt` if it is
+   * damaged.
    */
   static async open(directory: string, clock: Clock): Promise<EmbeddedMetadataStore> {
     await refuseDamagedMetadata(directory);

@@ -1,9 +1,13 @@
 /**
  * Reads the manager's credentials for etcd: the CA, a client certificate with its key, and a user with a password.
- * These mistakes fail the startup: only one option of a pair is set, TLS files are used with `http:` endpoints, or a file is not
- * PEM.
+ *
+ * The manager refuses to start if:
+ * - an option lacks its counterpart, such as a certificate without its key;
+ * - TLS files are used with `http:` endpoints;
+ * - a TLS file is not PEM.
+ *
  * The files are reread periodically, because Kubernetes updates mounted Secrets while the process runs.
- * If they are invalid then, as in the middle of a rotation, the previous credentials stay in use.
+ * If a reread finds them invalid, as in the middle of a rotation, the previous credentials stay in use.
  */
 
 import { aborted, type Clock } from "../../../node/base/clock.ts";

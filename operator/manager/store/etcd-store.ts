@@ -41,8 +41,8 @@ export interface EtcdStoreOptions extends Partial<EtcdTarget> {
 }
 
 /**
- * The default deadline of an etcd call. It outlasts an etcd leader election, which takes about a second.
- * Two calls still fit in the TTL of a manager's lease.
+ * The default timeout of an etcd call. It is longer than an etcd leader election, which takes about a second.
+ * It is short enough for two calls to time out before the manager's etcd lease expires.
  */
 const DEFAULT_TIMEOUT_MS = 2000;
 /** The most keys in one page of a listing, to stay under gRPC's message limit (4 MiB by default). */

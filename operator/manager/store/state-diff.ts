@@ -113,10 +113,10 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
 }
 
 /**
- * Returns the `gaps` to store while a change is written in several transactions.
- * Gaps are the epochs and table ids that this metadata never issued.
- * When a node's topology is being recovered, all existing gaps must stay until the last transaction.
- * Otherwise that node could accept a half-written topology as the newest, and delete its data of the missing tables.
+ * Returns the interim value of `gaps`, for a change that takes several transactions to write.
+ * `gaps` lists the epochs and table ids that this metadata never issued. The interim value may add gaps, but never removes any.
+ * This matters while tables are recovered from a node's topology. If a gap were removed early, that node could accept the
+ * half-written topology, and delete the tables that it still lacks.
  */
 function gapsMeanwhile({ gaps, epoch, counters }: ClusterState, next: ClusterState): Gaps {
   const epochs = addGap(gaps.epochs, epoch + 1, next.epoch - 1);

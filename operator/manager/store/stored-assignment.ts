@@ -22,7 +22,7 @@ const APPENDS_FROM_LEVEL = 2;
 /** The most changes appended to one assignment. A single transaction must be able to delete them all. */
 const MAX_CHANGES = 100;
 /**
- * Changes are appended only for tables with at least this many slots.
+ * From this many slots on, a change to a table's slot assignment is stored as a delta, instead of rewriting the assignment.
  * A smaller table's assignment takes about a kilobyte, so it is always written in full.
  */
 const LEAST_SLOTS = 256;

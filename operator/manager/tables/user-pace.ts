@@ -16,7 +16,7 @@ const BYTES_PER_MS = 200;
 const BURST_MS = 15_000;
 
 export class UserPace {
-  /** For each table, the monotonic time at which its budget is fully refilled. */
+  /** The rate limiter's state for each table: the monotonic time from which a full burst of user changes is allowed again. */
   readonly #paidMs = new Map<TableId, number>();
 
   allows(table: TableId, nowMs: number): boolean {

@@ -37,10 +37,7 @@ export const RESUME_MS = 120_000;
  * Archivers before 0.4.0 always report FallingBehind at that point.
  */
 const RESUME_REASONS: ReadonlySet<string> = new Set(["ArchiveBehind", "FallingBehind", "LeaderUnreachable"]);
-/**
- * The grace period for a new table to become restorable, counted from when it began to accept writes.
- * A table that meets it counts as having been archived from the start.
- */
+/** A table counts as archived from its start if it became restorable within this time after it began to accept writes. */
 const YOUNG_MS = 10 * 60 * 1000;
 /** The feature level assumed for an archiver that reports none, as versions up to 0.5.0 do. */
 const UNREPORTED_LEVEL = 5;
@@ -54,10 +51,10 @@ export interface BackupView {
   readonly former: readonly BackupReport[];
   /** The time since the last archiver report or, if there was none, since this manager began to expect reports. */
   readonly silentMs: number;
-  /** Whether the backup was in effect before this manager's election. */
+  /** Whether backup was already enabled when this manager was elected, so that an archiver may already be running. */
   readonly isInherited: boolean;
   readonly isHeldKnown: boolean;
-  /** The tables whose reports began or resumed less than RESUME_MS ago. */
+  /** The tables on which the archiver began or resumed reporting less than RESUME_MS ago. Their archives may still be behind. */
   readonly resuming: ReadonlySet<TableId>;
   /** Milliseconds since 1970. */
   readonly nowMs: number;

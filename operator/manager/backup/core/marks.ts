@@ -14,8 +14,8 @@ import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, type TableRecord, withEntry } from "../../core/cluster-state.ts";
 
 /**
- * Whether the cluster's desired state is known to be up to date. It is not after the metadata was rebuilt or restored, until the
- * desired state is declared again.
+ * Whether the stored spec of the cluster is known to be up to date.
+ * After the metadata was rebuilt or restored, this returns false until the spec is declared again.
  */
 export function isDesiredCurrent({ settings: { desired, moves } }: ClusterState): boolean {
   return desired !== undefined && desired.owner !== "" && !moves?.stale?.includes("cluster");
@@ -32,8 +32,8 @@ export function markTables(state: ClusterState): ClusterState {
     const { table } = record;
     const isRestoring = table.isRestoring === true || awaitsRestore(record);
     const isWanted = backup !== undefined && (names?.has(table.name) ?? true);
-    // While the desired state may be outdated, keep archiving a table even if the spec has no backup.
-    // Stopping by mistake would make followers drop the log that they keep for the archive.
+    // After a metadata restore, the stored spec may be too old to ask for this table's backup. So do not stop archiving a table
+    // until the spec is current. Stopping by mistake would make followers drop log entries that the archive needs.
     const isArchived = !isRestoring && !table.standby && (isWanted || (!isCurrent && table.isArchived === true));
     const marked = withMarks(record, { isArchived, isRestoring });
     if (marked === record) continue;

@@ -10,8 +10,8 @@ import { MAX_STEP_MS, type Slope, Trend } from "./trend.ts";
 
 const DAY_MS = DAY_SECONDS * 1000;
 /**
- * The limit on how far a forecast looks ahead, as a multiple of the observed period.
- * It keeps a short burst of writes from producing a forecast.
+ * A forecast looks ahead at most this many times as long as the growth was observed: 30 minutes for one minute of growth.
+ * This keeps a short burst of writes from predicting a full disk.
  */
 const REACH = 30;
 /** Once a disk has been observed for this long, the forecast from its longest period may look up to `MAX_REACH_MS` ahead. */
@@ -84,8 +84,9 @@ export class DiskHistory {
 
 /**
  * Returns the rate at which the disk fills, in bytes per ms.
- * Disk usage is noisy over a short period, because it jumps when memtables are flushed and log segments are removed.
- * For such a period, the rate is checked against `tables`, the growth of the tables' data, which reflects writes immediately.
+ * Over a short period, disk usage alone misleads: it jumps when memtables are flushed and log segments are removed.
+ * So for such a period, disk growth counts only as far as the growth of the tables' data can explain it.
+ * @param tables the growth of the tables' data, which reflects writes immediately.
  */
 function findRate({ periodMs, steadyPerMs, netPerMs }: Slope, tables: Slope | undefined): number {
   if (periodMs > COMPACTION_MS) return steadyPerMs;

@@ -23,8 +23,9 @@ export interface Slope {
   /** `meanPerMs`, reduced if the quantity has dropped since the last finished interval. */
   readonly netPerMs: number;
   /**
-   * The slowdown factor of the growth, normally 1. After a sharp slowdown, it is the last minute's rate divided by `meanPerMs`.
-   * A slowdown is sharp if the rate had held for a whole interval and then fell by more than half.
+   * A correction factor for growth that has just slowed down sharply. It is 1 at all other times.
+   * A slowdown is sharp if the growth rate held for a whole interval, and then fell by more than half.
+   * The factor is then the last minute's rate divided by `meanPerMs`.
    */
   readonly pace: number;
 }
@@ -51,8 +52,8 @@ export class Trend {
   #value = 0;
 
   /**
-   * Records that the quantity changed by `change` over `durationMs`.
-   * To leave a span of time out of the trend, do not call this for that span.
+   * Records that the tracked value, such as disk usage, changed by `change` over `durationMs`.
+   * The trend has no clock of its own, so it ignores any time that is not passed to this method.
    */
   add(change: number, durationMs: number): void {
     assert(durationMs > 0 && durationMs <= MAX_STEP_MS, "a step is shorter than the shortest interval");

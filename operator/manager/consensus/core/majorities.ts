@@ -1,4 +1,4 @@
-/** Whether the slots of consistent tables have a majority and an elected leader, according to the nodes' heartbeats. Pure. */
+/** Checks whether the slots of consistent tables have a majority and an elected leader, using the nodes' heartbeats. Pure. */
 
 import { REPLICA_IN_SYNC } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";

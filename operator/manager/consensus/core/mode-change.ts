@@ -92,8 +92,8 @@ function marked(slots: Slots, consensus: Consensus): Slots {
 }
 
 /**
- * Starts the `joining` phase. All slots get the same term, because the slots of a `Together` table share their elections from now
- * on.
+ * Starts to make an asynchronous table consistent, by putting its slots into the `joining` phase.
+ * All slots get the same new term, because one election will cover all slots of a `Together` table.
  */
 function join(slots: Slots, observed: Observations): Slots {
   const term = slots.reduce((most, slot) => Math.max(most, slot.term, highestTerm(slot, observed)), 0) + TERM_LEAP;

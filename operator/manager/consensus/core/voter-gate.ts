@@ -32,7 +32,7 @@ export interface TableAges {
   readonly slots: readonly SlotAssignment[];
   readonly consensus: Consensus | undefined;
   readonly markEpoch: number;
-  /** When the consensus phase last changed, on the monotonic clock. */
+  /** When the table's `consensus` phase (`joining`, `on` or `leaving`) last changed, on the monotonic clock. */
   readonly markMs: number;
   /** The epoch in which each slot's voters last changed, by slot number. */
   readonly voterEpochs: readonly number[];

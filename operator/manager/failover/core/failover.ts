@@ -120,8 +120,9 @@ export function canReplaceFormerLeader(state: ClusterState, replacement: Replace
 }
 
 /**
- * Returns the slots that the failover covers. Consistent tables are left out, because they elect their own leaders.
- * If the node is retired, these are the leaderless slots that still list a replica on it.
+ * Returns the slots of `replacement.node` that this failover must give a new leader.
+ * For a retired node, these are the leaderless slots that still list a replica on it.
+ * Consistent tables are left out, because they elect their own leaders.
  */
 export function slotsToReplace(state: ClusterState, replacement: Replacement): PlacedSlot[] {
   const isIts = (slot: SlotAssignment) =>
@@ -137,8 +138,9 @@ export function isMeant(state: ClusterState, { only }: Replacement, { table, ind
 }
 
 /**
- * Groups the slots that must get the same successor. A `Together` table is one group if some follower holds all its slots.
- * This is so even while some of its slots are still moving, because clients may already run transactions across them.
+ * Divides the slots of a failover into groups. All slots of a group must get the same successor.
+ * The slots of a `Together` table form one group, provided that one node has a follower of each of them.
+ * Running moves do not split that group, because clients may already run transactions across its slots.
  */
 function groupsToReplace(state: ClusterState, replacement: Replacement, view: FailoverView): Group[] {
   const followersOf = ({ slot }: PlacedSlot) =>
@@ -155,7 +157,7 @@ export function formerLeaderOf(state: ClusterState, slot: SlotAssignment): NodeI
 }
 
 export interface FailoverBlocker extends Explanation {
-  /** Set if this wait is a normal, brief part of every failover. It is then reported only if it persists. */
+  /** Set if the blocker is a brief wait that every failover goes through. Such a blocker is reported only if it persists. */
   readonly isUsualStep?: true;
 }
 
@@ -260,7 +262,8 @@ class SuccessorChoice {
 
   #addGroup(slots: Group): void {
     const group = { slots, nodes: commonNodes(slots, (placed) => this.#fitting(placed)) };
-    // If no follower has all slots of the group and the user accepts data loss, each slot gets its own successor.
+    // The slots of a `Together` table should all fail over to one node.
+    // If no node qualifies for all of them, and the user accepts data loss, choose a successor for each slot separately.
     const isSplit = group.nodes.length === 0 && slots.length > 1 && this.#replacement.acceptsLoss;
     for (const placed of slots) {
       if (isSplit) this.#addGroup([placed]);

@@ -25,7 +25,7 @@ interface Unit {
   readonly slot?: number;
 }
 
-/** Decides which hand-overs the nodes' loads permit. */
+/** Lets balancing by load veto a hand-over that would even out slot counts, for example because it would overload a node. */
 export interface LoadGuard {
   allows(unit: Unit, from: NodeId, to: NodeId): boolean;
   /** Records a chosen hand-over, so that later calls of `allows` account for its load. */

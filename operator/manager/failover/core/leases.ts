@@ -36,13 +36,16 @@ export interface NodeReport {
   readonly peers: readonly PeerReport[];
   /** The epoch of the topology on the node's disk. */
   readonly keptEpoch: number;
-  /** For each peer that is retired or whose lease is revoked: when this node's last lease vote for that peer expires. */
+  /**
+   * When the last lease vote that this node gave to a peer expires, by peer.
+   * It covers only the peers that are retired or whose lease is revoked.
+   */
   readonly promises: ReadonlyMap<NodeId, number>;
   /** The node's replicas whose logs may have lost acknowledged writes in a power cut. See HeartbeatRequest. */
   readonly suspectReplicas?: ReadonlySet<ReplicaId> | undefined;
   /**
-   * The follower replicas on this node that have lost the link to their leader, but still have every write that they acknowledged
-   * for `minInSyncReplicas`.
+   * The followers on this node that have lost the link to their leader, but none of their data.
+   * Each still has every write for which it counted towards `minInSyncReplicas`.
    */
   readonly intactReplicas?: ReadonlySet<ReplicaId> | undefined;
   /** The stop records that the node holds, keyed by the peer that has stopped. See HeartbeatRequest. */

@@ -62,8 +62,8 @@ export class LossWindow {
   /** A successor must have every entry that the leader wrote before this time. */
   readonly #sinceMs: number;
   /**
-   * Like `#sinceMs`, the time up to which a successor must have the leader's entries, but earlier and so more lenient.
-   * It applies to tables in which `minInSyncReplicas` already limits the loss of writes.
+   * A more lenient (earlier) cut-off that replaces `#sinceMs` where `minInSyncReplicas` already limits the loss of writes.
+   * In such a table, a successor needs only the entries that the leader wrote before this time.
    */
   readonly #widestSinceMs: number;
   readonly #driftMs: number;
@@ -120,7 +120,10 @@ export class LossWindow {
     return (view.positionOf(follower.id)?.index ?? -1) >= reported.index;
   }
 
-  /** Whether the follower lacks entries from before the loss window. A follower can answer heartbeats and still be far behind. */
+  /**
+   * Whether the follower lacks log entries that the leader already had when the loss window began.
+   * Recent contact with the leader does not rule that out, because a connected follower can be far behind.
+   */
   #lacksOlderEntries(slot: SlotAssignment, follower: Replica): boolean {
     const view = this.#view;
     const leader = slot.replicas[slot.leader];

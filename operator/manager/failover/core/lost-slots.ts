@@ -24,9 +24,9 @@ import { wantsTogether } from "../../core/together.ts";
 import { epochFault, refuse, type StepResult } from "../../moves/core/node-steps.ts";
 
 /**
- * Whether all of the slot's data is lost, because only nodes that are now retired had it.
- * That is the case only if the remaining replicas are empty and cannot lead.
- * Returns false while the node of a remaining replica is down, because that replica may have the data.
+ * Whether all of the slot's data is lost, because only retired nodes had it.
+ * All replicas on other nodes must be known to be empty, and unable to lead.
+ * So the result is false while one of those nodes is down, because its replica may have the data.
  */
 export function isLost(state: ClusterState, slot: SlotAssignment, observed: Observations): boolean {
   const isMember = (node: NodeId) => !isRetired(state, node);

@@ -29,8 +29,8 @@ export function findAbsences(members: readonly NodeId[], reports: NodeReports): 
   // A witness is a live node that reports which peers it can reach. A node that has not dialled any peer yet is not a witness.
   const witnesses = members.filter((node) => reports.isAlive(node) && (reports.reportOf(node)?.peers.length ?? 0) > 0);
   const absences = judge(witnesses, witnesses, reports);
-  // Ignore the reports of nodes that are cut off themselves, because they report every peer as missing.
-  // If all nodes are cut off from each other, no report counts, and a failover would not help anyway.
+  // Judge again without the witnesses that are themselves unreachable, because an isolated node reports every peer as missing.
+  // If all nodes are isolated, no witness is left and no node counts as absent. A failover would not help then anyway.
   const trusted = witnesses.filter((node) => (absences.get(node) ?? "quiet") === "quiet");
   return new Map([...judge(trusted, witnesses, reports)].filter(([node]) => members.includes(node)));
 }
@@ -46,7 +46,10 @@ function judge(heard: readonly NodeId[], witnesses: readonly NodeId[], reports: 
   return absences;
 }
 
-/** When the witness last heard from the node, on the manager's clock. −Infinity if it has heard nothing since it started. */
+/**
+ * Returns when the peer `witness` last heard from `node`, on the manager's clock.
+ * Returns −Infinity if `witness` has not heard from `node` since its own start.
+ */
 export function heardByMs(node: NodeId, witness: NodeId, reports: NodeReports): number {
   const report = reports.reportOf(witness);
   const agoMs = report?.peers.find((peer) => peer.node === node)?.heardAgoMs ?? Number.POSITIVE_INFINITY;

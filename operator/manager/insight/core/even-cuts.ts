@@ -54,7 +54,7 @@ export function* cutEvenly(sample: readonly WeightedKey[], count: number, by: Me
   });
 }
 
-/** A merge sort, because the built-in sort cannot yield. */
+/** Sorts the keys in steps. It uses a merge sort, because the built-in sort would block the event loop until it is done. */
 function* sortByKey(keys: readonly WeightedKey[]): Steps<WeightedKey[]> {
   yield;
   if (keys.length <= STEP.keys) return keys.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));

@@ -64,8 +64,8 @@ function weighSlot({ keys, bytes, drawn, large }: SlotSample): WeightedKey[] {
 }
 
 /**
- * Returns one entry for each range that was not sampled, with the range's estimated weight and its bounds.
- * A Hash table needs no such entries, because its sampled slots are representative of all slots.
+ * Returns a placeholder for each range from which no key was sampled. It has the range's bounds, key count and size.
+ * A Hash table needs no placeholders, because its sampled slots are representative of all slots.
  */
 function weighUnseenRanges({ slots, unanswered, ranges }: TableSample, seen: readonly WeightedKey[]): WeightedKey[] {
   const keysPerByte = sum(seen, "keys") / sum(seen, "bytes");

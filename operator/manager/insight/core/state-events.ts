@@ -22,8 +22,8 @@ const BURST_MS = 10_000;
 /** Moves within this time of each other are merged into one event. Copying a slot may take minutes. */
 const MOVES_MS = 5 * 60_000;
 /**
- * How many quota changes, user changes or restore failures in a row get separate events.
- * Later ones are merged, because a script can cause thousands.
+ * In a burst of quota changes, user changes or restore failures, this many get their own time line event.
+ * The rest are merged, because a script can cause thousands.
  */
 const SEPARATE_CHANGES = 16;
 const CHANGES_MS = 60_000;

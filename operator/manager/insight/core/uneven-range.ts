@@ -12,7 +12,7 @@ import { explainUneven } from "../../../diagnosis/rules/load.ts";
 interface Limits {
   /** The relative threshold for a range's size or load, as a multiple of the mean of the table's other ranges. */
   readonly ratio: number;
-  /** The absolute threshold, in bytes or commands per second. */
+  /** The minimum size in bytes, or load in commands per second, at which a range can count as uneven. */
   readonly least: number;
 }
 

@@ -12,7 +12,10 @@ export const READING_MS = 5000;
 const READINGS_PER_SAMPLE = 6;
 const SAMPLE_COUNT = 10;
 export const WINDOW_MS = READING_MS * READINGS_PER_SAMPLE * SAMPLE_COUNT;
-/** How many readings are ignored after a leader change. The new leader's first reports include time in which it did not lead. */
+/**
+ * How many readings of a slot's load are ignored after its leader changes.
+ * The new leader's first readings are too low, because they cover time in which it did not lead yet.
+ */
 const SKIPPED_READINGS = 2;
 
 interface Entry {

@@ -31,7 +31,10 @@ import { BUSY_PERCENT, chooseLoadStep, type LoadedUnit } from "./load-step.ts";
 const STEP_PAUSE_MS = 60_000;
 /** A slot or table with less load than this counts as idle, and balancing by slot count may hand it to any node. */
 const IDLE_PERCENT = 0.2;
-/** A hand-over that evens out slot counts is always allowed if the receiving node's load stays within this percentage. */
+/**
+ * A hand-over that evens out slot counts must not make the receiving node busier than the giving node was.
+ * That rule is waived while the receiver's load stays within this percentage of a thread.
+ */
 const CALM_PERCENT = BUSY_PERCENT / 2;
 
 export interface LoadView extends FailoverView {

@@ -12,9 +12,9 @@ import type { NodeId } from "../../../../node/meta/ids.ts";
 /** A node whose thread is less busy than this keeps its leaders. */
 export const BUSY_PERCENT = 40;
 /**
- * The minimum gain of a balancing step. The step must lower the average peak load by GAIN_POINTS percentage points, or by
- * GAIN_SHARE of the busy node's load if that is more.
- * Each single load sample must show at least half of that gain.
+ * Leaders are balanced only if that lowers the peak thread load enough.
+ * On average, the peak must drop by GAIN_POINTS percentage points, and by GAIN_SHARE of the busy node's load.
+ * In every single load sample, it must drop by at least half as much.
  */
 const GAIN_POINTS = 10;
 const GAIN_SHARE = 0.15;
@@ -40,9 +40,10 @@ export interface LoadHandOver<Unit> {
   readonly unit: Unit;
   readonly to: NodeId;
   /**
-   * `percent` is the mean load of the slot or table that is handed over.
-   * `fromPercent` and `toPercent` are the mean loads of the old and the new leader's node before the step.
-   * They count only the slots that those nodes lead.
+   * Mean loads before the hand-over, in percent of a thread:
+   * - `percent`: of the slot or table that is handed over;
+   * - `fromPercent`: of all slots that the giving node leads;
+   * - `toPercent`: of all slots that the receiving node leads.
    */
   readonly percent: number;
   readonly fromPercent: number;

@@ -30,7 +30,7 @@ export interface MemberRecord {
 export interface MemberObservation {
   readonly joiner: JoiningMember;
   readonly members: readonly (StoreMember & { readonly isHealthy: boolean })[];
-  /** The stored replacement record for the joining member's name. */
+  /** The stored record of the latest replacement of the etcd member with this name. Undefined if it was never replaced. */
   readonly record: MemberRecord | undefined;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Decides how an etcd member starts, and builds its configuration. Pure.
- * Invariant: etcd starts on an empty volume only if the cluster has no metadata yet, or if the managers have added a member for
- * exactly this volume.
+ * Invariant: etcd starts on an empty volume in only two cases. Either the cluster is new and has no metadata yet, or the managers
+ * have added a replacement member to etcd for exactly this volume.
  */
 
 export type MemberStart =
@@ -37,7 +37,8 @@ const CLIENTS = "client-transport-security";
 const PEERS = "peer-transport-security";
 
 /**
- * Maps each flag that is nested in etcd's configuration file to its section and its key in that section.
+ * The etcd flags that belong in a nested section of its configuration file, each with its section and key.
+ * For example, `--peer-cert-file` becomes `cert-file` under `peer-transport-security`.
  * The flags in `LISTS` take a list of values.
  */
 const SECTIONS: Readonly<Record<string, readonly [section: string, key: string]>> = {

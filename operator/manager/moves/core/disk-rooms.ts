@@ -13,8 +13,8 @@ interface DiskReports {
 
 /**
  * Reserves disk space for the data that each learner has yet to copy.
- * Targets of moves always get their space. Then the other learners get theirs, smallest remaining copy first.
- * A learner for which no space is left gets no reservation, and is listed by `overflowsOf`.
+ * Learners that a move added come first, and get a reservation even if the disk is too small.
+ * The other learners follow, smallest remaining copy first. `overflowsOf` lists those of them that do not fit.
  */
 export function bookRooms(state: ClusterState, reports: DiskReports): Pick<MoveView, "roomOf" | "overflowsOf"> {
   const copies = findSlots(state, ({ replicas }) => replicas.some(({ isLearner }) => isLearner)).flatMap((placed) =>

@@ -41,9 +41,9 @@ export interface MoveView {
 
 export const NO_NODE = -1;
 /**
- * The scale of a slot's weight in balancing. A slot's base weight is 1.
- * UNIT_BYTES of data count as 1 more, as do UNIT_OPS commands per second.
- * Balancing smaller differences would disturb clients for no gain.
+ * Convert a slot's size and traffic into its weight for balancing. Every slot has a base weight of 1.
+ * UNIT_BYTES of data are worth one more slot, and so are UNIT_OPS commands per second.
+ * The units are large, because moving replicas over smaller differences would disturb clients for no gain.
  */
 const UNIT_BYTES = 256 * 1024 * 1024;
 const UNIT_OPS = 1000;

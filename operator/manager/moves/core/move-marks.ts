@@ -1,7 +1,7 @@
 /**
  * Applies the stages of a move to a slot's assignment (docs/decisions/0032-moves.md). Pure.
- * Invariant: a replica that may have acknowledged a write goes through the `removing` stage before it is dropped.
- * Only other replicas can be dropped at once.
+ * Invariant: a replica is dropped at once only if it cannot have acknowledged any write.
+ * Every other replica first goes through the `removing` stage, in which the remaining replicas catch up.
  */
 
 import { present } from "../../../../node/base/assert.ts";

@@ -85,8 +85,8 @@ export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: 
 
 /**
  * The messages for moves that wait for a node, keyed by the node's state.
- * A node that lost its disk passes through all three states in order.
- * It recovers by itself, so the messages must not demand a `pika` command.
+ * A node that restarts with an empty disk is first `down`, then `retired` under its old id, and then briefly `unreached`.
+ * That resolves by itself, so no message may claim that the user has to run a `pika` command.
  */
 const WAITS = {
   down: (names: string) =>

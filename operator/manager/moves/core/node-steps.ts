@@ -86,7 +86,7 @@ export function retireNode(
   input: {
     readonly request: RetireRequest;
     readonly observed: Observations;
-    /** Like `observed`, but nodes whose data cannot be trusted count as down. */
+    /** The view used to check that other nodes have a copy of the data. It is `observed`, with damaged nodes counted as down. */
     readonly copies?: Observations;
     /** Whether the slot's followers have every write that the node acknowledged as its leader. Defaults to false. */
     readonly isCovered?: (placed: PlacedSlot) => boolean;

@@ -22,7 +22,8 @@ export function describeSpread(state: ClusterState): ReplicaSpread | undefined {
   const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired");
   const locations = new Map(members.map(({ node }) => [node.id, locate(state, node)]));
   const all = [...locations.values()];
-  // Include the nodes that have not joined yet, because they may run on other machines or in other zones.
+  // Check whether one machine or zone has a majority of the nodes. The total includes the nodes of `spec.nodes` that have not
+  // joined yet, because they may run elsewhere.
   const nodeCount = Math.max(all.length, state.settings.desired?.spec.nodes ?? 0);
   const majorityMachine = findMajority(
     all.map(({ machine }) => machine),

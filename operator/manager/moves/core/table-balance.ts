@@ -157,8 +157,8 @@ export class TableBalance {
   }
 
   /**
-   * Moves replicas from the fullest node to the emptiest while that improves the balance, either within the table or over all
-   * tables.
+   * Moves replicas from the fullest node to the emptiest, for as long as that improves the balance.
+   * @param within whether to even out the nodes' shares of this table, or their totals over all tables.
    */
   even(within: Scope): void {
     const loads = this.#loads;
@@ -292,8 +292,9 @@ export class TableBalance {
   }
 
   /**
-   * Returns the limits on a replica's weight (`weightOf`) and size (`sizeOf`) for a move between the nodes `from` and `to`.
-   * Moving a replica within these limits improves the balance. Returns undefined if no replica can be light enough.
+   * Returns how large a replica may be, so that moving it from node `from` to node `to` still improves the balance.
+   * The result has one limit for `weightOf` and one for `sizeOf`. Returns undefined if the nodes' loads are too close for any
+   * move.
    */
   #limitsOf(from: number, to: number, within: Scope): Limits | undefined {
     const { totals } = this.#fleet;

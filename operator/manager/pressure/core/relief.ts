@@ -1,6 +1,6 @@
 /**
- * Decides whether adding nodes would take load off each node's disk and thread. Pure.
- * A follower stores and executes the same writes as its leader, so every replica counts with its slot's full size and load.
+ * Decides, for each node, whether scaling out would reduce its disk usage and the load on its command thread. Pure.
+ * Every replica counts with its slot's full size and load, because a follower stores and executes the same writes as its leader.
  */
 
 import type { NodePressure, ReliefBlocker, ReliefBlockerKind } from "../../../../node/meta/api/pressure-api.ts";
@@ -12,8 +12,8 @@ import { isAllowed } from "../../core/table-nodes.ts";
 import type { SlotLoads } from "../../moves/core/move-layout.ts";
 
 /**
- * Adding nodes counts as useless for a node if more than this fraction of its load cannot move.
- * The limit is above 1/2, so that moving one of two equal slots still counts as useful.
+ * If more than this fraction of a node's load cannot move elsewhere, the manager reports that adding nodes would not help it.
+ * The limit is above 1/2, so that moving one of two equal slots still counts as help.
  */
 const MAX_STAYING_SHARE = 2 / 3;
 /** The replica count of a table whose spec sets none, once the cluster has a second node. */
@@ -53,8 +53,9 @@ interface LoadUnit extends ReliefBlocker {
 }
 
 /**
- * Reports for each node whether adding nodes would take load off it.
- * A node is listed only if its thread is busy, or if adding nodes would not free its disk.
+ * Reports whether scaling out would help the nodes. The result lists two kinds of node:
+ * - nodes with a busy command thread, with the verdict on whether more nodes would take load off it;
+ * - nodes whose disk usage more nodes would not reduce, with the reason.
  */
 export function judgePressure(state: ClusterState, view: PressureView): NodePressure[] {
   const holdings = listHoldings(state, view);

@@ -130,9 +130,9 @@ function adoptNodes(state: ClusterState, found: Topology, { isHeard }: AdoptionI
 }
 
 /**
- * Resets the `startId` of each node that has led a slot in a later term than the restored metadata knows.
- * Such a node may have restarted and accepted more writes since the metadata backup.
- * With the old `startId`, a failover would trust the node's outdated stop record.
+ * Clears `startId`, the id of a node's last known process, where the restored metadata may have missed a restart.
+ * That applies to each node that leads a slot in a later term than the metadata knows.
+ * With the old `startId`, a failover would trust the old process's stop record, and miss the writes accepted since.
  */
 function forgetStarts(state: ClusterState, found: Topology, { isHeard }: AdoptionInput): ClusterState {
   const nodes = new Map(state.nodes);
@@ -168,9 +168,10 @@ function dropDeleted(state: ClusterState, found: Topology): ClusterState {
 }
 
 /**
- * Resolves id collisions between the tables in the node's topology and tables that were declared after the metadata restore.
- * A newly declared table that is not placed yet gets a new id.
- * Ids are derived from the clock, so they collide only if many tables were created at once and the ids ran ahead of it.
+ * Gives a newly declared table another id, if a different table in the node's topology already has its id.
+ * Only tables that are not placed yet are changed.
+ * Such collisions are rare, because ids are derived from the clock.
+ * They need a burst of new tables that used up ids faster than the clock advanced.
  */
 function freeIds(state: ClusterState, found: Topology): ClusterState {
   let { nextTableId } = state.counters;
@@ -198,8 +199,8 @@ interface Finding {
 function adoptTable(state: ClusterState, table: TopologyTable, finding: Finding): ClusterState {
   const own = state.tables.get(table.id);
   if (own?.table.hashSeed === table.hashSeed) return mergeTable(state, own, { table, finding });
-  // A different table in the metadata has the same id, which managers of 0.1.0 could cause. Skip the node's table.
-  // The nodes keep its data, and report it in `displacedTables`.
+  // The metadata has a different table under this id, so the node's table cannot be added. Managers of 0.1.0 could reuse ids.
+  // The nodes keep the skipped table's data, and report it in `displacedTables`.
   if (own !== undefined) return state;
   // Add the table only if this metadata never issued its id. `state.gaps` lists such ids.
   // If the metadata did issue the id, the table has since been deleted and must not come back.
@@ -338,8 +339,9 @@ function mergeTable(
 }
 
 /**
- * Chooses between a table's slot assignments in the metadata (`ours`) and in the node's topology (`theirs`).
- * Used if either side has it as a consistent table. All returned slots have the same consensus phase.
+ * Merges the slot assignments of a table that is consistent in the restored metadata (`ours`), in the node's topology (`theirs`),
+ * or in both. It applies rule 7 at the top of this file.
+ * All returned slots have the same value of `consensus`.
  */
 function chooseVoters(
   state: ClusterState,
@@ -359,8 +361,8 @@ function chooseVoters(
 }
 
 /**
- * Updates the table's spec from the node's newer topology. If the table's owner wants other values, it will declare the spec
- * again.
+ * Copies the table's settings from a node's topology into `own`, the older record from the restored metadata.
+ * The copied settings last until the table's owner declares its spec again.
  */
 function withFoundSpec(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
   const { replicas } = table;
@@ -405,8 +407,8 @@ function isKept(ours: SlotAssignment, theirs: SlotAssignment, { positionOf, isMe
     return positions.reduce((a, b) => (b.index > 0 && isAhead(b, a) ? b : a), NOTHING);
   };
   const [ourMost, theirMost] = [mostOf(ours), mostOf(theirs)];
-  // If the metadata's replicas have reported no data, choose the replicas in the node's topology.
-  // That loses nothing, and those replicas may yet report data.
+  // If no replica in the restored metadata (`ours`) has reported any data, prefer the node's topology (`theirs`).
+  // Dropping empty replicas loses nothing, and the replicas of `theirs` may still turn out to have data.
   if (ourMost.index === 0 && theirs.replicas.some(({ node }) => isMember(node))) return false;
   // Prefer the node's topology if it has a newer replica that has not reported its log position yet.
   // The slot was moved to that replica after the metadata backup.
@@ -450,8 +452,8 @@ function joinLeases(ours: LeaseRules | undefined, theirs: LeaseRules | undefined
 }
 
 /**
- * Updates `gaps`, the epochs and table ids that this metadata never issued.
- * The numbers that the adopted topology `found` accounts for are removed from it.
+ * Called after a node's topology `found` was merged. Marks the epochs and table ids that `found` has used as known.
+ * It does so by removing them from `gaps`, the list of numbers that this metadata never issued.
  */
 function closeGaps(state: ClusterState, found: Topology): ClusterState {
   const beyond = (first: number): Gap => [first, Number.MAX_SAFE_INTEGER];

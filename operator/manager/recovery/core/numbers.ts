@@ -8,7 +8,7 @@
 import { addGap } from "../../../../node/meta/topology/gaps.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
 
-/** The origin of the epochs and ids that are derived from the clock: 2026-01-01, UTC. */
+/** A new leading manager derives the next epoch and ids from the time that has passed since this date, 2026-01-01 UTC. */
 export const NUMBERS_BEGIN_MS = Date.UTC(2026, 0, 1);
 /**
  * Caps the time since NUMBERS_BEGIN_MS at 70 years, so that a wrong clock cannot exhaust the ids.
@@ -31,8 +31,8 @@ export interface KnownNumbers {
 const NOTHING_KNOWN: KnownNumbers = { epoch: 0, table: 0, replica: 0 };
 
 /**
- * Returns the state with the epoch and the id counters raised to values derived from the clock.
- * A newly elected manager commits this before its first change.
+ * Raises the epoch and the id counters to values derived from the clock, so that no number is reused even if the metadata was
+ * lost or restored. A newly elected manager commits the result before its first change.
  */
 export function beginNumbers(state: ClusterState, nowMs: number): ClusterState {
   return riseAbove(state, NOTHING_KNOWN, nowMs);

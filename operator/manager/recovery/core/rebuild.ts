@@ -18,8 +18,8 @@ import { riseAboveKnown } from "./numbers.ts";
 const MAX_NAMES = 8;
 
 /**
- * Returns a message that says what the rebuild waits for, with the remedy.
- * Returns undefined if the topology `newest` can be adopted.
+ * Checks whether lost metadata can now be rebuilt from `newest`, the newest topology that a node has sent.
+ * Returns undefined if it can. Otherwise returns a message that says what the rebuild waits for.
  * @param knownEpochOf returns the epoch of a node's topology: 0 if it has none, or undefined if the node has not reported.
  */
 export function findRebuildBlocker(

@@ -37,7 +37,7 @@ export interface BatchView extends Observations {
 export type BatchLimit = "FirstNode" | "NotInSync" | "SharedSlot" | "MaxUnavailable" | "Majority" | "Interruption";
 
 export interface RestartBatch {
-  /** The nodes of the batch, excluding the request's `first` node. */
+  /** The nodes that may restart at the same time as `BatchRequest.first`, which is not listed itself. */
   readonly nodes: readonly NodeId[];
   /** The number of members that keep serving while the batch restarts. */
   readonly stayingCount: number;

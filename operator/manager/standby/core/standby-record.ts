@@ -1,6 +1,9 @@
 /**
  * Updates a standby's record after a replicator's report, or when the metadata is recovered from the nodes. Pure.
- * Invariants: only a promotion opens a standby for writes. A promotion is kept if the metadata or the nodes have recorded it.
+ *
+ * Invariants
+ * - Only a promotion opens a standby for writes.
+ * - Recovery never undoes a promotion that the restored metadata or a node's topology has recorded.
  */
 
 import { splitKeysOf } from "../../../../node/meta/tables/split-keys.ts";
@@ -11,8 +14,8 @@ import { isAwaitingSource, type TableRecord } from "../../core/cluster-state.ts"
 type Layout = Pick<TopologyTable, "slots" | "hashSeed" | "firstKeys" | "leaders" | "orderedKeys">;
 
 /**
- * Gives a standby that is not placed yet its layout, such as the slot count and the hash seed.
- * This ends its wait for the source table.
+ * Sets a new standby's layout, such as its slot count and hash seed.
+ * The standby has been waiting to learn the layout of its source table. Afterwards, its slots can be placed.
  */
 export function withLayout(record: TableRecord, layout: Layout): TableRecord {
   const { slots, hashSeed, firstKeys, leaders, orderedKeys } = layout;
@@ -43,9 +46,8 @@ export function withFoundStandby(record: TableRecord, found: TopologyTable): Tab
   const { table, spec } = record;
   if (table.isPromoted) return record;
   if (found.isPromoted) {
-    // The table was promoted after the metadata backup. A promotion lifts a standby's restrictions on `consistency` and `quota`,
-    // so both may have changed since.
-    // Take them from the node's topology.
+    // The standby was promoted after the metadata backup was taken. Its `consistency` and `quota` may have changed since, because
+    // only standbys restrict these settings. So take both from the node's topology.
     const later = table.standby && { consistency: found.consistency, quota: found.quota };
     return asPromoted({ ...record, spec: { ...spec, ...later }, table: { ...table, ...later } });
   }

@@ -102,8 +102,8 @@ export class ReadOnlyWatch {
     }
     if (table.isRestoring) return "the table's restore to end";
     const slots = state.assignments.get(table.id);
-    // Do not wait for a standby to be placed, because its source may never appear.
-    // Its first replicas will start with `readOnly` set.
+    // A standby without slots counts as read-only at once, because its replicas will be created with `readOnly` set.
+    // Waiting for its placement could take forever, since its source may never appear.
     if (slots === undefined) return table.standby ? undefined : "the table to be placed";
     const lacksSetting = (node: NodeId): boolean => {
       const keptEpoch = view.epochsOf(node)?.keptEpoch ?? 0;
