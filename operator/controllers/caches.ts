@@ -27,7 +27,10 @@ import type { LiveBackup } from "./backup/core/named-backups.ts";
 import { type Claim, type LiveCluster, type Pod, trimPod } from "./core/cluster-observation.ts";
 import type { LiveTable } from "./table/core/table-observation.ts";
 
-/** The kinds of child objects. Child Secrets are cached with their values, because they all belong to the operator. */
+/**
+ * The kinds of objects that the operator creates and caches in full.
+ * For Secrets that includes the values, but only those of the operator's own Secrets.
+ */
 const CHILD_KINDS: readonly Resource[] = [
   SECRETS,
   CONFIG_MAPS,
@@ -212,7 +215,10 @@ export class Caches {
     }
   }
 
-  /** Enqueues the PikaClusters and PikaTables that a change affects. Objects from a cache's initial list do not count as edits. */
+  /**
+   * Registers cache listeners that enqueue the PikaClusters and PikaTables affected by each change.
+   * The callbacks' second argument says whether the object was edited. It is false for the objects of a cache's initial list.
+   */
   onChange(wakeCluster: Wake, wakeTable: Wake): void {
     for (const caches of this.#byNamespace.values()) {
       const { clusters, tables } = caches;
@@ -226,7 +232,8 @@ export class Caches {
       tables.onChange((change) => {
         wakeTable(change.key, tables.hasSynced && isEdit(change));
         for (const cluster of namesIn(change.object, TABLE_CLUSTER)) {
-          // Enqueue the cluster's other PikaTables too: if two of them name the same table, the newer waits for the older.
+          // When a PikaTable is added or deleted, enqueue the cluster's other PikaTables too.
+          // One of them may declare the same table, and be waiting for this PikaTable to be deleted.
           if (change.kind !== "updated") wakeTablesOf(cluster);
           if (isEdit(change)) wakeCluster(cluster, false);
         }

@@ -27,7 +27,10 @@ export function findForbidden(caches: NamespaceCaches): Blocker | undefined {
   );
 }
 
-/** Returns a blocker if PikaClusters may not be listed. A cluster that is missing from the cache may then still exist. */
+/**
+ * Returns a blocker if RBAC forbids the operator to list PikaClusters.
+ * Callers must then not conclude that a cluster is deleted just because it is missing from the cache.
+ */
 export function findForbiddenClusters(caches: NamespaceCaches): Blocker | undefined {
   return describeForbidden(PIKA_CLUSTERS, caches.clusters);
 }

@@ -45,8 +45,8 @@ const TRANSIENT_CODES: ReadonlySet<string | undefined> = new Set(["ManagerUnavai
 const JUST_ELECTED = "a manager was just elected and has not heard from all nodes yet";
 
 /**
- * The maximum number of draining nodes for which a poll fetches the replica counts per table.
- * The status shows these counts to explain a blocked scale-in, if the managers cannot move replicas.
+ * A poll fetches the details of at most this many draining nodes. The details say how many replicas of each table a node holds.
+ * The status uses them to explain a scale-in that is blocked because the managers cannot move replicas.
  */
 const MAX_DESCRIBED = 4;
 
@@ -74,8 +74,8 @@ export class ManagerPoller {
   }
 
   /**
-   * Returns the latest poll if it is fresh, or starts a new one. The poll always began after the caller's last write to the
-   * managers completed.
+   * Returns the result of the cluster's latest poll if that is recent, and otherwise starts a new poll.
+   * A poll is never reused if it began before the caller's last write to the managers completed. So callers see their own writes.
    * @throws the error of a failed poll.
    */
   poll(port: ManagerPort, caller: Caller): Promise<ManagerPoll> {
@@ -153,7 +153,7 @@ export class ManagerPoller {
       },
     );
     this.#cached.set(cluster, cached);
-    // The new poll began after all recorded writes, so their times are no longer needed.
+    // `#sentMs` serves to detect a poll that is older than a write to the managers. The new poll began after all those writes.
     this.#sentMs.delete(cluster);
     return cached;
   }

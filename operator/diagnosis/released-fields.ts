@@ -27,7 +27,10 @@ export function deriveStatusFields(
   };
 }
 
-/** Returns a table's `notes`. They include findings about the table and its blocked moves, but no findings about its nodes. */
+/**
+ * Builds the `notes` field of a table's API reply from its findings.
+ * Findings about the table and its blocked moves become notes. Findings about its nodes do not.
+ */
 export function deriveTableNotes(findings: readonly Finding[]): string[] {
   const isOwn = ({ reason, tables }: Finding) =>
     rowOf(reason)?.about === "table" || (MOVE_BLOCKERS.has(reason) && tables.length > 0);

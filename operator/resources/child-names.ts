@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 
 export type Role = "node" | "manager" | "etcd";
-/** The purpose of a pod. Only the pods of a `Role` take part in rolling updates. */
+/** Every kind of pod that the operator runs. Only nodes, managers and etcd (the `Role`s) take part in rolling updates. */
 export type Component = Role | "archiver" | "restore" | "replicator" | "volume-trial";
 /** The holders of internal certificates. The operator uses its certificate to call the managers. */
 export type CertificateRole = Role | "operator";
@@ -80,7 +80,10 @@ export const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
 export const RESTARTS_SINCE = "pika.io/restarts-since";
 /** The annotations of a StatefulSet that plans read back. They are carried over when the set gets another claim template. */
 export const SET_STATE: readonly string[] = [MEMBERS, UNFILLED, QUOTA_SIZE, MEMORY_LIMITED, RESTARTS_SINCE];
-/** Annotation on a claim template that a replacement of volumes has made, and so on its claims: the template's class and size. */
+/**
+ * Annotation that a volume replacement puts on the new claim template. Claims inherit it from the template.
+ * Its value is the template's StorageClass and size in bytes, such as `fast/10737418240`.
+ */
 export const CREATED_FOR = "pika.io/created-for";
 /** Annotation on a node's claim: the class and size of the `storage.replaceWith` that the claim has satisfied. */
 export const SATISFIES = "pika.io/satisfies";
@@ -114,7 +117,7 @@ export function selectorOf(cluster: string, role: Component): Readonly<Record<st
   return { [CLUSTER_LABEL]: cluster, [COMPONENT_LABEL]: role };
 }
 
-/** A label that node pods have in every release. */
+/** A constant label on node pods. Every release has set it, so a Service that selects it also matches pods of older versions. */
 export const NODE_POOL = { "pika.io/pool": "default" };
 
 /** The labels of a child object. An object that belongs to a role also gets the component label. */

@@ -8,7 +8,7 @@ import { nodeServices } from "./node-services.ts";
 import type { NodePlace } from "./node-spread.ts";
 import { etcdSet, managerSet, nodeSet, type SetChoice } from "./stateful-sets.ts";
 
-/** The inputs for the child objects that the blueprint does not contain. */
+/** The planner's decisions that `clusterChildren` needs in addition to the `ClusterBlueprint`. */
 export interface ChildChoices {
   /** The values of the generated Secrets, in base64. `admin` is undefined if the user supplies that Secret. */
   readonly secrets: { readonly cluster: SecretChoice; readonly admin: SecretChoice | undefined };

@@ -38,9 +38,9 @@ export interface ClusterBlueprint {
   readonly etcdQuotaSize?: string | undefined;
   /** The memory limit of a node's container, unless the spec sets its memory. Undefined means no limit, as in older clusters. */
   readonly nodeMemoryBytes?: number | undefined;
-  /** Whether pods leave their user and groups to the platform, as OpenShift requires. */
+  /** Whether pod specs omit the user and group ids, so that the platform can assign them. OpenShift requires this. */
   readonly omitsUserIds?: boolean | undefined;
-  /** Whether nodes are given the name of their Kubernetes node, which releases before 0.3.0 do not use. */
+  /** Whether each Pika node is passed the name of the machine that its pod runs on. Releases before 0.3.0 do not use that name. */
   readonly reportsMachine?: boolean;
   /** The engine that nodes convert their data to at startup. If undefined, each node keeps its engine. */
   readonly engine?: PikaCluster["spec"]["nodes"]["storage"]["engine"];
@@ -58,7 +58,7 @@ export interface PlannedChild {
   readonly resourceVersion?: string | undefined;
 }
 
-/** `metadata` of a child. */
+/** Builds the `metadata` of an object that the operator creates in the cluster's namespace. */
 export function childMetadata(
   blueprint: Pick<ClusterBlueprint, "namespace">,
   name: string,
@@ -73,8 +73,9 @@ export function etcdIsManaged({ spec }: Pick<ClusterBlueprint, "spec">): boolean
 }
 
 /**
- * Whether the cluster runs `since` or a later version. New pod settings must depend on this check, so that the templates of
- * earlier versions stay unchanged.
+ * Whether the cluster's version is `since` or later.
+ * Guard every new pod setting with this check, so that upgrading the operator does not change the pod templates of older
+ * clusters.
  */
 export function runsAtLeast({ version }: Pick<ClusterBlueprint, "version">, since: string): boolean {
   return !isNewer(since, version);

@@ -203,7 +203,8 @@ function trafficRulesOf(blueprint: ClusterBlueprint, role: Role | Peer): Ingress
       const clients = named && blueprint.hasRestores ? [...named, pods("restore")] : named;
       const mayConnect = clients?.length === 0 ? [] : [allow(PORTS.client, clients)];
       const external = spec.service.announce && named?.length !== 0 ? [allow(PORTS.external, named)] : [];
-      // Managers probe a node's HTTP port, which a mesh tunnels too.
+      // Managers send liveness probes to the nodes' HTTP port. That port is open to all, but in Istio's ambient mode the probes
+      // arrive on the tunnel port. So managers need a rule here, to which `ingressOf` adds the tunnel port.
       const probes = followsPlatformRules(blueprint) ? [allow(PORTS.nodeHttp, [pods("manager")])] : [];
       return [...mayConnect, ...external, allow(PORTS.peer, [pods("node"), ...peers]), ...probes];
     }

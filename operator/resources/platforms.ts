@@ -6,7 +6,10 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const PLATFORM_RULES_SINCE = "0.6.0";
 
-/** Whether the cluster's version gets these settings. Older versions keep their objects, so an operator upgrade changes none. */
+/**
+ * Whether the cluster's objects get the settings in this file, which is the case from version 0.6.0 on.
+ * Older clusters do not get them, so that upgrading the operator leaves their objects unchanged.
+ */
 export function followsPlatformRules({ version }: { readonly version?: string | undefined }): boolean {
   return version !== undefined && runsAtLeast({ version }, PLATFORM_RULES_SINCE);
 }
@@ -29,10 +32,14 @@ export function withEvictableVolumes<T extends { readonly annotations: Fields }>
 const NODE_RUNS = { exec: { command: ["/usr/local/bin/node", "--version"] }, periodSeconds: 30, timeoutSeconds: 30 };
 
 /**
- * The probes of a Job's container, which has no port. AKS Automatic refuses a container without both probes.
- * They say nothing about the Job's progress, so the threshold keeps the liveness probe from ever restarting it.
+ * Dummy probes for a Job's container, because AKS Automatic refuses containers without a readiness and a liveness probe.
+ * The container has no port to probe, so both run `node --version`. That says nothing about the Job's progress, so the huge
+ * `failureThreshold` keeps the liveness probe from ever restarting the container.
  */
 export const JOB_PROBES = { readiness: NODE_RUNS, liveness: { ...NODE_RUNS, failureThreshold: 1_000_000 } };
 
-/** Istio's ambient mode tunnels every connection between pods to this port, so a NetworkPolicy sees no other. */
+/**
+ * The port through which Istio's ambient mode tunnels all connections between pods.
+ * NetworkPolicies must allow it, because they see this port instead of the real destination port.
+ */
 export const MESH_TUNNEL_PORT = 15_008;

@@ -43,8 +43,8 @@ function inputsOf(blueprint: ClusterBlueprint, role: Role): Readonly<Record<stri
     case "manager":
       return { version, image, podTemplate: dropEmpty(spec.manager.podTemplate), ...externalInputs(blueprint) };
     case "etcd":
-      // Hash etcd's CAs and the volume size that sets its quota, because etcd reads CAs and quota only at startup.
-      // Its own certificate is not hashed, because etcd rereads it at each handshake.
+      // etcd reads its CAs and its storage quota only at startup, so a change of either must change the hash and restart it.
+      // The quota is derived from `size`. etcd's own certificate is left out, because etcd rereads it at each handshake.
       return {
         image: blueprint.etcdImage,
         podTemplate: dropEmpty(spec.etcd?.managed?.podTemplate),
@@ -61,8 +61,8 @@ function dropEmpty(template: object | undefined): object | undefined {
 }
 
 /**
- * The managers' inputs for an external etcd. Managers reload the contents of the credential files, but a change of the user name,
- * or of which files exist, needs a restart.
+ * Returns the settings of an external etcd whose change must restart the managers.
+ * They include the user name, and which credential files exist. The files' contents are left out, because managers reload them.
  */
 function externalInputs(blueprint: ClusterBlueprint): Readonly<Record<string, unknown>> {
   if (etcdIsManaged(blueprint)) return {};

@@ -98,8 +98,9 @@ function setsNetworkOption(blueprint: ClusterBlueprint, template: UserTemplate, 
 }
 
 /**
- * Returns the flag for listening on all IPv4 and IPv6 addresses, if it applies.
- * It uses an empty host, because `::` fails on a kernel without IPv6.
+ * Returns the `host` flag that makes a process listen on all IPv4 and IPv6 addresses.
+ * The value is "" and not `::`, because `::` fails on a kernel without IPv6.
+ * Returns no flag if the cluster's version is too old for it, or if the user's template sets `PIKA_HOST`.
  */
 function listenFlags(blueprint: ClusterBlueprint, template: UserTemplate): Readonly<Record<string, string>> {
   return setsNetworkOption(blueprint, template, "PIKA_HOST") ? { host: "" } : {};
@@ -216,8 +217,8 @@ export function managerSet(blueprint: ClusterBlueprint, choice: SetChoice): Plan
 }
 
 /**
- * A manager is probed on the port that its NetworkPolicy leaves open.
- * Istio's ambient mode gives probes a link-local source address, which the policy would not admit to the API port.
+ * Builds a kubelet probe for a manager. From version 0.6.0 on, it uses the HTTP port, which the NetworkPolicy opens to all.
+ * The API port would fail in Istio's ambient mode, where probes come from a link-local address that the policy does not admit.
  */
 function managerProbe(blueprint: ClusterBlueprint, path: string, limits: Fields): Fields {
   return followsPlatformRules(blueprint)

@@ -12,8 +12,8 @@ export const SCRATCH_FOLDER = "/scratch";
 const DEFAULT_RESOURCES = { requests: { memory: "512Mi" } };
 const EPHEMERAL = "ephemeral-storage";
 /**
- * The operator cannot know how much scratch space the process needs.
- * This request only keeps the pod off a machine whose disk is full.
+ * The default `ephemeral-storage` request of a restore or replicator pod.
+ * The operator cannot know how much scratch space the pod needs, so this value only keeps it off a machine whose disk is full.
  */
 const DEFAULT_SCRATCH_REQUEST = "1Gi";
 

@@ -1,6 +1,8 @@
 /**
- * The Job that proves a StorageClass before etcd's volumes are replaced. Its pod mounts a new volume where etcd may run, and exits.
- * The volume is ephemeral, so the operator needs no right to create claims, and Kubernetes deletes the claim with the Job. Pure.
+ * Builds the trial Job, which tests a new StorageClass before etcd's volumes are moved to it. Pure.
+ * Its pod mounts a volume of that class on a machine where etcd could run, and exits.
+ * The volume is a generic ephemeral volume. So the operator needs no permission to create claims, and Kubernetes deletes the
+ * claim with the Job.
  */
 
 import { createHash } from "node:crypto";
@@ -16,7 +18,8 @@ import { SCRATCH_FOLDER, scratchVolume } from "./table-pods.ts";
 /** A Job's template cannot change. Its annotation `pika.io/input-hash` shows whether the Job must be replaced. */
 export function volumeTrialJob(place: PodPlace): ChildIntent {
   const { storage, podTemplate = {} } = place.spec.etcd?.managed ?? {};
-  // The members already occupy the machines that their anti-affinity and spread constraints allow.
+  // Use etcd's pod template, but without its pod affinities and spread constraints.
+  // They could make the trial pod unschedulable, because the etcd members may occupy all machines that they allow.
   const { sidecars: _sidecars, volumes: _volumes, topologySpreadConstraints: _spread, affinity, ...rest } = podTemplate;
   const parts: PodParts = {
     role: "volume-trial",

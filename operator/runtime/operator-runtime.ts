@@ -143,7 +143,7 @@ export class OperatorRuntime implements Service {
     });
   }
 
-  /** Whether this operator holds a fresh Lease. */
+  /** Whether this operator is the leader, and has renewed its Lease recently enough to act on that. */
   get isLeading(): boolean {
     return this.#elector.isFresh;
   }

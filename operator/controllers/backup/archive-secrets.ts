@@ -64,7 +64,10 @@ export async function hashArchiveSecrets(
   return sha256(values.join("\n")).slice(0, 32);
 }
 
-/** Rejects a credential with a line break or a null byte, which the object store would only report as a wrong signature. */
+/**
+ * Returns an error message if a credential contains a line break or a null byte.
+ * Without this check, the user would only see the object store's unhelpful error about a wrong signature.
+ */
 function findCredentialFault(text: string): string | undefined {
   return /[\n\r\0]/.test(text)
     ? "has a line break or a null byte: write it with `printf %s` or --from-literal"

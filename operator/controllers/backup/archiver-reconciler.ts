@@ -29,7 +29,7 @@ import { planHolds } from "./core/named-backups.ts";
 export interface ArchiverCall {
   readonly runtime: Pick<OperatorRuntime, "children" | "isLeading">;
   readonly caches: NamespaceCaches;
-  /** Undefined while the cluster's spec is refused. */
+  /** The resolved settings from which the cluster's objects are built. Undefined while the cluster's spec is refused. */
   readonly blueprint: ClusterBlueprint | undefined;
   readonly connect: () => ManagerPort | undefined;
   readonly signal: AbortSignal;

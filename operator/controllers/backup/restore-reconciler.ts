@@ -51,7 +51,7 @@ export async function ensureRestore(
     // A failure to delete a leftover Job does not affect the table's readiness.
     if (isDue) wait = { ...refusal, message: `spec.restore: ${refusal.message}` };
   }
-  // Report the restore rather than `ReplicasBehind`, because followers occasionally lag while a restore writes.
+  // Followers often lag briefly during a restore. So `Ready` shows the restore's progress instead of `ReplicasBehind`.
   const isMinor = plan.blocker === undefined || plan.blocker.reason === "ReplicasBehind";
   return wait && isMinor ? { ...plan, blocker: wait } : plan;
 }
@@ -178,7 +178,8 @@ class RestoreReconciler {
     const certificate = chain ? new X509Certificate(chain) : undefined;
     const isSelfSigned = certificate !== undefined && certificate.issuer === certificate.subject;
     const caKey = ca ? "ca.crt" : isSelfSigned ? "tls.crt" : undefined;
-    // A certificate for an external name may cover no name of the Service. In that case, verify its first DNS name.
+    // Choose the server name that the restore pod checks the nodes' certificate against. `host` is undefined if the certificate
+    // covers only external names, and no name of the Service. Then use the certificate's first DNS name.
     const serverName = host ?? /DNS:([-\w.*]+)/.exec(certificate?.subjectAltName ?? "")?.[1]?.replace("*", "restore");
     return mode === "Required" || (caKey && serverName) ? { caKey, serverName } : undefined;
   }

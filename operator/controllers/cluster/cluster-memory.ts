@@ -1,6 +1,7 @@
 /**
- * The state that the steps keep about one PikaCluster between reconciles. It is dropped with the cluster.
- * A restarted operator begins with an empty memory, so losing a field may only delay an action or repeat a harmless one.
+ * The in-memory state that the reconcile steps keep for one PikaCluster, until that cluster is deleted.
+ * An operator restart loses this state. So store here only what is safe to lose: at worst, an action is delayed or harmlessly
+ * repeated.
  */
 
 import { MissingPods } from "../pods/pod-refusals.ts";

@@ -58,8 +58,8 @@ export class ClusterObserver {
 
   async observe(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<ClusterObservation> {
     const objects = await this.#observeObjects(live, spec, signal);
-    // List the PikaTables both before and after the poll. A PikaTable that is created or deleted during the poll then still
-    // counts as declaring its table.
+    // A table counts as orphaned only if no PikaTable declares it, both before and after the poll of the managers.
+    // Otherwise a PikaTable that is created or deleted during the poll could make its table look orphaned.
     const before = this.#declaredTables(live);
     const { manager, tables } = await this.#askManager(objects);
     const after = this.#declaredTables(live);
@@ -184,9 +184,11 @@ export class ClusterObserver {
   }
 
   /**
-   * Returns the cluster's StatefulSets. Their current state decides what may be written to them, so none may be overlooked.
-   * If an expected StatefulSet is not in the cache, it is read from the API server, because it may only have lost its label.
-   * That read is skipped for a new cluster without `status.epoch`, whose StatefulSets may not exist yet.
+   * Returns the cluster's StatefulSets. The plan builds on their current state, so it must not mistake an existing one as
+   * missing.
+   * The cache misses a StatefulSet whose label was removed. So an expected StatefulSet that is not cached is read from the API
+   * server.
+   * A new cluster (no `status.epoch` yet) skips that read, because its StatefulSets may not exist yet.
    */
   async #observeSets(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<readonly StatefulSet[]> {
     const { namespace = "", name = "", uid } = live.metadata;
@@ -229,8 +231,9 @@ export class ClusterObserver {
   }
 
   /**
-   * Reads the Secrets for client TLS. None is read for a cluster without TLS, because an operator limited to named Secrets would
-   * be refused.
+   * Reads the Secrets for client TLS.
+   * Reads nothing if the cluster has no client TLS, because the operator's RBAC rules may allow only Secrets that are listed by
+   * name.
    */
   async #observeClientTls(
     live: LiveCluster,

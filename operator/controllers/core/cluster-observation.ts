@@ -130,7 +130,10 @@ export interface ClusterObservation {
   readonly spec: ClusterSpec;
   /** The parts of the spec whose edits were refused. In `spec` and `live.spec`, they have their last accepted values. */
   readonly refused?: readonly RefusedPart[];
-  /** The StatefulSets that the cluster controls, and placeholders for those that are being recreated (claim-templates.ts). */
+  /**
+   * The cluster's StatefulSets. If the operator has deleted a StatefulSet to change its claim template, a placeholder object
+   * represents it here until it is recreated (claim-templates.ts).
+   */
   readonly sets: readonly StatefulSet[];
   /** Pods and volumes with the cluster's label, without the pods of Jobs and Deployments. */
   readonly pods: readonly Pod[];

@@ -45,7 +45,7 @@ export interface ProgressInput {
   readonly done: Why;
   /** Reasons that count as failures even during the first start. */
   readonly failures?: readonly string[];
-  /** Whether no part of the resource has run yet. */
+  /** True for a PikaCluster that has never run, which means that its status has no `epoch` yet. */
   readonly isUnstarted?: boolean;
 }
 

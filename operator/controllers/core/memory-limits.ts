@@ -14,7 +14,7 @@ const MIB = 2 ** 20;
 type LimitedComponent = Exclude<Component, "volume-trial">;
 
 interface MemoryNeed {
-  /** The parent of `podTemplate`, as a path below the `spec` of a PikaCluster or PikaTable. */
+  /** The spec field that contains the component's `podTemplate`, such as `etcd.managed` for `spec.etcd.managed.podTemplate`. */
   readonly field: string;
   readonly subject: string;
   /** With this limit or less, the process is killed at startup or by a few seconds of load. */
@@ -49,7 +49,7 @@ function isBelow(limit: string, bytes: number): boolean {
   return nanos > 0n && nanos < BigInt(bytes) * 1_000_000_000n;
 }
 
-/** Why the component cannot run with the memory limit in `spec`. Undefined if it can, or has no limit. */
+/** Returns an error message if the component's memory limit in `spec` is too low for it to run. Otherwise returns undefined. */
 export function findUnusableLimit(spec: unknown, component: LimitedComponent): string | undefined {
   const { subject, fatalMiB, advisedMiB } = NEEDS[component];
   const limit = limitOf(spec, component);

@@ -8,7 +8,10 @@ import { type Blocker, fail } from "./task.ts";
 
 type Issue = z.ZodError["issues"][number];
 
-/** Whether the issue is an unknown field or enum value. That implies a newer CRD, since the API server enforces the CRD's schema. */
+/**
+ * Whether the validation error is about a field or enum value that this operator does not know.
+ * The API server has accepted that field or value, so the installed CRD must be newer than the operator.
+ */
 function isUnknown({ code }: Issue): boolean {
   return code === "unrecognized_keys" || code === "invalid_value";
 }

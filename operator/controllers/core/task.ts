@@ -77,7 +77,7 @@ export function hasDeadline(reason: string | undefined): boolean {
 
 /**
  * Returns a blocker saying that `field` needs a higher feature level.
- * The regular poll of the managers notices when the level rises.
+ * The blocker asks for no retry, because the operator polls the managers regularly anyway, and so notices when the level rises.
  */
 export function waitForLevel(field: string, level: number): Blocker {
   const remedy =

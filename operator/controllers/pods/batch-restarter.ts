@@ -1,13 +1,12 @@
 /**
- * Restarts the rest of a batch after its first pod was evicted (docs/operator.md, "Batches").
+ * Restarts several node pods at once, after the batch's first pod was evicted (docs/operator.md, "Batches").
  *
- * The first eviction acts as a lock, because the disruption budget allows only one.
- * While that pod is down, `kubectl drain` cannot take down another node.
- * The operator then labels the batch's other pods to exclude them from this budget, and evicts them.
+ * The disruption budget allows one eviction. The first eviction uses it up, so `kubectl drain` cannot take down another node.
+ * The operator then gives the batch's other pods a label that excludes them from this budget, and evicts them.
  * Webhooks and other budgets still apply.
  *
- * Invariant: the operator may stop after any step. The next reconcile removes the labels, and the manager releases the nodes that
- * it reserved for the batch.
+ * Invariant: it is safe for the operator to crash after any step. The next reconcile removes the labels, and the manager releases
+ * the nodes that it reserved for the batch.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";

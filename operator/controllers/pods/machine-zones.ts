@@ -28,7 +28,10 @@ interface Reading {
    * It is undefined if the Node is gone or the request failed.
    */
   readonly zone: string | undefined;
-  /** Empty if the Node has no external IP or may not be read; undefined if the Node is gone or the call failed. */
+  /**
+   * The Kubernetes Node's external IPs. The list is empty if the Node has none, or if RBAC forbids reading it.
+   * It is undefined if the Node is gone or the request failed.
+   */
   readonly externalIps?: readonly string[] | undefined;
   readonly untilMs: number;
 }

@@ -19,9 +19,9 @@ interface Call {
 }
 
 /**
- * Returns the reason why Kubernetes would refuse a pod from the set's newest template.
- * Returns undefined if it would accept the pod, or the dry run is not allowed.
- * @param leaving the pod that is being replaced, if any. Quotas still count it.
+ * Tests with a dry run whether Kubernetes would admit a pod from the StatefulSet's newest template.
+ * Returns the error message if it would not. Returns undefined if it would, or if RBAC forbids the dry run.
+ * @param leaving the old pod that the new one will replace, if any. Its share of a ResourceQuota is treated as free.
  */
 export async function findRefusal(
   { set, name, leaving }: { readonly set: StatefulSet; readonly name: string; readonly leaving?: KubeObject },

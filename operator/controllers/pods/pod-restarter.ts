@@ -97,7 +97,10 @@ async function judgeRestart(
   return { blocker, interrupted: blockerCount };
 }
 
-/** The API server's words for a 429 that comes from a PodDisruptionBudget, and not from a webhook or a rate limit. */
+/**
+ * Matches the message of an eviction that a PodDisruptionBudget has refused.
+ * The status code is not enough, because webhooks and rate limits also return 429.
+ */
 const BUDGET_REFUSAL = /violate the pod's disruption budget/;
 
 /**

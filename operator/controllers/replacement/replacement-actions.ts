@@ -33,7 +33,10 @@ export interface ActionCall extends RestartCall {
 
 type Action<Kind> = Extract<ReplacementAction, { readonly kind: Kind }>;
 
-/** Returns the blocker, if Kubernetes or the managers refuse. @throws if either does not answer. */
+/**
+ * Performs one action of a volume replacement. Returns a blocker if Kubernetes or the managers refuse the action.
+ * @throws if Kubernetes or the managers do not answer.
+ */
 export async function carryOut(action: ReplacementAction, call: ActionCall): Promise<Blocker | undefined> {
   switch (action.kind) {
     case "stepNode":
@@ -96,8 +99,9 @@ function restartOf(pod: Pod, role: VolumeRole, { observation }: ActionCall): Pod
 }
 
 /**
- * Deletes a claim, or a StatefulSet without its pods, and updates the cache at once.
- * A plan that still saw the object intact could drop the record that the next step needs.
+ * Deletes a claim, or deletes a StatefulSet while leaving its pods running. Returns whether it did.
+ * The cache is updated at once. Otherwise the next plan could see the object as undeleted, and remove the status entry that is
+ * needed to finish the replacement.
  */
 async function remove(resource: Resource, object: KubeObject, call: ActionCall): Promise<boolean> {
   const isOrphaning = resource === STATEFUL_SETS;

@@ -8,7 +8,10 @@ import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { EventRecorder } from "../../kube/event-recorder.ts";
 import { PIKA_CLUSTERS } from "../../resources/kinds.ts";
 
-/** A newly started operator assumes that its predecessor has reported the pauses older than this. */
+/**
+ * A newly started operator emits `NodeBack` events only for pauses of slots that ended within this time.
+ * It assumes that the previous operator process has reported the older ones.
+ */
 const RECENT_MS = 60_000;
 
 export class PauseReporter {
@@ -20,7 +23,10 @@ export class PauseReporter {
     this.#events = events;
   }
 
-  /** @param nowMs the current time in ms since 1970. */
+  /**
+   * Records a `NodeBack` event for each node that has returned since the last call.
+   * @param nowMs the current time in ms since 1970.
+   */
   report(cluster: KubeObject, nodes: readonly NodeReply[], nowMs: number): void {
     const seen = this.#seen;
     const now = new Map<string, number>();

@@ -130,8 +130,8 @@ class BindingReconciler {
   }
 
   /**
-   * Removes `keys` with a merge patch. The Secret was first written by a create, and server-side apply does not remove keys set
-   * that way.
+   * Removes `keys` from the Secret with a merge patch.
+   * Omitting them from a server-side apply is not enough: it does not remove keys that the original create request wrote.
    */
   async #dropKeys({ metadata, data }: Secret, keys: readonly string[]): Promise<void> {
     if (keys.every((key) => data?.[key] === undefined)) return;

@@ -1,4 +1,4 @@
-/** Finds and addresses the objects that a PikaTable owns: its connection Secrets, its restore Job and its replicator. */
+/** Helpers for finding and writing the objects that a PikaTable owns: its connection Secrets, restore Job and replicator. */
 
 import type { ChildCall } from "../../kube/child-writer.ts";
 import { objectKey, type Resource } from "../../kube/core/api-object.ts";

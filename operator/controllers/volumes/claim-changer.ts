@@ -33,7 +33,7 @@ function refusalOf(
 ): Blocker | undefined {
   const status = statusOf(error);
   if (isRightMissing(error)) return forbiddenOf(error);
-  // An admission webhook that sets no status code refuses with 400.
+  // Treat 400 as a refusal too, because it is the default status code when an admission webhook denies a request.
   if (status !== 400 && status !== 403 && status !== 422) return undefined;
   if (!body.spec) return retry("Forbidden", `the volume ${metadata.name}: ${messageOf(error)}`, REFUSED_RETRY_MS);
   if (attributesClass) return notModified(metadata.name, messageOf(error));

@@ -99,8 +99,8 @@ export function findUnevenRanges({ tables }: RuleInput): Finding[] {
 }
 
 /**
- * Returns the text and remedy for a range that is too large or too hot. They reveal no key.
- * @param range the name to use for the range in the text.
+ * Returns the text and remedy of the finding for a key range that is too large or too hot. Neither quotes a key of the table.
+ * @param range how the text refers to the range, such as "the range in slot 3".
  */
 export function explainUneven(kind: "RangeTooLarge" | "RangeTooHot", table: string, range: string): Explanation {
   const restore = "restore the table into a new one with those (docs/operations/ranges.md)";

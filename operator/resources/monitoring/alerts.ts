@@ -260,7 +260,10 @@ function standbyAlerts(select: Select): Alert[] {
   ];
 }
 
-/** An alert's `for` must be longer than its query window, so that a single failover or burst does not fire it. */
+/**
+ * Builds the alerts on a table's errors, latency and replication lag.
+ * Keep each `for` longer than the query's range (`[2m]`), so that a single failover or burst does not fire the alert.
+ */
 function tableAlerts(select: Select): Alert[] {
   const rate = (labels: string, name: string, ...matchers: string[]) =>
     sumBy(labels, `rate(${select(`pika_table_${name}`, ...matchers)}[2m])`);
@@ -269,10 +272,10 @@ function tableAlerts(select: Select): Alert[] {
   return [
     {
       name: "PikaTableErrors",
-      // Only `unavailable` errors count: the others are the application's fault, or have their own alert.
-      // Refused commands are not in `commands_total`.
-      // The threshold is low because a command waits about 10 s for a leader before it fails, so one connection gets at most 0.1
-      // errors a second.
+      // Count only `unavailable` errors. Other errors are the application's fault, or have their own alert.
+      // Fire if these errors exceed both 0.02 a second and 5 % of `commands_total`, which does not count refused commands.
+      // The 0.02 is so low because a command waits about 10 s for a leader before it fails.
+      // One connection therefore gets at most 0.1 errors a second.
       expr: `${failed} > 0.02 unless ${failed} <= 0.05 * ${rate(TABLE, "commands_total")}`,
       for: "5m",
       severity: "warning",
@@ -290,8 +293,7 @@ function tableAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaReplicationLagging",
-      // Suppress this alert while a node is missing. Its followers lag in every table, and PikaNodesMissing already reports the
-      // cause.
+      // Suppress this alert while a node is missing. That node's replicas lag in every table, and PikaNodesMissing already fires.
       expr: `${maxBy(TABLE, select("pika_table_replication_lag_seconds"))} > 30 unless on (${CLUSTER}) ${ofManagers(select)("nodes_alive_count")} < ${ofManagers(select)("nodes_desired_count")}`,
       for: "5m",
       severity: "warning",
@@ -366,7 +368,7 @@ function servingAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaWritesLost",
-      // The second term matches a counter that is already above 0 at its first scrape, for which `increase` shows nothing.
+      // `increase` misses a counter that is already above 0 at its first scrape. The part after `or` catches that case.
       expr: `increase(${lost}[15m]) > 0 or (${lost} > 0 unless ${lost} offset 15m)`,
       severity: "critical",
       summary: `Node ${THE_NODE} had writes that were lost in a failover.`,

@@ -26,7 +26,7 @@ export interface Row {
   readonly panels: readonly Panel[];
 }
 
-/** The legends that name a cluster, a pod and a table. */
+/** The Grafana legend formats for a series of a cluster, of a pod and of a table. */
 export interface Names {
   readonly cluster: string;
   readonly pod: string;

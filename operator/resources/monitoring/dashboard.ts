@@ -185,7 +185,7 @@ function tableLink(uid: string): Json {
   return override("Table", "links", [{ title: "Select this table", url: `/d/${uid}?${parameters.join("&")}` }]);
 }
 
-/** Shows these fields in this order, under new titles. */
+/** Builds the Grafana transformation that orders and renames a table's columns. `titles` maps each field to its column title. */
 function columnsOf(titles: Readonly<Record<string, string>>): Json {
   const indexByName = Object.fromEntries(Object.keys(titles).map((field, index) => [field, index]));
   const excludeByName = { Time: true, Value: true };

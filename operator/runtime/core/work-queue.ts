@@ -16,8 +16,8 @@ import { type BackoffOptions, backoffMs } from "../../../node/base/backoff.ts";
 export type Priority = "edit" | "change" | "resync";
 
 /**
- * Implements priorities. Due keys are taken in the order of their due time plus this penalty, so a low-priority key cannot
- * starve.
+ * The penalty for each priority. Among the due keys, the one with the lowest due time plus penalty is taken first.
+ * No key can starve: a `resync` key that has waited over 30 s goes before a new `edit`.
  */
 const HANDICAP_MS: Readonly<Record<Priority, number>> = { edit: 0, change: 1_000, resync: 30_000 };
 

@@ -80,8 +80,8 @@ function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | und
   const fault = facts?.fault ?? findRefusalOf(observation.refused, "backup");
   if (fault) return condition("False", fault);
   const reported = reportedBackupOf(observation);
-  // Ignore the findings if the archiver reports a problem itself. Released versions use the archiver's problem code as this
-  // condition's reason, and that must not change.
+  // A problem that the archiver reports itself takes precedence over the managers' findings.
+  // That keeps the archiver's problem code as the reason of `BackupHealthy`, as in earlier releases.
   const findings = reported?.problem ? [] : findingsOfCondition(healthOfCluster(observation), BACKUP_HEALTHY);
   if (findings[0])
     return condition("False", { reason: reportedReason(findings[0].reason), message: formatFindings(findings) });

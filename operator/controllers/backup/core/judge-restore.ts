@@ -65,8 +65,9 @@ export function judgeRestore(reported: RestoreStatus | undefined, { job, pods }:
 
   const { state, lastState } = mainStatusOf(pod) ?? {};
   const ended = state?.terminated ?? lastState?.terminated;
-  // Progress reports can come from the current pod, or from an earlier pod that is cut off from Kubernetes and still restores.
-  // In the second case the current pod exits repeatedly, which must not count as a failed restore.
+  // Ignore a container's failed exit if the restore has reported progress since then.
+  // The report may even come from an earlier pod that is cut off from Kubernetes but still restoring.
+  // While that pod works, the current pod keeps exiting, although the restore has not failed.
   const mayReport = state?.running !== undefined || own.some((one) => one !== pod && !hasEnded(one));
   const hasResumed = mayReport && reportedMs > Date.parse(ended?.finishedAt ?? "") + 1000;
   const failure = pod && ended && ended.exitCode !== 0 && !hasResumed ? describeEnd(pod, ended.message) : undefined;

@@ -55,8 +55,8 @@ export function planHolds(
   known: NamedBackupsReply,
 ): HeldBackup[] | undefined {
   const wanted = listHeld(backups, cluster).map(({ metadata: { uid = "", name = "" }, spec: { tables }, status }) => {
-    // Send the backup's time from its status. If the managers' metadata were restored and lack this backup, they would otherwise
-    // assign it a later time.
+    // Include the time that the PikaBackup's status records. The managers may have forgotten this backup, if their metadata were
+    // restored from an older copy. Without the time, they would treat the backup as new and give it a later time.
     const time = status?.time ?? status?.recordedTime;
     return { id: uid, name, ...(tables && { tables }), ...(time && { timeMs: Date.parse(time) }) };
   });

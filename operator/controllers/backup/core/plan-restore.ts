@@ -52,8 +52,9 @@ export function isRestoreDue({ live }: TableObservation, known: TableReply | und
 }
 
 /**
- * The `restore` field of the spec that is sent to the managers. It makes them close a new table to clients.
- * A table that is recreated after its restore has completed does not get the field, and stays open.
+ * Returns `{ restore: true }` if the table spec for the managers needs that flag, and `{}` otherwise.
+ * The flag makes the managers keep a new table closed to clients until its restore completes.
+ * If the table has to be created again after a completed restore, it gets no flag, so that clients can use it.
  */
 export function restoreMarkOf(
   { live, spec }: TableObservation,
@@ -126,8 +127,8 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
 function isOtherTable({ live, spec }: TableObservation, known: TableReply): boolean {
   if (known.restore === undefined) return known.spec.restore !== true && !isRebuilt(live, known);
   if (known.restore.state === "restoring" || known.owner === live.metadata.uid) return false;
-  // With `clock: Store`, do not compare the requested time with the restored time.
-  // Such a restore ends with the log that the object store had at the requested time, so the restored time differs.
+  // With `clock: Store`, the requested time is by the object store's clock, while the restored time is by the table's log.
+  // The two differ even for the same restore, so do not compare them.
   const timeMs = spec.restore?.clock === "Store" ? undefined : timeMsOfRestore(spec.restore ?? {});
   const restoredMs = known.restore.progress?.timeMs;
   if (timeMs !== undefined && restoredMs !== undefined) return timeMs !== restoredMs;

@@ -113,9 +113,9 @@ function resolveAddress(observation: ClusterObservation, values: TemplateValues,
 }
 
 /**
- * Returns the external IP of the pod's machine, or else the pod's host IP.
- * @param hasAddress whether the node already has an external address.
- * If so, an unreadable Node object yields undefined, and the caller keeps that address.
+ * Returns the external IP of the pod's machine, or the pod's host IP if the machine has none.
+ * @param hasAddress whether the Pika node already announces an external address.
+ * If it does, and the Kubernetes Node cannot be read now, the result is undefined, so that the caller keeps that address.
  */
 function machineAddressOf(
   { machineAddresses }: ClusterObservation,

@@ -73,7 +73,7 @@ import { hasSince, releaseOf } from "./release.ts";
 import { findReplacementWait, withholdReplacement } from "./replacement-field.ts";
 import { findFieldFault, validateCluster } from "./validate-cluster.ts";
 
-/** Random values for a plan. Each is used only if the cluster has no such value yet. */
+/** Random values for a new cluster's id and Secrets. The plan ignores a value if the cluster already has that id or Secret. */
 export interface FreshValues {
   /** 32 random hex digits. */
   readonly clusterId: string;
@@ -112,9 +112,9 @@ export interface ClusterPlan {
   readonly claims: readonly ClaimChange[];
   /** The claims of removed nodes, to be deleted. */
   readonly removals: readonly Claim[];
-  /** Claims that were never bound and their StatefulSets, to be replaced. */
+  /** The plan to recreate claims that were never bound and no longer match the spec, together with their StatefulSets. */
   readonly unbound?: UnboundPlan;
-  /** The next step of `storage.replaceWith`. Absent if the spec is not applied. */
+  /** The next step of the volume replacement that `storage.replaceWith` requests. Absent if the spec cannot be applied. */
   readonly replacement?: ReplacementPlan;
   /** The pending changes to the internal certificates. Undefined if nothing may be written. */
   readonly certificates: CertificatePlan | undefined;
@@ -402,8 +402,8 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
   const mismatch = `the metadata belong to the cluster ${manager.kind === "Leads" ? manager.cluster.clusterId : ""}, this one is ${blueprint.clusterId}`;
   const hasStarted = isServing(observation.live.status?.conditions);
   const { harm, wait } = judgeReadiness(healthOfCluster(observation), hasStarted);
-  // While a manager leads, a missing etcd member or manager only reduces redundancy.
-  // So report it after missing nodes, which do more harm.
+  // `Ready` shows the first incomplete result below. While a manager leads, a missing etcd member or manager only reduces
+  // redundancy. `isSpare` then moves that result behind the result for nodes, because a missing node does more harm.
   const isSpare = (result: TaskResult): boolean => hasStarted && manager.kind === "Leads" && result.kind !== "Fail";
   const { result: replacing, explainsDownPods } = judged.replacement;
   const results: [TaskName, TaskResult][] = [
@@ -471,8 +471,8 @@ function judgeScaleIn({ spread, removals }: Judged): TaskResult {
 
 /**
  * Returns a blocker until the managers count all nodes and tables as ready.
- * This is a fallback for problems that produce no finding. That can happen if the managers' replies are from different moments,
- * or if the managers have an older spec.
+ * Normally a finding reports an unready node or table, and this check is only a fallback. The finding can be missing if the state
+ * changed between two requests of one poll, or if the managers have not received the current spec.
  */
 function judgeCounts(observation: ClusterObservation): TaskResult {
   const { manager } = observation;

@@ -17,8 +17,8 @@ export interface InheritanceChange {
 }
 
 /**
- * Plans the patches for the cluster's pods and claims. Skips objects that are being deleted, and objects that have the cluster's
- * label but do not belong to it.
+ * Plans the patches that put the labels and annotations of `spec.inheritedMetadata` on the cluster's existing pods and claims.
+ * Skips objects that are being deleted, and foreign objects that merely have the cluster's label.
  */
 export function planInheritance(observation: ClusterObservation, clusterId: string): InheritanceChange[] {
   const { spec, sets, pods, claims } = observation;

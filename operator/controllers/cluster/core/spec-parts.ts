@@ -17,7 +17,7 @@ export interface SpecFault {
 }
 
 /**
- * If an edit of one of these fields is refused, all of them revert to their accepted values.
+ * These spec fields take effect only together. If an edit of one is refused, all three keep their last accepted values.
  * Otherwise an image could run under the wrong version, or an upgrade could proceed without its pinned feature level.
  */
 const RELEASE = ["version", "image", "featureLevel"];

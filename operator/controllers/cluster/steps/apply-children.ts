@@ -16,10 +16,9 @@ import { readUncached } from "../presence.ts";
 export async function applyChildren(context: PlannedCluster): Promise<StepResult> {
   const { runtime, caches, settings, live, observation, plan, signal } = context;
   const ownerExists = async (): Promise<boolean> => (await readUncached(live, runtime, signal)) !== undefined;
-  // Before recreating a missing child, ask the API server whether the PikaCluster still exists.
-  // The cache may not show its deletion yet.
-  // Do the same before writing certificates. Their Secrets are not in `plan.children`, and may be the first to be
-  // garbage-collected.
+  // A child may be missing because the PikaCluster was just deleted, which the cache may not show yet.
+  // So before recreating a child, ask the API server whether the PikaCluster still exists.
+  // Ask before writing certificates too. Their Secrets may be garbage-collected first, and `isAnyMissing` does not cover them.
   const hasCertificateWork = plan.certificates?.ca !== undefined || (plan.certificates?.steps.length ?? 0) > 0;
   const isAnyMissing = plan.children.some(({ resource, object }) => !storeOf(caches, resource).byKey(keyOf(object)));
   if ((hasCertificateWork || isAnyMissing) && !(await ownerExists())) return stop(OWNER_GONE);

@@ -9,7 +9,10 @@ import type { StepResult } from "../../step-runner.ts";
 import type { PlannedCluster } from "../context.ts";
 import { planInheritance } from "../core/plan-inheritance.ts";
 
-/** A refused patch is retried slowly, because a person has to change the role or the admission policy. */
+/**
+ * The retry delay after the API server has refused a patch. It is long because a person must first fix RBAC or an admission
+ * policy.
+ */
 const REFUSED_RETRY_MS = 10_000;
 
 /**

@@ -22,7 +22,7 @@ export async function pruneChildren({ runtime, caches, live, plan, signal }: Pla
       if (!isOurs || !isPrunable || kept.has(keyOf(child))) continue;
       await runtime.children.remove(child, { owner: ownerOf(live), resource, store, signal }).catch((error) => {
         const refusal = refusalOf(error);
-        // A conflict means that the child has changed, and its watch event starts another reconcile.
+        // Ignore a 409. It means that the child has just changed, and that change triggers another reconcile.
         if (!refusal && statusOf(error) !== 409) throw error;
         blocker ??= refusal;
       });

@@ -1,6 +1,6 @@
 /**
- * Removes the label that an interrupted batch restart has left on pods.
- * The disruption budget counts a pod with that label as down.
+ * Removes `RESTARTING_LABEL` from pods that still have it because a batch restart was interrupted.
+ * The disruption budget would otherwise keep counting those pods as down.
  */
 
 import { RESTARTING_LABEL } from "../../../resources/child-names.ts";

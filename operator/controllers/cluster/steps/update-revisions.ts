@@ -17,7 +17,10 @@ import type { StepResult } from "../../step-runner.ts";
 import { recordEvent } from "../cluster-events.ts";
 import type { PlannedCluster } from "../context.ts";
 
-/** A refusal is retried slowly, because the API server is overloaded, or a person has to change a role, a quota or a policy. */
+/**
+ * The retry delay after the API server has refused the relabelling of pods. It is long because a quick retry would not help:
+ * either the server is overloaded, or a person must change an RBAC role, a quota or a policy.
+ */
 const REFUSED_RETRY_MS = 60_000;
 
 export async function updateRevisions(context: PlannedCluster): Promise<StepResult> {
@@ -50,8 +53,8 @@ async function relabelPods(
 ): Promise<string | undefined> {
   const { client } = runtime;
   const [leaving] = pods;
-  // After the relabelling, any pod that is deleted is recreated from the newest template.
-  // So first check that Kubernetes would admit such a pod.
+  // Once all pods have the newest revision's label, the StatefulSet recreates any deleted pod from the newest template.
+  // So before changing the labels, check that Kubernetes would admit a pod from that template.
   const refusal = await findRefusal({ set, name: leaving.metadata.name ?? "", leaving }, { client, signal });
   if (refusal !== undefined) return refusal;
   for (const pod of pods) {

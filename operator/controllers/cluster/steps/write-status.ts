@@ -1,4 +1,7 @@
-/** Ends every reconcile of a PikaCluster: writes the status, updates the metrics, and asks for the requeue. */
+/**
+ * The last step of every reconcile of a PikaCluster. It writes the status, updates the metrics, and decides when to reconcile
+ * again.
+ */
 
 import { keyOf } from "../../../kube/core/api-object.ts";
 import { PIKA_CLUSTERS } from "../../../resources/kinds.ts";

@@ -40,8 +40,8 @@ function route(findings: readonly Finding[], kind: ResourceKind): Health {
 }
 
 /**
- * Returns the findings in the previous status. The operator needs them to keep a finding from flapping around its threshold,
- * which managers before 0.4.0 do not do themselves.
+ * Returns the findings that the previous status shows. The diagnosis rules use them to keep a finding from flapping around its
+ * threshold. This matters only with managers before 0.4.0, for which the operator runs those rules itself.
  */
 function listPrevious(status: ReportedStatus | undefined, tables: string[]): PreviousFinding[] {
   return [

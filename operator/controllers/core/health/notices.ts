@@ -14,7 +14,10 @@ export interface Notice {
   readonly reason: string;
   /** The things that the problem affects, such as node names. Each new subject triggers a new event. */
   readonly subjects: readonly string[];
-  /** If true, new subjects trigger no further events. Set for problems that reach one node after another. */
+  /**
+   * If true, the problem causes only one event, even if more names are added to `subjects` later.
+   * This suits a problem that spreads from node to node.
+   */
   readonly isOneEvent?: boolean;
   readonly message: string;
 }
@@ -26,7 +29,7 @@ export interface Notice {
 export interface Report {
   readonly conditions: readonly Condition[];
   readonly notices?: readonly Notice[];
-  /** The types of the conditions that are carried over, because their state is not known now. */
+  /** The types of the conditions that were copied from the previous status, because their current state is unknown. */
   readonly kept?: readonly string[];
 }
 

@@ -34,8 +34,8 @@ export function judgeReadiness(health: Health, isServing: boolean): Readiness {
 function describeCauses(causes: Health, details: Health): Blocker | undefined {
   const [worst] = causes;
   if (worst?.route.ready === undefined) return undefined;
-  // Omit the remedies of replication findings. Every restart causes such findings, and their remedies would only add status
-  // writes.
+  // Leave the remedy out of the message for findings about replication.
+  // Such findings come and go with every pod restart, and each change of the message costs a status write.
   const describe = (finding: ShownFinding): string =>
     formatFinding(finding.route.condition === "ReplicationHealthy" ? { ...finding, remedy: "" } : finding);
   const message = [...causes.slice(0, MAX_CAUSES), ...details.slice(0, MAX_CAUSES)].map(describe).join("; ");

@@ -63,8 +63,8 @@ export function routeFinding(finding: Routed, kind: ResourceKind): Route {
   const exception = (isReason(reason) && RELEASED[reason]) || {};
   if (exception.only !== undefined && exception.only !== kind) return {};
   if (exception.isDetail) return { isDetail: true };
-  // A finding does not affect `Available` if its severity was lowered from `error`.
-  // That means that no client is affected, as when a node with a failing disk leads no slot.
+  // A finding whose reason is normally an `error` gets a lower severity when no client is affected.
+  // An example is a failing disk on a node that leads no slot. Such a finding must not make `Available` false.
   const isLowered = row?.severity === "error" && severity !== "error";
   const available = isLowered ? undefined : row?.condition === "Available" ? reason : exception.available;
   const isAwaited = available !== undefined || row?.condition === "Ready" || row?.condition === "ReplicationHealthy";

@@ -14,7 +14,10 @@ export type AnyReason = ReadyReason | ConditionReason | Reason | ReportedName;
 
 const NAME_PATTERN = /^[A-Z][A-Za-z0-9]{0,63}$/;
 
-/** Converts a reported code to a reason. A malformed code becomes `Failed`, because the API server would refuse the whole status. */
+/**
+ * Converts a finding's reason or a manager's error code to the `reason` of a condition.
+ * A malformed code becomes `Failed`, because one invalid reason would make the API server refuse the whole status.
+ */
 export function reportedReason(code: string): ReportedName {
   return (NAME_PATTERN.test(code) ? code : "Failed") as ReportedName;
 }

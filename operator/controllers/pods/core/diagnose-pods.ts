@@ -31,7 +31,7 @@ export function diagnosePods(observation: ClusterObservation, role: Role): Diagn
   const found = unready.map(diagnosePod).find((diagnosis) => diagnosis !== undefined);
   const pending = observation.claims.find(({ metadata, status }) => {
     const isOfRole = metadata.labels?.[COMPONENT_LABEL] === role && status?.phase === "Pending";
-    // Ignore a pending claim that has no pending pod, because it is only waiting for its pod.
+    // Report a Pending claim only if its pod exists and is Pending too. Without a pod, it is normal for a claim to stay unbound.
     return isOfRole && unready.some((pod) => isPending(pod) && metadata.name?.endsWith(`-${pod.metadata.name}`));
   });
   const unbound = pending && role !== "manager" ? describeUnbound(observation, role, pending) : undefined;

@@ -5,8 +5,8 @@ import { memberNamed } from "./node-places.ts";
 import { becameReadyMs, isReady, podsOf } from "./node-sets.ts";
 
 /**
- * If no manager can confirm that the other nodes reach a new pod, the pod counts as reachable once it has been ready this long.
- * This is twice Kubernetes' usual DNS cache time of 30 s.
+ * Other nodes may be unable to reach a new pod until their DNS caches expire, which usually takes 30 s on Kubernetes.
+ * If no manager can report whether they reach the pod, the operator assumes so once the pod has been ready for this long.
  */
 const DNS_CACHE_MS = 60_000;
 /**

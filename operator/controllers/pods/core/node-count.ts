@@ -19,7 +19,10 @@ export function wantedNodeCount(observation: Observed): number {
   return Math.max(replicas, Math.min(maxReplicas, known));
 }
 
-/** The desired node count from the status, or `replicas` if that has changed since the status was written. */
+/**
+ * Returns the desired node count from the status, which includes the nodes that were added automatically.
+ * If the user has edited `spec.nodes.replicas` since the status was written, returns the new `replicas` instead.
+ */
 export function keptNodeCount({ status }: Pick<LiveCluster, "status">, replicas: number): number {
   const { desired = replicas, added = 0 } = status?.nodes ?? {};
   return desired - added === replicas ? desired : replicas;

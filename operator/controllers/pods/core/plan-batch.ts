@@ -8,7 +8,7 @@ import { isReady, podsOf } from "./node-sets.ts";
 export interface BatchPlan {
   /** The pods that may join the batch, in order of preference. */
   readonly candidates: readonly Pod[];
-  /** All node pods except the batch's first. They were ready when this was planned. */
+  /** All of the cluster's node pods, except the first pod of the restart batch. All were ready when the batch was planned. */
   readonly peers: readonly Pod[];
   readonly maxUnavailable: number;
 }

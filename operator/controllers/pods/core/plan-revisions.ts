@@ -18,7 +18,7 @@ export interface RevisionChange {
   readonly set: StatefulSet;
   /** The set's newest revision. */
   readonly revision: string;
-  /** The set's pods that have the label of another revision. */
+  /** The StatefulSet's pods whose revision label differs from `revision`. */
   readonly pods: readonly [Pod, ...Pod[]];
 }
 

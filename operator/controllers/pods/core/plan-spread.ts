@@ -83,7 +83,7 @@ export function currentSpread(observation: ClusterObservation): NodeSpread {
   return spread;
 }
 
-/** Whether `spread` needs no node added or removed. */
+/** Whether the node counts per zone in `spread` already match the spec, so that no node has to be added or removed. */
 export function isSteady(observation: ClusterObservation, spread: NodeSpread): boolean {
   const zones = observation.spec.nodes.zones.map(({ name }) => name);
   if (totalOf(spread) !== wantedNodeCount(observation) || countUnlisted(spread, zones) > 0) return false;
@@ -134,7 +134,7 @@ function countUnlisted(current: NodeSpread, zones: readonly string[]): number {
 
 /**
  * Plans the removal of the nodes that exceed the desired count.
- * @param extra.awaited describes the new nodes that must join before a drain begins.
+ * @param extra.awaited a text that names the new nodes that have yet to join. No drain begins while it is set.
  */
 function planSurplus(
   observation: ClusterObservation,
@@ -218,7 +218,8 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
   const waiting = progress ?? leaves ?? gone.progress;
   return {
     spread,
-    // Cancel drains first. The nodes that are no longer drained can then receive replicas from the nodes that still are.
+    // `gone.steps` comes first because it cancels the drains that are no longer needed.
+    // Those nodes can then receive replicas from the nodes that `steps` drains.
     steps: [...gone.steps, ...steps],
     leaving,
     ...(blocked ? { blocked } : {}),
@@ -228,9 +229,9 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
 
 /**
  * Returns how many more nodes a scale-in may stop now.
- * A stopped node still counts as a lease voter until it is retired, so stopping too many would leave too few votes.
- * A dead leader could then not be replaced, and nodes could not keep their leases without a manager.
- * The limit is at least one stopped node, because otherwise a small cluster could never shrink.
+ * Until a stopped node is retired, it still counts as a lease voter, but cannot vote.
+ * With too few votes, a dead leader cannot be replaced, and nodes lose their leases while no manager runs.
+ * One stopped node is always allowed, because otherwise a small cluster could never shrink.
  */
 function countAllowedStops(observation: ClusterObservation, spread: NodeSpread): number {
   const { manager } = observation;

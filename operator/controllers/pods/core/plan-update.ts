@@ -188,13 +188,13 @@ function findRefused(observation: ClusterObservation, blueprint: ClusterBlueprin
 }
 
 /**
- * Returns the reason why the `broken` pod must not be restarted now, or undefined.
+ * Returns the reason why the failing pod `broken` must not be restarted with the new revision now, or undefined.
  *
- * An updated pod that is unready pauses the rollout, because the new revision may be bad.
- * During the pause, recreated pods keep their revision.
+ * One reason is that an already updated pod is unready, so the new revision may be bad.
+ * The rollout then pauses, and pods that are recreated meanwhile keep their revision.
  *
- * The rollout continues, however, if the updated pod shows no error and no pod of the old revision is ready either.
- * The updated pod may just be waiting for `broken`, as an etcd member waits for its quorum.
+ * There is no pause if that updated pod shows no error, and all pods of the old revision are unready too.
+ * The updated pod may then just be waiting for `broken`, as an etcd member waits for its quorum.
  */
 function findRepairBlocker(
   observation: ClusterObservation,

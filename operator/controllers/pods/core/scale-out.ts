@@ -45,7 +45,7 @@ const LEAST_DATA_SHARE = 1 / 4;
 const FORECAST_FROM_SHARE = 1 / 2;
 
 export interface ScaleOut extends Report {
-  /** The number of nodes for the status. */
+  /** The desired number of nodes, including those that were added automatically. It is stored in the status. */
   readonly nodeCount: number;
 }
 

@@ -75,7 +75,10 @@ function readAmounts(text: string): ReadonlyMap<string, bigint> {
 
 const ONE = 1_000_000_000n;
 
-/** How much of `resource` a quota charges for a pod, in billionths. Source: Kubernetes, "Resource Quotas". */
+/**
+ * Returns how much of `resource`, such as `limits.memory`, a pod counts against a ResourceQuota, in billionths of its unit.
+ * Source: Kubernetes, "Resource Quotas".
+ */
 function usageOf({ containers, initContainers = [], overhead }: PodSpec, resource: string): bigint {
   if (resource === "pods" || resource === "count/pods") return ONE;
   const [, kind = "requests", name = ""] = /^(?:(requests|limits)\.)?(.+)$/.exec(resource) ?? [];

@@ -23,8 +23,9 @@ export interface ZoneFill {
   /** The added zones whose new nodes have not all joined yet. */
   readonly lacking: readonly string[];
   /**
-   * The zones whose StatefulSets get the `UNFILLED` annotation, because they do not have their share of the nodes.
-   * These are the zones in `lacking`, and the zones that were removed from the spec and may be added again.
+   * The zones whose StatefulSets get the `UNFILLED` annotation, which means "this zone has yet to get its share of the nodes".
+   * These are the zones in `lacking`. Zones that were removed from the spec are marked too, so that they get nodes if they
+   * return.
    */
   readonly unfilled: ReadonlySet<string>;
 }

@@ -1,8 +1,9 @@
 /**
- * Changes the claim templates of StatefulSets, which are immutable. Pure.
- * 1. The state in a set's annotations is saved in the PikaCluster's status.
- * 2. The set is deleted, and its pods are orphaned.
- * 3. A placeholder with the saved state and the new template joins the observation. The ordinary plan creates the set from it.
+ * Gives StatefulSets a new volume claim template. That field is immutable, so each StatefulSet is recreated. Pure.
+ * 1. The annotations in which the operator keeps the StatefulSet's state are saved in the PikaCluster's status.
+ * 2. The StatefulSet is deleted without its pods, which keep running.
+ * 3. A placeholder object with the saved annotations and the new template is added to the observed StatefulSets.
+ * 4. The cluster's normal plan reads the placeholder like an existing StatefulSet, and applying that plan creates the new one.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
@@ -21,7 +22,10 @@ import { type Decision, type Survey, surveyVolumes, working } from "./survey.ts"
 /** The time that Kubernetes' garbage collector gets to learn which pods a new StatefulSet has adopted. */
 const ADOPTION_MS = 5000;
 
-/** Adds a placeholder for each saved StatefulSet that is missing. A placeholder has no UID. */
+/**
+ * Adds a placeholder to `observation.sets` for each StatefulSet that was deleted to change its claim template, and has not been
+ * recreated yet. The placeholder is built from `savedSets` in the status, and has no UID.
+ */
 export function withSavedSets(observation: ClusterObservation): ClusterObservation {
   const placeholders = rolesOf(observation).flatMap((role) =>
     (storedStateOf(observation, role)?.replacement?.savedSets ?? [])
@@ -51,7 +55,8 @@ function placeholderOf({ name, zone, annotations }: SavedSet, { observation, rol
   const { storageClassName, size: storage } = target;
   const spec = { ...(storageClassName !== undefined && { storageClassName }), resources: { requests: { storage } } };
   return {
-    // A generation without a status means that no controller has seen the set, so no plan relies on its pods.
+    // With a `generation` but no `status`, the placeholder looks like a StatefulSet that Kubernetes has not processed yet.
+    // The planners therefore do not rely on the state of its pods.
     metadata: { name, generation: 1, annotations, labels: zone === undefined ? {} : { [ZONE_LABEL]: zone } },
     spec: { selector: {}, template: {}, volumeClaimTemplates: [{ metadata: { annotations: marks }, spec }] },
   };
@@ -85,7 +90,11 @@ function isMissing({ metadata }: StatefulSet): boolean {
   return metadata.uid === undefined || metadata.deletionTimestamp !== undefined;
 }
 
-/** The annotation decides before the class and size do, because an admission webhook may change those in every new template. */
+/**
+ * Whether the StatefulSet's claim template must be changed to the `target` StorageClass and size.
+ * If the template has the `CREATED_FOR` annotation, only that is compared. An admission webhook may alter the class or size of
+ * every new template, so comparing those could recreate the StatefulSet forever.
+ */
 function needsTemplate({ target, outdated }: Survey, { spec }: StatefulSet): boolean {
   const [template] = spec?.volumeClaimTemplates ?? [];
   const createdFor = template?.metadata?.annotations?.[CREATED_FOR];
@@ -107,7 +116,10 @@ export function saveSet({ metadata: { name = "", labels, annotations = {} } }: S
   return { name, ...dropAbsent({ zone: labels?.[ZONE_LABEL] }), annotations: Object.fromEntries(state) };
 }
 
-/** Recreates one StatefulSet at a time. @param findBlocker returns why no StatefulSet may be deleted now. */
+/**
+ * Plans the next step of giving the role's StatefulSets a new claim template. They are deleted and recreated one at a time.
+ * @param findBlocker returns the reason why no StatefulSet may be deleted now, if there is one.
+ */
 export function planTemplates(survey: Survey, findBlocker: () => Decision | undefined): Decision | undefined {
   const pending = listPendingSets(survey);
   const set = pending.find(isMissing) ?? pending[0];

@@ -66,7 +66,12 @@ function findStartBlocker(input: StepInput): Decision | undefined {
   return findRefusal(input) ?? awaitTrial(input, input.trialJob) ?? awaitUpdate(input) ?? queued;
 }
 
-/** A member with a stale claim is down until the template changes, and the update and the other role may be waiting for it. */
+/**
+ * Returns the reason why no StatefulSet may be recreated with a new claim template now, or undefined.
+ * Normally this waits for a rolling update, and for the replacement of the other role's volumes (nodes or etcd).
+ * Both waits are skipped while a pod is Pending on a claim from an earlier template.
+ * That pod cannot start until the template changes, and the update or the other replacement may be waiting for the pod.
+ */
 function findTemplateBlocker(input: StepInput): Decision | undefined {
   const isUrgent = input.members.some((member) => hasStaleClaim(input, member));
   return findStartBlocker(isUrgent ? { ...input, isUpdating: false, isQueued: false } : input);
@@ -92,7 +97,10 @@ function planEviction(input: StepInput): Decision | undefined {
   return drain || { ...replacing(member), action: { kind: "evictPod", role, member, pod } };
 }
 
-/** Forgets the recorded member once it runs on its new volume, or if its old claim is to stay after all. */
+/**
+ * Clears `record.current`, the status field that names the member whose volume is being replaced.
+ * This is due once that member runs on its new volume, or once its old claim no longer has to be deleted.
+ */
 function planRecordEnd(input: StepInput): Decision | undefined {
   const { record, current, role } = input;
   if (record?.current === undefined) return undefined;

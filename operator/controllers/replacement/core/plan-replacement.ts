@@ -111,7 +111,10 @@ function countReplaced(surveys: readonly Survey[]): string | undefined {
   return total === 0 ? undefined : `${total - remaining}/${total}`;
 }
 
-/** Reports the volumes that a withdrawn or finished request has left with another class than the spec's. */
+/**
+ * Returns the condition `ReplacingVolumes=False` if a replacement has ended, but some claims still lack the spec's StorageClass.
+ * That happens, for example, when the user removes `replaceWith` halfway.
+ */
 function reportStopped(surveys: readonly Survey[]): Condition | undefined {
   for (const { role, members, target, isRequested } of surveys) {
     const left = members.filter(({ claim }) => claim && hasOtherClass(claim, target));

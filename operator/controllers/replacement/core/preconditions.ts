@@ -36,7 +36,10 @@ export function findRefusal(survey: Survey): Decision | undefined {
   return toBytes(target.size) < toBytes(accepted.size) ? refuse("etcd's volumes cannot shrink") : undefined;
 }
 
-/** A smaller volume must hold its node's data without needing more space at once (disk-need.ts). */
+/**
+ * Blocks a shrink of the nodes' volumes if the fullest node's data would not fit into the new size.
+ * The data must fit with enough headroom that disk-need.ts does not ask for more space right away.
+ */
 function findMisfit({ observation, outdated, target }: Survey): Decision | undefined {
   const sizeBytes = toBytes(target.size);
   const shrinking = outdated.filter(({ claim }) => claim && mayHoldData(claim) && requestedBytes(claim) > sizeBytes);

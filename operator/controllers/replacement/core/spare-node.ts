@@ -73,7 +73,8 @@ export function planSpareEnd({ observation }: Survey, spare: Spare | undefined):
   const progress = working(`removing the spare node ${spare.name}`);
   const forget = { ...progress, record: { spare: undefined } };
   const spread = currentSpread(observation);
-  // The spare becomes an ordinary node if a scale-out needs one in its zone.
+  // The spare is still part of its StatefulSet. If a scale-out needs another node in that zone, keep the spare as an ordinary
+  // node, and only remove its name from the status.
   if (spare.ordinal < (spread.get(spare.zone) ?? 0))
     return spare.ordinal < (growWithoutSpare(observation, spare).get(spare.zone) ?? 0) ? forget : undefined;
   if (spare.pod || spare.node || hasPlace(observation, spare.name)) return undefined;

@@ -36,7 +36,7 @@ export interface Survey {
   readonly record: ReplacementRecord | undefined;
   /** The role's members, without the spare. */
   readonly members: readonly Member[];
-  /** The members whose claims the request asks to replace. */
+  /** The members whose claims must be replaced to satisfy `storage.replaceWith`. */
   readonly outdated: readonly Member[];
   /** The member that the record names. `isDeleted` means that its old claim is terminating or gone. */
   readonly current: (Member & { readonly isDeleted: boolean }) | undefined;
@@ -49,7 +49,10 @@ export type ReplacementAction =
   | { readonly kind: "evictPod"; readonly role: VolumeRole; readonly member: Member; readonly pod: Pod }
   | { readonly kind: "deleteSpareClaim"; readonly member: Member; readonly claim: Claim };
 
-/** The next thing to do. A decision changes the record or has an action, so an action always follows from a stored record. */
+/**
+ * The next step of a volume replacement: either an update of the replacement's `record` in the status, or an `action`.
+ * It is never both, so the record on which an action depends is always stored before the action runs.
+ */
 export type Decision = { readonly result: Blocker } & (
   | { readonly record?: Pick<ReplacementRecord, "spare" | "current" | "provenFor">; readonly action?: undefined }
   | { readonly record?: undefined; readonly action: ReplacementAction }

@@ -26,9 +26,10 @@ export function isStandbyDue(observation: TableObservation, known: TableReply | 
 }
 
 /**
- * Applies `replicaOf` to the table spec `wanted`.
- * Managers that have lost their metadata no longer know that a standby was promoted. If the status records the promotion, the
- * table is sent as an ordinary table. Sending it as a standby would refill it with the old source's data.
+ * Returns the table spec `wanted`, with the standby settings from `spec.replicaOf` added.
+ * The exception is a promoted standby that the managers no longer know as one, because they have lost their metadata.
+ * If the PikaTable's status records the promotion, the table is declared as an ordinary table.
+ * Declaring it as a standby would refill it with the old source's data.
  */
 export function withStandby(
   { live, spec }: TableObservation,

@@ -55,7 +55,7 @@ function findUnmoved({ nodes }: LeadingManager, moves: MoveSummary): Why | undef
 function findSkewAtFirstLevel({ nodes, status }: LeadingManager): Why | undefined {
   const active = nodes.filter(({ state }) => state === "active");
   const idle = active.filter(({ replicas }) => replicas === 0).length;
-  // There are no tables, or the first one is being placed.
+  // Report no imbalance while no node has replicas: either there is no table, or the first table is still being placed.
   if (status.slots.total === 0 || idle === active.length) return undefined;
   if (idle > 0) {
     const message = `${idle} nodes hold nothing; new tables are placed there, and data move from feature level ${FAILOVER_LEVEL} on`;

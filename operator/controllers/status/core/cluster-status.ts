@@ -188,7 +188,7 @@ function usageOf({
 
 /**
  * Builds `status.tls`: the earliest expiry of an internal certificate, and the state of client TLS.
- * Values that the plan lacks are kept.
+ * A value that this reconcile could not compute is copied from the previous status.
  */
 function tlsPart({ observation, plan }: StatusInput): Pick<ClusterStatus, "tls"> {
   const before = observation.live.status?.tls;
@@ -310,8 +310,9 @@ function aspects({ observation, plan, settings }: StatusInput, health: Health): 
 }
 
 /**
- * Builds the `Updating` condition. It keeps its previous value if the plan has no `update`, or if no manager can report whether
- * the nodes have applied their options.
+ * Builds the `Updating` condition, which is present while pods are outdated or nodes have yet to apply their options.
+ * The stored condition is kept while the state is unknown: if `plan.update` is missing, or if the managers become unavailable
+ * during `ApplyingOptions`.
  */
 function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condition | undefined {
   const { live, spec, manager } = observation;

@@ -1,4 +1,7 @@
-/** What the status says about storage engines: the counts, the progress and blockers of a conversion, and the recommendation. Pure. */
+/**
+ * Builds the parts of a PikaCluster's status that concern storage engines. Pure.
+ * They show the node count per engine, the progress or blocker of a conversion, and whether another engine is recommended.
+ */
 
 import { engineOf } from "../../../../node/meta/reports/engine-report.ts";
 import { ENGINE_FIELD, LEVEL_OF_ENGINE, membersOf } from "../../../api/v1alpha1/cluster/storage-engines.ts";

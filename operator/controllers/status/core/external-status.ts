@@ -61,8 +61,9 @@ export function externalPartOf(observation: ClusterObservation): Pick<ClusterSta
 }
 
 /**
- * Builds `AddressesAnnounced` and `AccessAtRisk`. They keep their previous values while no manager leads or the spec is refused.
- * @param spread undefined while the spec is refused, in which case no Service is changed.
+ * Builds the conditions `AddressesAnnounced` and `AccessAtRisk`, which report on access from outside Kubernetes.
+ * They keep their previous values while no manager leads or the spec is refused.
+ * @param spread the planned node count per zone. Undefined while the spec is refused, in which case no Service is changed.
  */
 export function externalConditions(observation: ClusterObservation, spread: NodeSpread | undefined): Condition[] {
   const { live, spec, manager } = observation;

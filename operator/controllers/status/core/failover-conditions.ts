@@ -18,7 +18,8 @@ export function reportFailovers({ live, manager }: ClusterObservation): Report {
     const found = manager.status.incidents?.filter((one) => one.kind === kind) ?? [];
     if (found.length === 0) return { conditions: [] };
     const notices = found.map(({ atMs, text }, index) => {
-      // Number the incidents that share a timestamp, because several tables can fail over in the same millisecond.
+      // Each incident needs a unique subject to get its own event. The timestamp is not enough, because several tables can fail
+      // over in the same millisecond. So append a sequence number.
       const ordinal = found.slice(0, index + 1).filter((one) => one.atMs === atMs).length;
       return {
         condition: type,

@@ -1,4 +1,7 @@
-/** The condition `ReplicasSpread` of a PikaCluster: whether the replicas of each slot are on different machines and in several zones. Pure. */
+/**
+ * Builds a PikaCluster's condition `ReplicasSpread`. Pure.
+ * It says whether the replicas of each slot are on different machines, and in several zones.
+ */
 
 import type { ReplicaSpread } from "../../../../node/meta/api/machines-api.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";

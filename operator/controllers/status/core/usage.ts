@@ -16,8 +16,8 @@ import type { NodeReply, TableReply } from "../../../../node/meta/api/manager-ap
  */
 const MIN_INTERVAL_MS = 20_000;
 /**
- * The smallest change that is reported, as a fraction of one rounding step.
- * It keeps a value near a rounding boundary from flapping.
+ * Keeps a rounded figure from flapping. It changes only once the exact value is this fraction of a rounding step away.
+ * For example, a reported 1200 (step 100) becomes 1300 at 1260, not at 1250.
  */
 const MIN_CHANGE = 0.6;
 

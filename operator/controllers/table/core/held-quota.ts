@@ -19,8 +19,8 @@ import type { TableObservation } from "./table-observation.ts";
 export interface HeldQuotaPlan extends QuotaHold {
   readonly fault: Blocker;
   /**
-   * A request that reports the unconfirmed quota to the managers for display, without applying it.
-   * Undefined until the managers have the rest of the spec.
+   * The request that tells the managers about the quota change that awaits the user's confirmation.
+   * They only display that quota, and do not enforce it. Undefined until they have the rest of the table's spec.
    */
   readonly report: PutTableRequest | undefined;
 }

@@ -69,9 +69,11 @@ export function listBindings(observation: TableObservation, plan: TablePlan): Bi
 }
 
 /**
- * Returns a function that validates a connection Secret. The Secret must not copy one of the cluster's credentials, or have the
- * name of one of the cluster's Secrets.
- * Otherwise a user who may edit one PikaTable could gain access to all tables.
+ * Returns a function that checks a PikaTable's connection Secret, and returns an error message if either rule is broken:
+ * - The password must not be copied from one of the cluster's own credentials.
+ * - The Secret must not have the name of one of the cluster's Secrets.
+ *
+ * Without these rules, a user who may edit one PikaTable could gain access to all tables.
  */
 function guardOf({
   spec,

@@ -44,7 +44,7 @@ export interface TablePlan {
   readonly userBindings?: readonly string[];
   /** The planned users, passwords and quota. Absent if this PikaTable may not change the table. */
   readonly users?: UsersPlan;
-  /** The declarations to try in order if the manager refuses `desired`, until it accepts one. */
+  /** Alternatives to `desired`. If the managers refuse `desired`, these are sent in order until one is accepted. */
   readonly fallbacks?: readonly TableDeclaration[];
   /** Why the replicator of a standby cannot be created, updated or started. */
   readonly replicatorFault?: Why | undefined;
@@ -87,9 +87,9 @@ type DeclaredSpec = TableDeclaration["spec"];
 const REPLICATION_FIELDS = ["replicas", "consistency", "minInSyncReplicas"];
 
 /**
- * Replaces each field of `wanted` that cannot be applied with its value in `stored`, so that the other fields can still be
- * applied.
- * The returned `fault` explains the first replacement. The returned `spec` is undefined if `stored` has no usable values.
+ * Returns the part of the table spec `wanted` that can be applied now. A field that cannot be applied keeps its value from
+ * `stored`, the managers' current spec, so that it does not block the other fields.
+ * `fault` explains the first such field. `spec` is undefined if there is no usable stored value to fall back on.
  */
 function holdBack(
   observation: TableObservation,
@@ -108,7 +108,8 @@ function holdBack(
   hold(findCapacityFault(observation), "replicas");
   const held = new Set<string>();
   for (let later = findLaterField(observation, spec); later; later = findLaterField(observation, spec)) {
-    // Users' rules can be held twice, for two feature levels.
+    // Give up if the same blocker comes back, because then even the field's stored value needs a higher feature level.
+    // Compare the blocker and not just the field, because the users' rules can be blocked by two different levels in turn.
     const cause = JSON.stringify(later);
     if (held.has(cause)) return { spec: undefined, fault };
     held.add(cause);

@@ -25,7 +25,7 @@ export interface UsersPlan {
   readonly faults: readonly (Blocker & { readonly field: string })[];
   /** The error in `spec.quota`, if any. It blocks the creation of a new table, which must not start without its limit. */
   readonly quotaFault: Blocker | undefined;
-  /** A quota change that the user has yet to confirm. The change is left out of `features`, and listed in `faults`. */
+  /** A quota change that waits for the user's confirmation. Until then it is not sent to the managers, and `faults` reports it. */
   readonly heldQuota: HeldQuotaPlan | undefined;
   /** The passwords by user name. A user is included only once the managers have its current passwords. */
   readonly storedPasswords: ReadonlyMap<string, Passwords>;
@@ -96,7 +96,8 @@ export function planCredentialsOnly(
 ): TableDeclaration[] {
   if (!isOwn(observation, known)) return [];
   const { users: stored = [], ...rest } = known.spec;
-  // If the managers store no users, send none. There is nothing to revoke, and the cluster's feature level may not allow users.
+  // This fallback exists to revoke access. If the managers store no users for the table, there are none to revoke.
+  // Send no users then, because the cluster's feature level may be too low for them.
   const declared = stored.length === 0 ? [] : (features.users ?? []);
   const wanted = featureLevelOf(observation) < READ_FROM_LEVEL ? withoutReadFrom(declared) : declared;
   const remaining = stored.filter(({ name }) => wanted.some((user) => user.name === name));

@@ -89,7 +89,10 @@ export function clusterNameOf({ spec }: LiveTable): string {
   return (spec as { readonly clusterRef?: { readonly name?: string } } | undefined)?.clusterRef?.name ?? "";
 }
 
-/** The cluster's feature level. The PikaCluster's status can lag behind the managers, and the level never falls. */
+/**
+ * Returns the cluster's feature level: the higher of the values in the PikaCluster's status and in the managers' reply.
+ * The status can lag behind the managers. The level never falls, so the higher value is the newer one.
+ */
 export function featureLevelOf({ cluster, manager }: TableObservation): number {
   const reported = Number(cluster?.status?.featureLevel ?? 1);
   return manager.kind === "Leads" ? Math.max(reported, manager.status.featureLevel) : reported;

@@ -1,6 +1,7 @@
 /**
- * Observes a PikaTable and plans its changes, which makes the context a `PlannedTable`.
- * Stops the reconcile if the operator may not list PikaClusters.
+ * The reconcile step that reads a PikaTable's current state and plans its changes.
+ * It adds `observation` and `plan` to the context.
+ * It stops the reconcile if RBAC forbids the operator to list PikaClusters.
  */
 
 import { sha256 } from "../../../../node/base/auth/mac.ts";

@@ -1,4 +1,4 @@
-/** Ends every reconcile of a PikaTable: writes the status, and asks for the requeue. */
+/** The last step of every reconcile of a PikaTable. It writes the status, and decides when to reconcile again. */
 
 import { keyOf } from "../../../kube/core/api-object.ts";
 import { PIKA_TABLES } from "../../../resources/kinds.ts";

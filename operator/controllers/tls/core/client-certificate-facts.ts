@@ -8,7 +8,7 @@ import type { Blocker } from "../../core/task.ts";
 
 /** The state of the cert-manager Certificate of `spec.tls.certManager`. */
 export interface Issuance {
-  /** The Certificate's name. It is set for as long as the Certificate may exist. */
+  /** The name of the cert-manager Certificate. Undefined only if that object is known not to exist. */
   readonly name: string | undefined;
   /** Why the Certificate could not be applied, or is not ready. */
   readonly fault?: Blocker | undefined;

@@ -1,6 +1,6 @@
 /**
  * Plans TLS for clients (docs/operator.md, "TLS for clients"): the nodes' certificate, their TLS mode, and the status of both.
- * Nodes mount a copy of the last good certificate, so a bad renewal never keeps a node from starting. Pure.
+ * Nodes mount the operator's copy of the last valid certificate, so an invalid renewal never keeps a node from starting. Pure.
  */
 
 import { formatMoment } from "../../../../node/base/text/format-time.ts";
@@ -130,8 +130,9 @@ function requiresCertificate(pod: PodShape): boolean {
 }
 
 /**
- * The nodes' live option `tlsMode`. `Required` is lowered to `preferred` while some pods lack the certificate, because otherwise
- * neither plain nor TLS clients could reach all nodes.
+ * Returns the nodes' option `tlsMode`, which they apply without a restart.
+ * If the spec says `Required`, the option stays `preferred` until every pod mounts the certificate.
+ * Otherwise some nodes would accept only TLS and others only plain connections, and no client could reach them all.
  */
 export function tlsConfigOf(observation: ClusterObservation): { readonly tlsMode?: string } {
   const { spec, live } = observation;

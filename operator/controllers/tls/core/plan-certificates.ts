@@ -106,9 +106,9 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
 }
 
 /**
- * Plans the step to take when the cluster has no CA, which is normally to create one.
- * If the CA was lost and its certificates are still in use, the step recovers its certificate from a CA bundle instead.
- * The CA can then be rotated without an outage.
+ * Plans the step to take when the cluster has no CA. Normally the step is `create`.
+ * If the CA's Secret was lost while certificates from that CA are still valid, the step is `adopt`.
+ * It recovers the CA's certificate from a role's `ca.crt`, so that a normal rotation can replace the CA without an outage.
  */
 function planBirth(roles: readonly RoleFacts[], version: string | undefined, nowMs: number): CaStep {
   const [youngest] = roles
@@ -151,7 +151,7 @@ function planCa(ca: KnownCa, input: CertificateInput): CaStep | undefined {
   const { nowMs } = input;
   if (next) {
     const isDue = current.notAfterMs <= nowMs || isSpread(next, input) || (!current.hasKey && isLate(input));
-    // The current CA issues nothing after the switch, so all its certificates will have expired by this time.
+    // Compute how long the current CA must stay trusted after `next` replaces it: until its last certificate has expired.
     const previousUntilMs = nowMs + CERTIFICATE_LIFE_MS + SPREAD_MS;
     return isDue ? { kind: "switch", version, previousUntilMs } : undefined;
   }

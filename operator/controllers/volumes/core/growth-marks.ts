@@ -4,7 +4,7 @@ import { z } from "zod";
 import { parseJson } from "../../../../node/base/plain-data.ts";
 import type { Claim } from "../../core/cluster-observation.ts";
 
-/** The last automatic expansion, as JSON. It is written in the same patch as the new size. */
+/** Annotation on a claim that describes its last automatic expansion, as JSON. It is written in the same patch as the new size. */
 export const LAST_GROWTH = "pika.io/last-growth";
 /** Why and when the API server refused the pending expansion, as JSON. */
 export const GROWTH_REFUSED = "pika.io/growth-refused";

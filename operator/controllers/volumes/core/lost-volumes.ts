@@ -96,9 +96,9 @@ export function findVolumeNeed(observation: ClusterObservation, { pod, role }: S
 }
 
 /**
- * Returns the machines that can mount the volume, or undefined if the volume is not local.
- * A CSI driver for local disks selects the machine by a driver-specific label.
- * So any label whose value is the machine's name is treated like the hostname label.
+ * Returns the machines to which a local volume's node affinity pins it. Returns undefined if the volume is not local.
+ * The affinity usually uses the hostname label, but a CSI driver may use a label of its own.
+ * So any label counts if its value is the name of the machine that the scheduler selected for the claim.
  */
 export function findMachinePins(volume: Volume, claim: Claim): MachinePin[] | undefined {
   const selected = claim.metadata.annotations?.[SELECTED_NODE];

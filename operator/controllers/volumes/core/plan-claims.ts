@@ -73,7 +73,10 @@ function isLasting(observation: ClusterObservation, claim: Claim, spread: NodeSp
   return hasNode(observation, claim, spread) && !isToBeReplaced(observation, claim);
 }
 
-/** Plans the automatic expansions that are due, and removes refusal annotations that no longer matter. */
+/**
+ * Plans the automatic volume expansions that are due.
+ * Also removes the annotation that records a refused expansion from claims that no longer need the space.
+ */
 function planGrowth(observation: ClusterObservation, claims: readonly Claim[]): ClaimChange[] {
   const changes: ClaimChange[] = [];
   const retries: ClaimChange[] = [];
@@ -101,9 +104,9 @@ function isRefusalOver(observation: ClusterObservation, claim: Claim): boolean {
 }
 
 /**
- * Plans the removal of the PikaCluster's owner reference from its claims, unless `deletionPolicy` is `Delete`.
- * The policy is read from the raw spec, even if other fields are invalid.
- * The user may delete the cluster next, and expects the volumes to stay.
+ * Plans patches that remove the PikaCluster's owner reference from its claims, so that they survive the cluster's deletion.
+ * Plans nothing if `deletionPolicy` is `Delete`.
+ * The policy is read from the unvalidated spec, so that an error in another field cannot cost the user the volumes.
  */
 export function planRelease(live: LiveCluster, claims: readonly Claim[]): ClaimChange[] {
   const { deletionPolicy } = (live.spec ?? {}) as { readonly deletionPolicy?: unknown };
@@ -180,7 +183,7 @@ export function judgeClaims(observation: ClusterObservation, clusterId: string, 
   return waitFor("ResizingVolumes", message);
 }
 
-/** Reports a claim that requests too little, and that Kubernetes does not let grow because it is not bound. */
+/** Returns a blocker if an unbound claim requests less storage than the spec. Kubernetes cannot expand a claim until it is bound. */
 export function findSmallUnbound(
   observation: ClusterObservation,
   clusterId: string,

@@ -15,7 +15,7 @@ export interface VolumeShape {
   readonly size: string;
 }
 
-/** Identifies a class and a size in annotations: `fast/10737418240`, with `*` for the default class. */
+/** Formats a StorageClass and a size in bytes as an annotation value, such as `fast/10737418240`. `*` means the default class. */
 export function keyOfShape({ storageClassName = "*", size }: VolumeShape): string {
   return `${storageClassName}/${toBytes(size)}`;
 }
@@ -47,7 +47,10 @@ export function historyOf(
   };
 }
 
-/** A finished request replaces nothing more, not even a retained claim that a scale-out reuses. */
+/**
+ * Whether `storage.replaceWith` asks to replace this claim.
+ * Always false once that replacement has finished, even if a later scale-out reuses a retained claim of the old class or size.
+ */
 export function isToBeReplaced(observation: ClusterObservation, claim: Claim): boolean {
   return differsFromRequest(observation, claim) && historyOf(observation, roleOfClaim(claim)).finishedFor === undefined;
 }
@@ -60,7 +63,8 @@ export function withoutOldPeers(
 ): readonly Claim[] {
   const stored = storedStateOf(observation, "node");
   const createdFor = claim.metadata.annotations?.[CREATED_FOR];
-  // A reverted request also leaves the annotation in the claim template, although it has replaced nothing.
+  // The annotation alone does not prove that volumes were replaced: it stays in the claim template even if the user reverts
+  // `replaceWith` at once. So also require the status to show a past or running replacement.
   if (createdFor === undefined || !(stored?.wasReplaced || stored?.replacement)) return peers;
   return peers.filter(({ metadata: { annotations } }) =>
     [annotations?.[CREATED_FOR], annotations?.[SATISFIES]].includes(createdFor),

@@ -1,7 +1,8 @@
 /**
- * Plans a change of the StorageClass, or a larger size, for claims that were never bound, and so hold no data. Pure.
- * Neither can change in an unbound claim or in a StatefulSet's claim template, so the operator deletes and recreates both.
- * Invariant: a role's claims and StatefulSets are never deleted once one of its claims was bound, or one of its pods has run.
+ * Applies a new StorageClass or a larger size to claims that were never bound, and so hold no data. Pure.
+ * Kubernetes allows neither edit in an unbound claim or in a claim template.
+ * So the plan deletes the claims and their StatefulSets, which are then recreated.
+ * Invariant: this plan deletes nothing of a role (nodes or etcd) once one of its claims was bound, or one of its pods has run.
  */
 
 import type { VolumeState, VolumesStatus } from "../../../api/v1alpha1/cluster/volume-changes.ts";
@@ -110,7 +111,10 @@ function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPla
   return { result, heldRoles, sets: sets.filter(isThere), claims: sets.length > 0 ? [] : claims.filter(isThere) };
 }
 
-/** The size in use, if the spec has a smaller one whose `replaceWith` was removed before a volume was replaced. */
+/**
+ * Detects a spec that asks for smaller volumes without `replaceWith`, and returns the larger size that stays in effect.
+ * This happens if the user requests a shrink, and then removes only `replaceWith` before any volume was replaced.
+ */
 function findKeptSize(observation: ClusterObservation, role: VolumeRole): string | undefined {
   const size = storedStateOf(observation, role)?.size;
   const wantedBytes = toBytes(storageOf(observation, role).size);
@@ -132,7 +136,7 @@ function isReplacing(observation: ClusterObservation, role: VolumeRole): boolean
   return (findRequest(observation, role) ?? storedStateOf(observation, role)?.replacement) !== undefined;
 }
 
-/** Whether the operator's StatefulSets would create this claim differently now. */
+/** Whether the claim was created from an earlier spec: its size, StorageClass, use of zones or etcd member count no longer fits. */
 function isOutdated(observation: ClusterObservation, { metadata, spec }: Claim, role: VolumeRole): boolean {
   if (metadata.annotations?.[CLUSTER_ID] === undefined) return false;
   if (spec && isTooSmall(observation, { spec }, role)) return true;

@@ -1,4 +1,7 @@
-/** Applies `storage.volumeAttributesClassName` to bound claims, and reports until the CSI driver has modified them. Pure. */
+/**
+ * Decides which bound claims need a patch of `storage.volumeAttributesClassName`.
+ * Also builds the blocker that the status shows until the CSI driver has modified their volumes. Pure.
+ */
 
 import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
 import { type Blocker, waitFor } from "../../core/task.ts";
@@ -9,7 +12,10 @@ function wantedClass(observation: ClusterObservation, claim: Claim): string | un
   return storageOf(observation, roleOfClaim(claim)).volumeAttributesClassName;
 }
 
-/** The class to patch onto the claim. Undefined if the claim has it, or if the spec names none. */
+/**
+ * Returns the `volumeAttributesClassName` that the claim must be patched to.
+ * Returns undefined if the claim is unbound or already has that value, or if the spec sets none.
+ */
 export function findDueAttributes(observation: ClusterObservation, claim: Claim): string | undefined {
   const wanted = wantedClass(observation, claim);
   return wanted === claim.spec?.volumeAttributesClassName ? undefined : wanted;

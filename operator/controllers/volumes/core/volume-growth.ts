@@ -65,7 +65,7 @@ function nextSizeBytes(bytes: number, maxBytes: number): number {
   return next * LEAST_FACTOR > maxBytes ? maxBytes : next;
 }
 
-/** The operator's in-memory knowledge about claims, keyed by claim name. */
+/** What the operator remembers about the expansion of PersistentVolumeClaims. Both fields identify claims by name. */
 export interface ClaimFacts {
   /** The claims whose expansion the API server has refused in this reconcile. */
   readonly refused: ReadonlySet<string>;
@@ -104,7 +104,7 @@ export function findNodeClaim({ claims }: ClusterObservation, nodeName: string):
 
 /**
  * Returns the node's disk usage if the node needs more space, and otherwise undefined.
- * On a shared file system, only the node's own data are measured, until the free space actually runs low.
+ * If the volume shares its file system with other data, only the node's own data count. Once free space is low, all data count.
  */
 export function findVolumeNeed(
   observation: ClusterObservation,
@@ -199,8 +199,8 @@ function isExpanding(claim: Claim, node: NodeReply | undefined): boolean {
 }
 
 /**
- * Whether an expansion has failed or is late. A manual expansion has no recorded start, so it is late once the node is short of
- * space.
+ * Whether the claim's expansion has failed or takes too long. An automatic expansion may take `EXPANSION_DEADLINE_MS`.
+ * The start time of a manual expansion is unknown, so it counts as overdue once the node is low on disk space.
  */
 function isOverdue(observation: ClusterObservation, claim: Claim): boolean {
   if (isInfeasible(claim)) return true;
@@ -216,7 +216,10 @@ function isInfeasible({ status }: Claim): boolean {
   return status?.allocatedResourceStatuses?.storage?.endsWith("Infeasible") ?? false;
 }
 
-/** The record of the last automatic expansion, unless a different size has been requested since. */
+/**
+ * Returns the annotation that records the claim's last automatic expansion.
+ * Returns undefined if there is none, or if the claim has since been changed to request another size.
+ */
 function pendingMarkOf(claim: Claim): LastGrowth | undefined {
   const mark = lastGrowthOf(claim);
   return mark && toBytes(mark.size) === requestOf(claim) ? mark : undefined;

@@ -1,4 +1,4 @@
-/** Reads the spec, the status and the claims of the two roles that have volumes. Pure. */
+/** Looks up the storage spec, the volume status and the claims of either role that has volumes: nodes or etcd. Pure. */
 
 import type { VolumeState } from "../../../api/v1alpha1/cluster/volume-changes.ts";
 import { DEFAULT_ETCD_SIZE } from "../../../api/v1alpha1/pika-cluster.ts";
