@@ -7,7 +7,10 @@
 
 const SMALL_BELOW_BYTES = 512 * 1024 * 1024;
 
-/** V8's semi-space size in MiB. The young generation takes three times as much. */
+/**
+ * The V8 flag that limits the heap for new objects: its usual value, and the value for a process with little memory.
+ * The number is in MiB, and V8's young generation uses three times that amount.
+ */
 const SEMI_SPACE = { usual: "--max-semi-space-size=16", small: "--max-semi-space-size=4" };
 
 /**

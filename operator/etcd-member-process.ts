@@ -1,4 +1,7 @@
-/** `pika etcd-member`: prepares the start of one member of an operator-managed etcd. It exits when etcd may start. */
+/**
+ * `pika etcd-member`: runs before each start of a member of the etcd that the operator manages.
+ * It prepares the member, and exits once it is safe to start etcd.
+ */
 
 import { readFileSync } from "node:fs";
 import { z } from "zod";

@@ -26,7 +26,7 @@ type JsonNode = Record<string, unknown>;
  */
 const INT_OR_STRING = "x-kubernetes-int-or-string";
 
-/** The keywords that are copied unchanged. */
+/** The JSON Schema keywords that are copied into the CRD unchanged. */
 const CARRIED = [
   "type",
   "format",

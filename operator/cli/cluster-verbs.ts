@@ -21,7 +21,7 @@ export interface ClusterVerbDeps extends StepDeps {
   readonly setExitCode: (code: number) => void;
 }
 
-/** A verb, and a function that connects to the managers that its options select. */
+/** A subcommand of `pika`. `connect` returns a manager client for the cluster that the subcommand's flags select. */
 interface Verb {
   readonly command: Command;
   readonly connect: () => Promise<ManagerClient>;

@@ -38,15 +38,15 @@ import { addVerb, groupHelp } from "./verb-groups.ts";
 
 /** A verb that runs a long-lived process, such as `pika node` or `pika manager`. */
 export interface ProcessVerb {
-  /** One word, or two where the first names a group of verbs: `backup run`. */
+  /** The subcommand's name, such as `node`. A nested subcommand has two words, such as `backup run`. */
   readonly name: string;
   readonly summary: string;
   readonly options: OptionTable;
   /** Runs the process until the signal aborts. `layers` holds its options from the flags and the environment. */
   readonly run: (layers: readonly OptionLayer[], signal: AbortSignal) => Promise<void>;
   /**
-   * True for a process that exits when its job is done. Stopping it before then counts as a failure, because other processes
-   * depend on the result.
+   * True for a process that runs to completion, such as `pika etcd-member`.
+   * If a signal stops it early, it exits with an error, so that nothing that waits for it assumes that the job is done.
    */
   readonly endsByItself?: boolean;
 }

@@ -36,7 +36,7 @@ export interface Owner {
 
 export type ApplyResult =
   | { readonly kind: "Unchanged" | "Applied"; readonly object: KubeObject; readonly difference: string | undefined }
-  /** An object with the child's name exists, but the owner does not control it. */
+  /** An object with this name already exists, and it does not have our owner as its controller in `ownerReferences`. */
   | { readonly kind: "FieldConflict"; readonly message: string }
   /** The existing child is being deleted. Retry when it is gone. */
   | { readonly kind: "Terminating" }
@@ -177,8 +177,8 @@ export class ChildWriter {
   }
 
   /**
-   * Reads the live object. A cache miss goes to the API server, because the object may be new, or may lack the label that the
-   * cache watches.
+   * Reads the child object's current state. If the cache lacks the object, it asks the API server.
+   * The object may exist anyway: it may be very new, or lack the label that the cache selects by.
    */
   #find(intent: KubeObject, call: ChildCall): Promise<KubeObject | undefined> {
     const { namespace, name = "" } = intent.metadata;

@@ -34,7 +34,7 @@ export interface HttpsTransportDeps {
   readonly metrics: ApiMetrics;
 }
 
-/** Large enough for an unpaginated list of all objects of one kind that an API server can hold. */
+/** The maximum size of a response body. It must fit the largest list that an API server can return without pagination. */
 const MAX_REPLY_BYTES = 256 * 1024 * 1024;
 /** The maximum size of the body of an error response. */
 const MAX_ERROR_BYTES = 64 * 1024;

@@ -1,7 +1,7 @@
 /**
- * Reads one object by name, from the cache or, if the cache cannot be trusted, from the API server.
- * Without permission to list and watch a resource, its cache is stale or empty.
- * Each object is then fetched with a GET, and the result is cached for 10 s.
+ * Reads one Kubernetes object by name, normally from the cache.
+ * If the operator may not list and watch the resource type, that cache is stale or empty.
+ * The reader then fetches the object with a GET, and reuses the result for 10 s.
  */
 
 import type { Clock } from "../../node/base/clock.ts";

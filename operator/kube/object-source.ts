@@ -35,7 +35,7 @@ export interface ListQuery {
 export interface WatchQuery {
   /** The watch starts after this version. Empty if `isInitialList` is set. */
   readonly resourceVersion: string;
-  /** The stream begins with all objects, and a bookmark marks their end (watch-list, KEP-3157). */
+  /** If true, the watch first sends all existing objects, then a bookmark, and then the changes (watch-list, KEP-3157). */
   readonly isInitialList: boolean;
   /** The server ends the watch after this many seconds. */
   readonly timeoutSeconds: number;

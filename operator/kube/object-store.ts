@@ -1,11 +1,11 @@
 /**
- * An indexed in-memory cache of the objects of one resource. A reflector fills it.
- * Our own writes are added at once, so that the next read sees them.
+ * An indexed in-memory cache of the Kubernetes objects of one resource type. A reflector fills it by listing and watching.
+ * The operator's own writes are added at once, so that the next read sees them.
  * Invariants:
  * - An object is never replaced by an older version of itself.
  * - A deleted object never reappears, even if events are late, duplicated or reordered.
- *   A tombstone rejects all versions up to the deletion. The number of tombstones is limited.
- * - An object that stops matching the selector is also reported as deleted, but can return with a newer version.
+ *   For that, the cache keeps a limited number of tombstones, and ignores any version that is not newer than the deletion.
+ * - A watch also reports a deletion when an object stops matching the selector. Such an object can return, with a newer version.
  *
  * Objects are shared between all readers, and must not be modified.
  */
@@ -121,8 +121,8 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
   }
 
   /**
-   * Records that the resource's CustomResourceDefinition is not installed.
-   * `isUndefined` is then true until the next call of `forbid`.
+   * Records that the resource's CRD is not installed, by setting `isUndefined`.
+   * Any later call of `forbid` clears the flag, including `forbid(undefined)` after a successful request.
    */
   markUndefined(): void {
     this.#forbidden = undefined;

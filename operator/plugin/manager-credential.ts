@@ -27,7 +27,10 @@ export async function readManagerCredential(link: ClusterLink): Promise<ManagerC
   }
 }
 
-/** Reads the read-only token. @param missing the message about the missing permission for the cluster secret. */
+/**
+ * Reads the read-only token, as the fallback for a user who may not read the cluster secret.
+ * @param missing the error message from the attempt to read the cluster secret.
+ */
 async function readToken(link: ClusterLink, missing: string): Promise<ManagerCredential> {
   const name = secretNames.readOnlyToken(link.name);
   const refuse = (why: string) => new OperatingError("Forbidden", `${missing}\n${why}`);

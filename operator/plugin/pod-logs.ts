@@ -19,7 +19,7 @@ export class PodLogs {
     this.#kubectl = kubectl;
   }
 
-  /** The logs of our own containers that have started. Sidecars are left out. */
+  /** Returns a log source for each of the operator's containers in `pods` that has started. Sidecars are left out. */
   list(pods: readonly Pod[]): LogSource[] {
     const present = new Set(pods.map(({ metadata }) => metadata.name));
     this.#known = new Map([...this.#known].filter(([, log]) => present.has(log.pod)));

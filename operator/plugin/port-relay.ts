@@ -1,7 +1,8 @@
 /**
- * A stable loopback port that relays to a pod's port, and outlives the pod. `kubectl port-forward` exits with its pod, and gets a
- * different port each time. The relay therefore listens itself, and starts a port-forward on demand.
- * A broken connection is never resumed: the client decides what is safe to resend.
+ * Provides a loopback port that forwards to a pod, and stays the same when the pod is replaced.
+ * `kubectl port-forward` alone is not enough: it exits when its pod does, and gets a new local port at each start.
+ * So the relay listens on its own port, and starts a port-forward when a client needs one.
+ * The relay never resumes a broken connection, because only the client knows what is safe to resend.
  */
 
 import { once } from "node:events";

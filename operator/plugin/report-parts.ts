@@ -94,7 +94,7 @@ function describePods(pods: readonly Pod[]): string {
 
 /**
  * Formats the Kubernetes Events of the cluster and its child objects.
- * Events are selected by their object's name, because the object may no longer exist.
+ * It matches on `involvedObject.name`, so that it also finds the Events of objects that have been deleted.
  */
 async function describeEvents(link: ClusterLink, signal: AbortSignal): Promise<string> {
   const [events, tables, backups] = await Promise.all([

@@ -95,8 +95,9 @@ function listPodNames(sets: readonly StatefulSet[]): string[] {
 }
 
 /**
- * Whether the pod is ready and has the same restart annotation as its StatefulSet's template.
- * Comparing with the template also works if someone has requested another restart meanwhile.
+ * Whether the pod has been restarted and is ready again. A restarted pod has the same restart annotation as its StatefulSet's
+ * template.
+ * The template's value is used instead of the one that we wrote, because someone may have requested another restart since.
  */
 function isRestarted(pod: Pod, sets: readonly StatefulSet[]): boolean {
   const set = sets.find(({ metadata }) => metadata.name === pod.metadata.name.replace(/-\d+$/, ""));

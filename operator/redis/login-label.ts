@@ -1,4 +1,8 @@
-/** Adds the login of a combined password to an address's label, by which state files and plans identify a table. */
+/**
+ * A combined password, such as `pika~orders~x`, contains the table's name as well as its password.
+ * This file adds that name to the address's label.
+ * State files and plans identify a table by the label, so two tables on one host must not share it.
+ */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { hasCombinedMarker } from "../../node/meta/tables/combined-password.ts";

@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 
 export class PasswordFile {
   /**
-   * Whether a login with this file has ever succeeded. If so, a refused login is retried, because the file may soon get a new
-   * token.
+   * True once a login with a password from this file has succeeded. From then on, a refused login is retried: the password is
+   * probably a token that has expired, and the file may soon get a new one.
    */
   hasWorked = false;
   readonly #path: string;

@@ -20,8 +20,9 @@ export class ErrorReply {
 export type Reply = string | Buffer | number | null | ErrorReply | readonly Reply[];
 
 /**
- * Defines which RESP types a parser accepts, and which values it builds from them. A part is one RESP value, possibly nested.
- * Its `type` is its first character, such as `$` or `*`.
+ * Configures a reply parser: which RESP types it accepts, and how it builds a result from each.
+ * `Part` is the result for one RESP value, whether that is a whole reply or an item of an array.
+ * The `type` parameters are RESP type characters, such as `$` or `*`.
  */
 export interface ReplyFormat<Part> {
   readonly types: string;
@@ -35,7 +36,10 @@ export interface ReplyFormat<Part> {
   /** The message of the `NotRedis` error, which is thrown for input that this format does not accept. */
   readonly refusal: string;
   readonly nil: Part;
-  /** Builds a single-line part. @param text the line, decoded as latin1. */
+  /**
+   * Builds the value for a RESP type that consists of one line, such as a simple string or an error.
+   * @param text the line, decoded as latin1.
+   */
   line(type: string, text: string): Part;
   /** Builds an integer. @param exact the value, as a string if a number might lose precision. */
   integer(exact: number | string): Part;
@@ -189,7 +193,7 @@ export class ReplyParser<Part = Reply> {
       if (!this.#isTooLarge) array.items.push(whole);
       if (--array.left > 0) return;
       this.#arrays.pop();
-      // A RESP3 attribute only annotates the next part, so it is dropped.
+      // Drop a RESP3 attribute (type `|`). It is only metadata about the value that follows.
       if (array.type === "|") return;
       whole = this.#format.aggregate(array.type, array.items);
     }

@@ -36,7 +36,10 @@ const REDIRECTION = /^(MOVED|ASK) (\d+) (\S*:\d+)$/;
 export class Server {
   readonly address: Address;
   readonly clock: Clock;
-  /** Counts the failures after which the server may have been replaced, or may have lost writes. */
+  /**
+   * The number of interruptions so far, such as broken connections. Callers compare it before and after their work.
+   * If it has changed, the server may have been replaced, or may have lost writes.
+   */
   interruptionCount = 0;
   /** The cluster's nodes. They are tried in turn if the node in the URL fails. */
   otherNodes: readonly ClusterNode[] = [];

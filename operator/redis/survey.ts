@@ -72,7 +72,10 @@ export async function identify(server: Server): Promise<ServerFacts> {
   return { product, version, isSharded, info };
 }
 
-/** The table or user that the address logs in as at a Pika cluster. The administrator begins in the table `default`. */
+/**
+ * Returns the name of the table or user that this client's credentials select on a Pika cluster.
+ * For the login `admin` it returns `default`, the table in which an administrator's connection starts.
+ */
 export async function findLogin(server: Server): Promise<string> {
   const { user, password } = server.address;
   if (user !== "" && user !== "default") return user === "admin" ? "default" : user;
@@ -244,9 +247,9 @@ export async function countLastingKeys(server: Server, facts: ServerFacts): Prom
 }
 
 /**
- * Finds the non-empty databases with SCAN, for a server whose INFO keyspace is stale.
- * Each maps to 0, which means an unknown count.
- * Nothing else may use `server` meanwhile, because this changes its selected database.
+ * Finds the non-empty databases by running SCAN in each. This is for servers whose INFO keyspace is unreliable.
+ * Returns a map with an entry for each such database. The value is always 0, which stands for an unknown key count.
+ * It sends SELECT, so nothing else may use `server` until it returns.
  */
 async function probeDatabases(server: Server, maxCount: number): Promise<ReadonlyMap<number, number>> {
   const counts = new Map<number, number>();

@@ -130,7 +130,8 @@ const PIKA_TABLE: Resource = {
   plural: "pikatables",
   shortName: "pkt",
   description: "A table of a Pika cluster: a named keyspace with slots, replicas and a password of its own.",
-  // Tools find the kinds that have `status.binding` by this label (servicebinding.io, "Provisioned Service").
+  // This label tells Service Binding tools that a PikaTable names its connection Secret in `status.binding` (servicebinding.io,
+  // "Provisioned Service").
   labels: { "servicebinding.io/provisioned-service": "true" },
   spec: tableSpec,
   status: tableStatus,

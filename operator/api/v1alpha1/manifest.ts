@@ -140,7 +140,7 @@ function decode<T>(task: DecodeTask<T>): void {
   }
 }
 
-/** Names of the fields of the object at a path, as its schema has them. */
+/** Returns the field names that `schema` allows in the object at `path`. */
 function fieldsAt(schema: unknown, path: readonly PropertyKey[]): readonly string[] {
   if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault || schema instanceof z.ZodPrefault) {
     return fieldsAt(schema.unwrap(), path);

@@ -37,8 +37,8 @@ export function previousKeyOf(key: string): string {
 }
 
 /**
- * Reads the current and the previous password. An empty previous password is ignored.
- * An invalid previous password is a fault, because clients may still depend on it.
+ * Reads the current password from the Secret's `key`, and the previous one from `<key>-previous` unless that is empty.
+ * Returns a fault if either is invalid. An invalid previous password is not just skipped, because clients may still be using it.
  */
 export function readPasswords({ name, key }: SecretKeyRef, lookup: SecretLookup): PasswordsResult {
   const values = lookup(name);

@@ -47,7 +47,10 @@ export function printArchive(status: BackupStatus, named: readonly NamedBackup[]
   if (hiddenCount > 0) output.line(`and ${formatCount(hiddenCount, "older backup")}: \`pika backup list\` shows all`);
 }
 
-/** One row for each restorable window. Times between two windows cannot be restored. */
+/**
+ * Returns one output row for each span of time to which the table can be restored.
+ * It cannot be restored to a time between two spans.
+ */
 function windowRows({ name, windows, lastBaseCopyMs, copy }: TableBackup): string[][] {
   const copying = copy ? `${copy.doneSlots}/${copy.totalSlots} slots, ${formatBytes(copy.copiedBytes)}` : "-";
   const spanOf = (window: TableBackup["windows"][number] | undefined) => [

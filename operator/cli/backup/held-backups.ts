@@ -38,7 +38,10 @@ export class HeldBackups {
     this.#file = join(state.path, "held-backups.json");
   }
 
-  /** Records which PikaBackups the manifests have now, and returns the held backups to declare to the manager. */
+  /**
+   * Updates held-backups.json to match `planned`, the PikaBackups in the current manifests.
+   * Returns them as they must be sent to the manager, each with its id and, if known, its point in time.
+   */
   declare(planned: readonly BackupRequest[]): HeldBackup[] {
     const entries = this.#update((all) => {
       for (const [id, { isHeld, releaseCount }] of Object.entries(all)) {

@@ -89,8 +89,8 @@ export async function deleteForRestore(recreation: Recreation, deps: RecreateDep
 }
 
 /**
- * Converts a standby's settings to those of a restore of its source's latest moment.
- * This lets `--recreate` validate a standby with the checks for a restore.
+ * Describes a standby as if it were a restore of its source table to the latest point in time.
+ * `--recreate` can then run the same checks for standbys as for restores.
  */
 function asRestore(name: string, { store, table = name, clusterID }: LocalStandby): LocalRestore {
   const moment = { time: undefined, clock: undefined, expiries: undefined, backup: undefined };
@@ -165,8 +165,8 @@ async function observeArchive(
 }
 
 /**
- * Runs `work` with the store's credentials in the environment, where the S3 client reads them.
- * They are removed afterwards, so that no other store gets them.
+ * Puts an object store's credentials into environment variables, where the S3 client reads them, and runs `work`.
+ * It then restores the variables, so that the credentials are never sent to a different object store.
  */
 async function withStore<Result>(
   { variables, url, endpoint, region, caFile, addressingStyle }: StoreAccess,

@@ -66,8 +66,9 @@ export function planRecreation(observed: ObservedRecreation, archive: VictimArch
 }
 
 /**
- * Whether the user can expect that the table that `--recreate` deletes stays restorable from the archive. False in these cases:
- * - The old table cannot be archived.
+ * `--recreate` deletes a table. Returns whether the user would expect the deleted data to remain restorable from the archive.
+ * That is so, except in these cases:
+ * - The old table cannot be archived: it has lost slots, is being restored, or is a standby.
  * - The new table is a standby, or is restored from another cluster.
  * - The old table was never archived, and the new one is restored from a table with another name.
  */

@@ -62,7 +62,10 @@ export interface LocalClusterDeps extends ScalingDeps {
   readonly askConverting: (node: LocalNode) => Promise<boolean>;
 }
 
-/** A status request makes the manager examine every slot, so the poll interval grows with the slot count, up to MAX_POLL_MS. */
+/**
+ * The interval between status polls grows by 1 ms for every this many slots, up to MAX_POLL_MS.
+ * Large clusters are polled less often, because the manager examines every slot for each request.
+ */
 const SLOTS_PER_POLL_MS = 40;
 const MAX_POLL_MS = 1000;
 /** The manager replans its moves within this time. */

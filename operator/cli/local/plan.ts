@@ -74,8 +74,8 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
   readonly restoreSource?: RestoreSource;
   readonly standby?: LocalStandby;
   /**
-   * Set if the manifest explicitly says `leaders: Spread`. This differs from omitting `leaders`, in which case a promoted standby
-   * keeps its source's setting.
+   * Set if the manifest explicitly says `leaders: Spread`. This matters for a promoted standby: if its manifest omits `leaders`,
+   * it keeps the setting of its source table instead.
    */
   readonly statesSpread?: true;
   /**
@@ -279,7 +279,10 @@ function describeIgnored(field: string): string {
   return `${field} has no effect outside Kubernetes and is ignored`;
 }
 
-/** Whether the spec sets more for etcd than the size of its volumes. Sizes get no notice, because portable manifests need them. */
+/**
+ * Whether `spec.etcd` has settings that a local cluster should report as ignored.
+ * The volume size does not count, because a manifest that is also used on Kubernetes needs to set it.
+ */
 function customizesEtcd({ etcd }: PikaCluster["spec"]): boolean {
   if (!etcd?.managed) return false;
   const sizeOnly = { nodes: {}, etcd: { managed: { storage: { size: etcd.managed.storage.size } } } };

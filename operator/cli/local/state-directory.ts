@@ -71,8 +71,10 @@ const clusterRecord = z.object({
   /** The tables that were closed for a restore when the cluster became ready. */
   restoring: z.array(z.string()).optional(),
   /**
-   * Current and former standbys. `slots` is the slot count taken from the source, and `lines` is the status text to print.
-   * `hasShortfall` is set if the manifest requested a promotion and the promoted table may lack data.
+   * The standby tables, including promoted ones.
+   * - `slots`: the slot count, which a standby takes from its source.
+   * - `lines`: the status text to print.
+   * - `hasShortfall`: the promotion that the manifest requested may have missed some of the source's writes.
    */
   standbys: z
     .array(
@@ -190,8 +192,8 @@ export class StateDirectory {
   }
 
   /**
-   * Atomically saves the manifests as one file for the supervisor. The files are joined with YAML's document end marker "...",
-   * because any valid YAML file can follow that marker.
+   * Saves all manifest files as one file, which `pika up` reads. The write is atomic.
+   * The separator is YAML's document end marker "...", because any valid YAML file can follow it.
    */
   writeManifest(files: readonly { readonly text: string }[]): void {
     this.replace(this.manifestFile, files.map(({ text }) => text).join("\n...\n"));

@@ -1,7 +1,8 @@
 /**
- * Keeps processes running, as Kubernetes would. A process that dies is restarted with a backoff, which resets once it has run for
- * a while. Processes are stopped in reverse order of their groups.
- * The launch function is injected, so this file knows nothing about nodes or managers.
+ * Keeps the processes of a local cluster running, as Kubernetes would.
+ * - A process that dies is restarted with a backoff. The backoff resets once the process has run for a while.
+ * - Processes start in ascending order of `ProcessSpec.group`, and stop in the reverse order.
+ * The caller supplies the function that launches a process, so this file knows nothing about nodes or managers.
  * Invariant: after `stop()`, no supervised process is running.
  */
 
@@ -38,7 +39,7 @@ export type Launch = (spec: ProcessSpec) => ChildProcess;
 export interface SupervisorEvents {
   onStart(name: string, pid: number): void;
   onExit(name: string, how: string, restartMs: number): void;
-  /** Called when a process has exited with one of its `finalCodes`. */
+  /** Called when a process has exited and will not be restarted, because its exit code is in `ProcessSpec.finalCodes`. */
   onFinish?(name: string, exit: ProcessExit): void;
 }
 

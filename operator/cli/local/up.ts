@@ -145,7 +145,10 @@ class UpRun {
   readonly #http: HttpClient;
   #moves: ClusterRecord["moves"];
   #deferred: readonly DeferredField[] = [];
-  /** The inputs from which the connection Secrets were last written. A higher feature level can add keys to them. */
+  /**
+   * The plan and the feature level for which the connection Secrets were last written.
+   * The level is kept because the Secrets can gain keys when it rises.
+   */
   #bound: { readonly plan: LocalPlan; readonly featureLevel: number } | undefined;
   #holds: QuotaHolds = new Map();
   #unpromoted: readonly string[] = [];
@@ -228,7 +231,10 @@ class UpRun {
     }
   }
 
-  /** Updates the read-only token. An error, such as a full disk, is only printed, and the next poll retries. */
+  /**
+   * Updates the read-only token's file to match the current cluster secret.
+   * If that fails, for example on a full disk, the error is printed and the next poll retries.
+   */
   #followSecret(): void {
     try {
       this.#state.updateReadOnlyToken();
@@ -321,8 +327,8 @@ class UpRun {
       await this.#backups.settle(plan, noteMoves, signal);
       await this.#standbys.settle(noteMoves, signal);
       this.#applyPromoted();
-      // Fetch the cluster's status notes again. The ones from above still say that the restored tables and standbys are closed to
-      // clients.
+      // The restores and standbys have now settled, so fetch the status notes again.
+      // The notes fetched above may still say that those tables are closed to clients.
       if (this.#restoring.length > 0 || hasStandbys) ({ notes } = await this.#cluster.settle(plan, noteMoves, signal));
       this.#restoring = [];
       noteMoves(undefined, notes);

@@ -7,7 +7,7 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 
 export interface RawLine {
   readonly text: string;
-  /** The line's Unix time in milliseconds, if the source supplies one besides the text. */
+  /** The line's Unix time in milliseconds. Set only if the log source adds its own timestamps, as the kubelet does. */
   readonly timeMs?: number;
 }
 

@@ -32,7 +32,10 @@ interface LogDeps {
 
 type Logs = Pick<FoundCluster, "listLogs">;
 
-/** A line with its sort time, which never decreases within one process's log. */
+/**
+ * A log line with the time by which it is sorted. `orderMs` is the highest timestamp so far in that process's log, so sorting
+ * never reorders one process's lines.
+ */
 type Sortable = readonly [orderMs: number, line: LogLine];
 
 /**

@@ -16,7 +16,10 @@ export type ShownReply =
 
 const LINES = { "+": "status", "-": "error", ",": "double", "(": "bignum", "#": "boolean" } as const;
 const AGGREGATES = { "*": "array", "~": "set", "%": "map", ">": "push" } as const;
-/** The size limit of one reply. Escaping for display can make it four times as large. */
+/**
+ * The maximum size of one reply as received. The printed text can be four times as large, because binary bytes are escaped as
+ * `\xNN`.
+ */
 export const MAX_REPLY_BYTES = 128 * 1024 * 1024;
 
 const SHOWN_REPLIES: ReplyFormat<ShownReply> = {

@@ -45,7 +45,8 @@ const IN_TEXT: readonly (readonly [RegExp, string])[] = [
   [/(with args beginning with).*/g, `$1 ${REDACTED}`],
   // An error about invalid split keys quotes the keys after the field's name. Redact from the first quote to the end of the line.
   [/((?:split|first)Keys\b[^"'\n]*)["'][^\n]*/g, `$1${REDACTED}`],
-  // Redact the fields of embedded JSON log lines. A container's status and the conditions can quote its last log lines.
+  // A container's status, or a condition, can quote the container's last JSON log lines.
+  // Redact the fields of those lines that may contain user data.
   [new RegExp(`("(?:${CLIENT_FIELDS.join("|")}|message|stack)":)${QUOTED}`, "g"), `$1"${REDACTED}"`],
 ];
 

@@ -1,6 +1,8 @@
 /**
- * `pika report`: writes one .tar.gz for a bug report. It must work on a broken cluster, so each part has a timeout, and an
- * unreadable part is only noted. It never requests hot keys or slow commands, which contain key names.
+ * `pika report`: collects diagnostic files into one .tar.gz for a bug report.
+ * It must work on a broken cluster. So each file has a timeout, and if one cannot be collected, the report notes that and
+ * continues.
+ * Hot keys and slow commands are never collected, because they contain key names.
  */
 
 import { type FileHandle, open, rm } from "node:fs/promises";

@@ -22,8 +22,8 @@ interface Question {
 }
 
 /**
- * How long to wait for the replicator to check the requested moment.
- * The replicator does not answer while it copies slots, or while the archive's store is down.
+ * How long to wait for the replicator to say whether the standby can be promoted at the requested time or backup.
+ * No answer comes while the replicator is copying slots, or cannot reach the archive.
  */
 const ANSWER_MS = 10_000;
 const LASTING_REASONS = [

@@ -216,7 +216,10 @@ async function awaitPromotion(
   }
 }
 
-/** Waits until the live nodes have the topology that opens the table. Until then, they refuse writes. */
+/**
+ * Waits until every live node has received the topology in which the table is promoted.
+ * A node refuses writes to the table until then.
+ */
 async function awaitNodes(managers: PromotionSource, deps: StepDeps): Promise<void> {
   const { clock, signal, output } = deps;
   const { epoch } = await untilAnswered(deps, () => managers.status(), ...MANAGER_FAULTS);

@@ -28,7 +28,10 @@ function keepPromotion(wanted: StandbySpec, known: KnownTable | undefined): Stan
   return wanted.promote === undefined && stored ? { ...wanted, promote: stored } : wanted;
 }
 
-/** Whether the table is an unpromoted standby with `consistency` or `quota.maxBytes`. Those fields apply only after the promotion. */
+/**
+ * Whether some of the table's fields must wait until it is promoted.
+ * That is so for a standby that sets `consistency` or `quota.maxBytes`.
+ */
 export function waitsForPromotion(table: LocalTable, known: KnownTable | undefined): boolean {
   if (table.standby === undefined || known?.standby?.state === "Promoted") return false;
   return table.consistency !== undefined || table.features?.quota?.maxBytes !== undefined;

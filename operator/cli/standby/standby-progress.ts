@@ -15,8 +15,10 @@ import { EXPIRY_MODE_NAMES, formatExpired } from "../../../node/meta/tables/expi
  */
 export const STUCK_MS = 45_000;
 /**
- * Replaces STUCK_MS for the problem `PromotionPassed`, where the standby is already past the requested moment.
- * Waiting cannot fix that. The short wait only lets a stale report about an earlier request clear.
+ * How long the problem `PromotionPassed` must last before the standby counts as stuck.
+ * It means that the standby has already applied writes beyond the requested point in time.
+ * Waiting cannot fix that, so this is much shorter than STUCK_MS. It is not 0, because the status may still refer to an earlier
+ * promotion request.
  */
 const PASSED_MS = 5000;
 
@@ -52,8 +54,9 @@ export function formatPromotion({ backup, timeMs, expiries, acceptsLoss }: Promo
 }
 
 /**
- * Whether a requested promotion is blocked, because its moment is already past or is not in the archive yet.
- * The standby keeps applying its source's writes meanwhile, but that is no progress towards the promotion.
+ * Whether a promotion cannot proceed, because the standby is already past the requested point in time, or the archive does not
+ * have that point yet.
+ * In both cases the standby keeps applying its source's writes. That must not be mistaken for progress of the promotion.
  */
 function isFollowingMeanwhile({ state, problem }: StandbyStatus): boolean {
   return state === "Promoting" && (problem?.reason === "PromotionPassed" || problem?.reason === "WaitingForArchive");

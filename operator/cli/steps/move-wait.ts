@@ -39,8 +39,9 @@ export class MoveStall {
   }
 
   /**
-   * Returns undefined while the caller should keep waiting. Once the moves are stalled, returns one line for each blocker.
-   * The predicate `matter` selects the blockers that count.
+   * If the replica moves have stalled, returns a message with one line for each blocker.
+   * Otherwise returns undefined, and the caller should keep waiting.
+   * Blockers for which `matter` returns false are ignored.
    */
   explain(moves: MoveSummary, matter: (blocker: Blocker) => boolean): string | undefined {
     const blockers = moves.obstacles.filter(matter);

@@ -91,7 +91,8 @@ class RemoteJob {
       this.state = await this.#sender.verifyStep(this.node, { ...this.#names, action, at });
     } catch (error) {
       if (codeOf(error) === undefined) throw error;
-      // Retry a failed `wait` once, so that one lost request does not discard a long hash run.
+      // The action `wait` polls the node for the hash that it is computing.
+      // Tolerate one failed poll in a row, so that a lost request does not waste a long computation.
       const isRepeated = action === "wait" && !this.isSilent;
       this.isSilent = true;
       if (!isRepeated) this.state = { state: "failed", cause: "interrupted", reason: messageOf(error) };

@@ -107,7 +107,8 @@ export class TableComparison {
         }
         waiting.delete(slot);
         const comparing: Promise<void> = this.#compare(view, slot).then(() => void running.delete(comparing));
-        // Avoid an unhandled rejection. A failed promise stays in `running`, and is awaited there.
+        // This empty handler only prevents an unhandled rejection. The error is not lost: a failed comparison stays in `running`,
+        // whose promises this method awaits.
         comparing.catch(() => undefined);
         running.set(comparing, assignmentOf(view, slot).replicas);
       }

@@ -121,8 +121,9 @@ function keysOf(path: readonly string[]): readonly string[] | undefined {
 }
 
 /**
- * Returns the merge keys that identify an item of a `ports` list, or undefined if the list has none.
- * @param list the name of the enclosing list, such as `containers`; undefined for a Service's `spec.ports`.
+ * Returns the fields that identify an item of a `ports` list, which Kubernetes calls merge keys.
+ * Returns undefined if this `ports` list has no merge keys.
+ * @param list the list whose items have the `ports` field, such as `containers`. Undefined for a Service's `spec.ports`.
  */
 function portKeysOf(list: string | undefined): readonly string[] | undefined {
   if (list === undefined) return SERVICE_PORT_KEYS;

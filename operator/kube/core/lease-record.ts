@@ -27,7 +27,10 @@ export class LeaseRecord {
   readonly #identity: string;
   #lease: Lease | undefined;
   #changedAtMs = 0;
-  /** How long after `#changedAtMs` the last observed holder may still act. 0 if the Lease is free or ours. */
+  /**
+   * How long we must wait after `#changedAtMs` before taking the Lease, because another process may act as the leader until then.
+   * 0 if the Lease is free or ours.
+   */
   #holdMs = 0;
 
   constructor(identity: string) {

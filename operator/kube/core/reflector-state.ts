@@ -84,8 +84,8 @@ export class ReflectorState {
   }
 
   /**
-   * Whether a full list is needed. False once a streamed list has delivered its initial objects, and continues as an ordinary
-   * watch.
+   * Whether the reflector must list all objects. During a streamed list, this turns false as soon as the existing objects have
+   * arrived. The same request then continues as an ordinary watch.
    */
   get isListDue(): boolean {
     return this.#isListDue;

@@ -20,8 +20,8 @@ export type RequestOutcome =
 export const MAX_TRIES = 4;
 const BACKOFF = { initialMs: 100, maxMs: 5_000 };
 /**
- * The longest Retry-After that a request waits for. With a longer one, the request fails at once.
- * The work queue then delays the retry, so the caller is not blocked.
+ * If the API server's Retry-After is longer than this, the request fails at once instead of blocking its caller.
+ * The controller's work queue then schedules the retry.
  */
 export const MAX_PAUSE_MS = 5_000;
 /** The budget allows a burst of this many retries, and after that one retry per ten requests. */

@@ -29,8 +29,9 @@ export interface ConditionedStatus {
 const PER_GENERATION_TYPES: ReadonlySet<string> = new Set(["Reconciling"]);
 
 /**
- * The progress deadline does not apply while a condition has one of these reasons.
- * When the reason changes, `lastTransitionTime` is reset, so that the next step gets the full deadline.
+ * The condition reasons for steps that may take any time, and so are exempt from the progress deadline.
+ * That deadline counts from `lastTransitionTime`. The time is reset when such a step ends, so that the next step gets the full
+ * deadline.
  */
 const UNTIMED_REASONS: ReadonlySet<string> = new Set(["WaitingForFeatureLevel", "ConvertingEngine"]);
 

@@ -1,6 +1,6 @@
 /**
- * Handles the DUMP payloads of JSON documents. Only version 3 of the module's encoding is supported, which stores just the JSON
- * text.
+ * Recognizes and builds the DUMP payloads of JSON documents. It supports only encoding version 3 of the RedisJSON module, in
+ * which the payload holds the document as JSON text.
  */
 
 import { RDB_TYPE } from "../../../node/base/bytes/rdb-payload.ts";
@@ -13,7 +13,7 @@ import { JSON_TYPE_NAME } from "../../../node/meta/module-types.ts";
 export const DOCUMENT_TOO_LARGE: string = `the JSON document is larger than ${formatBytes(MAX_DOCUMENT_BYTES)}`;
 
 const TEXT_ID: ModuleId = { name: JSON_TYPE_NAME, version: 3 };
-/** The offset of the module id in a payload: after the type byte, and the byte that marks a 64-bit length. */
+/** Where the module id starts in a DUMP payload. Two bytes come before it: the RDB type, and the marker of a 64-bit number. */
 const ID_OFFSET = 2;
 
 export function isDocumentId({ name, version }: ModuleId): boolean {

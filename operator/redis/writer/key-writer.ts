@@ -53,8 +53,8 @@ export interface WholeValue {
 export interface PiecewiseValue {
   readonly type: ValueType;
   /**
-   * Adds all pieces of the value to `writer`. Each call starts from the first piece.
-   * If it adds no piece, the outcome of the copy is `gone`.
+   * Adds all pieces of the value to `writer`. A retry calls it again, so each call must start from the first piece.
+   * Adding no piece means that the value no longer exists, and gives the outcome `gone`.
    */
   fill(writer: PieceWriter): Promise<void>;
   /** Returns the key's expiry. Called after the last piece was added. */
@@ -66,7 +66,7 @@ export interface PiecewiseValue {
 export interface KeyWriterDeps {
   /** `clock.wallMs()` must return the target server's time, not this machine's. */
   readonly clock: Pick<Clock, "wallMs" | "monotonicMs">;
-  /** Called with the size of the data that the target has taken. */
+  /** Called after the target has acknowledged a write, with the size of the written data. */
   readonly onSent: (sizeBytes: number) => void;
   /**
    * Tracks large writes that have failed. A caller that creates a new writer for each attempt must pass the same tracker each
@@ -136,9 +136,10 @@ export class KeyWriter {
   }
 
   /**
-   * Writes the values in one pipeline. All their keys must be on the same node. Returns an outcome or an error for each value.
-   * Strings may be combined into one MSET, and then share its error.
-   * The check for an existing key is part of each write command, so it is atomic.
+   * Writes the values in one pipeline, and returns an outcome or an error for each. All keys must be on the same node.
+   * Several strings may be sent as one MSET. If that fails, they all get its error.
+   * Unless `isReplacing` is set, existing keys are kept. The write command itself checks for the key, so there is no race with
+   * other clients.
    */
   async writeBatch(values: readonly WholeValue[], isReplacing: boolean): Promise<(CopyOutcome | OperatingError)[]> {
     const { writes, writeOf } = this.#toCommands(values, isReplacing);
@@ -149,8 +150,8 @@ export class KeyWriter {
     const outcomes = writeOf.map((index) => (index < 0 ? "gone" : outcomeOf(results[index] as Result)));
     const copied = values.filter((_, index) => outcomes[index] === "copied");
     if (lasting.length > 0) {
-      // Check that the keys that this batch wrote still exist. Skipped and refused keys are left out of the count, because they
-      // could fake a loss or hide one.
+      // Detect lost writes by counting how many of the written keys still exist. Count only keys that this batch really wrote.
+      // A key whose write was refused would look lost, and a key that existed before could hide a loss.
       const due = copied.length === values.length ? lasting : this.#findLasting(copied);
       const [count = 0] = due === lasting ? results.slice(-1) : await this.#channel.send(first.key, [], countKeys(due));
       if (count instanceof OperatingError) throw count;
@@ -335,8 +336,8 @@ export class KeyWriter {
   #isPartial(key: Buffer): Promise<boolean> | false {
     if (this.#plan.canRename && this.#plan.target.distribution === undefined) return false;
     const { marker } = placeValue(key, this.#plan);
-    // If EXISTS is refused, assume that the key that marks a partial value does not exist.
-    // A user whose ACL denies access to that key cannot have created it.
+    // The value is partial if its marker key exists. Treat an error reply to EXISTS as "no marker": if the ACL denies access to
+    // that key, this user cannot have created it.
     return marker !== undefined && unlessRefused(call(this.#channel, ["EXISTS", marker])).then((count) => count === 1);
   }
 

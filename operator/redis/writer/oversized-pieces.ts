@@ -11,7 +11,7 @@ import { errorReplyOf } from "../server.ts";
 
 /** A failed attempt to write a value, or a batch of its pieces. */
 export interface FailedWrite {
-  /** The index of the batch of pieces that failed, or `WHOLE`. */
+  /** The index of the failed batch, for a value that is written in pieces. `WHOLE` if the value was sent in one command. */
   readonly batch: number;
   /** The size of the largest command in the failed write. */
   readonly sizeBytes: number;

@@ -1,11 +1,12 @@
 /**
- * Builds one value in the target from pieces. Normally the pieces go to a temporary work key in the same slot, which is renamed
- * at the end. So no client sees a partial value.
- * If renaming is impossible, the pieces go directly to the final key. The work key then only marks the value as incomplete.
+ * Writes one large value to the target in pieces.
+ * - Normally the pieces go to a work key in the same slot, which is renamed at the end. So no client sees a partial value.
+ * - If RENAME cannot be used, the pieces go directly to the final key.
+ *   A work key then exists alongside, to mark the value as incomplete.
  *
  * After a failure, the whole value is written again, never just one piece.
- * A failover may drop acknowledged pieces. To detect that, the writer finally verifies the value's length and runs the checks
- * added with `expect`.
+ * A failover of the target may lose acknowledged pieces. To detect that, the writer checks the value's length at the end, and
+ * runs the checks that were registered with `expect`.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -20,7 +21,10 @@ import type { FailedWrite } from "./oversized-pieces.ts";
 import { type Elements, isCoreType, LENGTH_COMMANDS, type TargetPlan, type ValueType } from "./values.ts";
 import { workKeyOf } from "./work-keys.ts";
 
-/** A key or field that expires within this time may be gone by the time its write is verified. It then does not count as lost. */
+/**
+ * A written key or field that turns out to be missing does not count as lost if it was due to expire within this time.
+ * It may simply have expired before the check.
+ */
 export const EXPIRY_MARGIN_MS = 2000;
 /** The TTL of a work key. It ensures that the key disappears if an import or restore is interrupted and never resumed. */
 const WORK_KEY_SECONDS = 24 * 60 * 60;

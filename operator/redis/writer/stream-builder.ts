@@ -65,12 +65,15 @@ interface BuiltEntries {
   /** The number of entries, not counting placeholders. */
   length: number;
   /**
-   * `firstId` is the id of the first entry, not counting placeholders.
-   * `topId` is the id of the last entry, including placeholders.
+   * `firstId` is the id of the first entry that was copied from the source.
+   * `topId` is the highest id written. It may belong to a placeholder, a temporary entry that was added only for XCLAIM.
    */
   firstId: StreamId;
   topId: StreamId;
-  /** `trimmedCount` is the number of placeholder entries to remove with XTRIM. `deletedCount` is the number to remove with XDEL. */
+  /**
+   * The numbers of placeholder entries, which exist only so that XCLAIM accepts their ids.
+   * At the end, `trimmedCount` of them are removed with XTRIM, and `deletedCount` with XDEL.
+   */
   trimmedCount: number;
   deletedCount: number;
   /**
@@ -172,9 +175,9 @@ export class GroupCommands {
   }
 
   /**
-   * Returns the command that creates a consumer. For a target before Redis 7.0, this is XREADGROUP, which creates the consumer as
-   * a side effect.
-   * It consumes nothing, because the id 0 reads only the new consumer's empty pending list.
+   * Returns the command that creates a consumer in a group.
+   * A target older than Redis 7.0 gets XREADGROUP, which creates the consumer as a side effect.
+   * With the id 0, that command reads only the consumer's own pending entries, so it consumes nothing.
    */
   createConsumer(group: Buffer, consumer: Buffer): Command {
     if (this.#isModern) return ["XGROUP", "CREATECONSUMER", this.#key, group, consumer];
@@ -214,7 +217,8 @@ async function addEntries(writer: PieceWriter, stream: SourceStream): Promise<Bu
 
 async function removePlaceholders(writer: PieceWriter, stream: SourceStream, built: BuiltEntries): Promise<void> {
   const { length, firstId, trimmedCount } = built;
-  // Prefer XTRIM, which leaves `max-deleted-entry-id` at 0-0. XDEL raises that id, and XSETID cannot reset it to 0-0.
+  // Remove the placeholders before the first real entry with XTRIM instead of XDEL.
+  // XDEL would raise the stream's `max-deleted-entry-id`, and XSETID cannot set that id back to 0-0.
   if (trimmedCount > 0) {
     await writer.add(["XTRIM", writer.into, ...(length === 0 ? ["MAXLEN", 0] : ["MINID", formatId(firstId)])]);
   }

@@ -54,7 +54,7 @@ export interface TargetPlan {
    * Set it only if no client can read the target, and if resuming the copy overwrites every partial key.
    */
   readonly isClosed?: boolean;
-  /** The temporary key in which a large value is built, if the caller chooses it. */
+  /** Overrides the name of the temporary key in which a large value is built. By default, `workKeyOf` chooses the name. */
   readonly workKey?: Buffer;
 }
 

@@ -79,9 +79,9 @@ export function isHostName(host: string): boolean {
 }
 
 /**
- * Returns an error text for the first invalid field of `announce`, or undefined.
- * @param nodes the values for template placeholders such as `{pod}`, one entry per desired node.
- * Pass at least two nodes for each zone.
+ * Returns an error message for the first invalid field of `announce`, or undefined.
+ * @param nodes for each desired node, the values of template placeholders such as `{pod}`.
+ * Pass at least two nodes per zone, so that a template that gives several nodes the same host is detected.
  */
 export function findAnnounceFault(announce: Announce, nodes: readonly TemplateValues[]): string | undefined {
   const { type, annotations = {} } = announce;

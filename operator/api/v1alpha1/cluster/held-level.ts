@@ -2,7 +2,7 @@
 
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 
-/** The first version whose managers know `featureLevel`. Earlier managers drop the field, and support only level 1. */
+/** The first version whose managers accept `spec.featureLevel`. Older managers ignore the field, and always run at level 1. */
 export const HELD_LEVEL_SINCE = "0.2.0";
 
 /**
@@ -19,8 +19,9 @@ export function isKnownLevel(featureLevel: string): boolean {
 }
 
 /**
- * Returns an error text if `heldLevel`, the value of `spec.featureLevel`, is below the `level` that a field needs.
- * Otherwise returns undefined.
+ * Returns an error message if the cluster's feature level is capped too low for a field, and otherwise undefined.
+ * @param level the feature level that the field needs.
+ * @param heldLevel the cap from `spec.featureLevel`, or "" if there is none.
  */
 export function findHeldBelow(level: number, heldLevel: string): string | undefined {
   return heldLevel !== "" && Number(heldLevel) < level ? describeHeldLevel(level, heldLevel) : undefined;

@@ -51,7 +51,8 @@ export function specInForce(cluster: StoredCluster | undefined): PikaCluster["sp
     const [issue] = error?.issues ?? [];
     if (!issue) return data;
     const path = [...issue.path, ...(issue.code === "unrecognized_keys" ? issue.keys.slice(0, 1) : [])];
-    // For an invalid list entry, remove the whole list. For a missing required field, remove the object that lacks it.
+    // Shorten `path` until it names a field that can be removed to get rid of the error.
+    // If the error is inside a list, that is the whole list. If a required field is missing, it is the enclosing object.
     const isUnremovable = () => path.some((step) => typeof step !== "string") || valueAt(spec, path) === undefined;
     while (path.length > 0 && isUnremovable()) path.pop();
     if (path.length === 0) return undefined;

@@ -25,7 +25,10 @@ export const replaceWith = z
   })
   .optional();
 
-/** The StatefulSets of removed zones stay, so a cluster can have more StatefulSets than zones. */
+/**
+ * The maximum number of StatefulSets that the status can record while they are being recreated.
+ * It is higher than the maximum number of zones, because a zone's StatefulSet remains after the zone is removed.
+ */
 export const MAX_SAVED_SETS = 64;
 
 const savedSet = z.strictObject({

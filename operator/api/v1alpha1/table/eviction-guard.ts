@@ -27,7 +27,10 @@ export interface QuotaChange {
 
 export interface QuotaHold {
   readonly held: HeldQuota;
-  /** The quota to apply until the change is confirmed: the wanted quota, but with the current `maxBytes` and eviction policy. */
+  /**
+   * The quota to use until the user confirms the change. It keeps the current `maxBytes` and eviction policy, and takes all other
+   * limits from the new quota.
+   */
   readonly quota: TableQuota | undefined;
   /** A lower bound of the table's size. */
   readonly bytes: number;

@@ -1,10 +1,9 @@
 /**
- * Converts a PikaTable's `users`, `quota`, `priority`, `readOnly`, `redisVersion` and `modules` for the managers' TableSpec.
- * The operator and `pika up` share this code. Pure.
- * - An unused field is omitted, because older managers would not store it.
- * - An invalid field, such as one user's `rules`, keeps its stored value. All other fields are still converted.
- *   So one user's missing Secret never delays the removal of another user.
- * - An invalid new user is omitted.
+ * Converts a PikaTable's `users`, `quota`, `priority`, `readOnly`, `redisVersion` and `modules` to fields of the TableSpec that
+ * is sent to the managers. The operator and `pika up` share this code. Pure.
+ * - A field that the table does not use is omitted, because older managers would not store it.
+ * - If a field is invalid, the value that the managers already have is kept. A new user that is invalid is omitted.
+ * - An invalid field does not block the others. For example, one user can be removed while another user's Secret is missing.
  */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";

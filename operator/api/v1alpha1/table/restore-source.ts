@@ -6,8 +6,8 @@ import { flagsOfRestore, type RestoreSpec, timeMsOfRestore } from "../backup.ts"
 
 /**
  * Builds the `RestoreSource`, which identifies the data that a restore reads.
- * If the spec has no `url`, the result has none either.
- * Filling in the cluster's archive URL would make the source appear to change when that archive is moved.
+ * If the spec omits `url`, the default (the cluster's own archive) is deliberately not filled in.
+ * Otherwise, moving that archive would look like a change of the table's restore source.
  */
 export function sourceOfRestore(restore: RestoreSpec, tableName: string): RestoreSource {
   const { url, table = tableName, backup, clusterID } = restore;

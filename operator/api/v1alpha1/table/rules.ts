@@ -109,7 +109,8 @@ const DISTRIBUTION_RULES: readonly ValidationRule[] = [
 export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
   {
     rule: "self.clusterRef.name == oldSelf.clusterRef.name",
-    // The typical cause: two clusters in a namespace each have a PikaTable `default`, and the second is applied over the first.
+    // The message addresses the usual mistake: a user wants a table `default` in two clusters of one namespace, and gives both
+    // PikaTables that name. Applying the second then tries to edit the first.
     message:
       "spec.clusterRef cannot be changed: this PikaTable belongs to another cluster. For a table of the same name in " +
       "each cluster, give this object another metadata.name and put the table's name in spec.tableName, such as tableName: default",

@@ -1,9 +1,10 @@
 /**
- * Converts `spec.replicaOf` to the managers' TableSpec, for the operator and for `pika up`. Pure.
+ * Converts `spec.replicaOf` to the TableSpec that is sent to the managers. Used by the operator and by `pika up`. Pure.
  *
- * A standby inherits `slots`, `splitKeys`, `leaders` and `orderedKeys` from its source.
- * - If the manifest sets one of these fields, the value is checked. `orderedKeys` simply overrides the source's value.
- * - If the manifest omits one, the source's value applies, even after `replicaOf` has been removed.
+ * A standby inherits `slots`, `splitKeys`, `leaders` and `orderedKeys` from its source table.
+ * - If the manifest omits one of these fields, the source's value applies, even after `replicaOf` has been removed.
+ * - If the manifest sets `slots`, `splitKeys` or `leaders`, the value is checked against the source's.
+ * - If the manifest sets `orderedKeys`, it overrides the source's value.
  * - `slots: 64` counts as omitted, because it is the CRD's default.
  */
 
@@ -27,7 +28,7 @@ const EXPIRIES = { Keep: undefined, Shift: "shift", Drop: "drop" } as const;
 export interface StandbyPlan {
   readonly replicaOf?: StandbySpec | undefined;
   readonly shape: StatedShape;
-  /** The manifest says `orderedKeys: false`. */
+  /** Set if the manifest explicitly says `orderedKeys: false`. The table then does not inherit ordered keys from its source. */
   readonly statesUnordered?: true | undefined;
 }
 
