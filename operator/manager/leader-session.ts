@@ -75,7 +75,7 @@ export interface SessionOptions {
   readonly token: number;
   readonly selfId: string;
   readonly selfUrl: string;
-  /** The ids of the secrets that are accepted now, the one in use first. */
+  /** Returns the ids of the cluster secrets that the manager accepts now. The first is the one that it uses for its own calls. */
   readonly secretIds: () => readonly string[];
   readonly heartbeatMs: number;
   readonly grantMs: number;

@@ -59,8 +59,8 @@ export interface ManagerOptions {
   /** The id for a cluster that is created in an empty store, random by default. If metadata already exists, it must have this id. */
   readonly newClusterId?: string;
   /**
-   * The id of a cluster whose metadata is to be rebuilt from its nodes if the store is empty. Otherwise it acts like `clusterId`.
-   * It overrides `clusterId` and `newClusterId`.
+   * If the store is empty, the manager rebuilds the metadata of the cluster with this id from its nodes.
+   * If the store has metadata, that metadata must have this id. This option overrides `clusterId` and `newClusterId`.
    */
   readonly rebuildClusterId?: string;
   readonly programVersion: string;
@@ -115,7 +115,7 @@ export class Manager implements Service {
   #election: Election | undefined;
   #session: LeaderSession | undefined;
   readonly #space: SpaceReclaimer | undefined;
-  /** The last error of the startup check of the store's cluster id. It is reported until that check succeeds. */
+  /** At startup, the manager checks which cluster the store belongs to. This is that check's last error, until it succeeds. */
   #checkFault: string | undefined;
   #checkTimer: Timer | undefined;
   #isStopped = false;

@@ -224,8 +224,8 @@ export function answerRestartSafety(question: Question, idOrName: string): ApiRe
   const { session, state } = question;
   const verdict = judgeRestart(state, record.node.id, session.shown);
   const { settlingReason } = session;
-  // Until all nodes have reported to a newly elected manager, a safe restart can look unsafe. So make the caller retry.
-  // If the answer were "unsafe", a caller that is allowed to interrupt service would restart the node without waiting.
+  // A newly elected manager can wrongly find a restart unsafe, until all nodes have reported. Tell the caller to retry then.
+  // Answering "unsafe" would do harm: a caller that may interrupt service would stop waiting, and restart the node at once.
   if (!verdict.isSafe && settlingReason !== undefined) return fault("ManagerSettling", settlingReason);
   const undialable = findUndialable(question).find(({ id }) => id !== record.node.id);
   if (undialable !== undefined) return fault("ManagerSettling", `not all peers have a link to ${undialable.name} yet`);

@@ -57,7 +57,8 @@ export async function answerCreateBackup({ session, wallMs }: Question, request:
 }
 
 export async function answerDeleteBackup({ session, state }: Question, name: string): Promise<ApiReply> {
-  // Restored metadata may not show that a PikaBackup holds this backup. Refuse the deletion until the held backups are known.
+  // A backup that a PikaBackup holds must not be deleted. The stored list of held backups may be outdated after a metadata
+  // restore, so refuse deletions until that list is known to be current.
   if (!session.backups.isHeldKnown(state))
     return fault("ManagerSettling", "this manager does not know yet which backups are held: try again in a moment");
   let refusal: BackupRefusal | undefined;

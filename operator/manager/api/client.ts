@@ -342,8 +342,8 @@ export class ManagerClient {
   }
 
   /**
-   * Requests a named backup that no PikaBackup holds. Repeating the request with the same `id` returns the backup's current
-   * state.
+   * Requests a named backup without a PikaBackup, so the backup is not held.
+   * Repeating the request with the same `id` returns the backup's current state.
    */
   createBackup(body: BackupRequest): Promise<NamedBackup> {
     return this.#ask({ method: "POST", path: "/v1/backups", body }, namedBackupSchema);

@@ -1,8 +1,8 @@
 /**
- * `pika failover` for the slots of consistent tables. Their replicas elect leaders by themselves, so the command can only:
- * - ask a live leader to hand over,
- * - replace a lost majority, if the caller accepts data loss, or
- * - replace a former leader that a slot's first election is waiting for.
+ * Implements `pika failover` for consistent tables. Their replicas elect leaders by themselves, so the command can only:
+ * - ask a live leader to hand over;
+ * - replace a lost majority, if the caller accepts data loss;
+ * - unblock a table that is being made consistent, whose first election is waiting for the vote of a failed leader.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -152,8 +152,8 @@ export class ElectedFailover {
 }
 
 /**
- * Extends `view` so that a node also counts as alive if its peers reach it.
- * A voter that only the manager cannot reach may still be part of a majority.
+ * Returns a copy of `view` in which a node also counts as alive if any of its peers reaches it.
+ * A voter that is cut off from the manager, but not from its peers, can still be part of a majority.
  */
 function withPeerLiveness(state: ClusterState, view: FailoverView): Observations {
   const peers = [...state.nodes.keys()].filter(view.isAlive).flatMap((node) => view.reportOf(node)?.peers ?? []);

@@ -112,8 +112,8 @@ async function findRefusal(call: WaitingCall, record: TableRecord, step: Restore
 }
 
 /**
- * Refuses a restore into a table that has keys. The count comes from heartbeats that arrive after the request, so it reflects a
- * write or a FLUSHALL just before.
+ * Refuses a restore into a table that has keys.
+ * It first waits for fresh heartbeats, so that the key count includes a write or a FLUSHALL made just before the request.
  */
 async function refuseIfFilled(call: WaitingCall, { table }: TableRecord): Promise<ApiReply | undefined> {
   const { session } = call;

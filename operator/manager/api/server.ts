@@ -239,8 +239,8 @@ export class ApiServer implements Service {
       book: this.#book,
     });
     const gone = new AbortController();
-    // Abort only if the reply is unfinished. Aborting after every reply would needlessly create an error with a stack trace for
-    // each heartbeat.
+    // Abort `gone` if the caller disconnects before the reply is sent. "close" also fires after a normal reply.
+    // Skip the abort then, because it would build an error with a stack trace for every heartbeat.
     outgoing.once("close", () => outgoing.writableEnded || gone.abort());
     const isPoll = (path === "/v1/topology" && incoming.method === "GET") || NODE_POLLS.includes(path);
     const signal = isPoll ? AbortSignal.any([gone.signal, this.#stopping.signal]) : gone.signal;

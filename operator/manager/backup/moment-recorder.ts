@@ -47,7 +47,10 @@ export class MomentRecorder {
     this.#deps = deps;
   }
 
-  /** Starts querying the leaders for their log positions if a backup needs a moment. Called on every planning pass. */
+  /**
+   * Starts to ask the slots' leaders for their log positions, if a new named backup is waiting for them.
+   * These positions define the moment that the backup restores to. Called on every planning pass.
+   */
   advance(): void {
     const { book, state: current } = this.#deps;
     const state = current();

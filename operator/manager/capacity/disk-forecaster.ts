@@ -70,8 +70,8 @@ export class DiskForecaster {
   }
 
   /**
-   * The nodes that are receiving or sending a copy of a slot. Senders count because they keep their log and old SST files until
-   * the copy ends.
+   * Returns the nodes that are receiving or sending a copy of a slot. Their disk growth is left out of the forecast.
+   * A sender's disk grows too, because it keeps its log and old SST files until the copy ends.
    */
   #findCopying(state: ClusterState): Set<NodeId | undefined> {
     const nodes = new Set<NodeId | undefined>();

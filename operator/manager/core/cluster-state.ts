@@ -69,7 +69,10 @@ export interface TableRecord extends Intent {
   readonly readOnlyConfirmed?: { readonly epoch: number; readonly atMs: number } | undefined;
   /** The epoch of the last ACL SETUSER or DELUSER. */
   readonly usersEpoch?: number | undefined;
-  /** `[request id, number of deleted users]` for the latest ACL SETUSER and DELUSER requests, oldest first (table-users.ts). */
+  /**
+   * The latest ACL SETUSER and DELUSER requests, oldest first, each as `[request id, number of deleted users]`.
+   * They let the manager answer a retried request without applying it twice (table-users.ts).
+   */
   readonly userChanges?: [string, number][] | undefined;
   readonly restore?: RestoreRecord | undefined;
   /** The source that `spec.restore` named. It is kept after `spec.restore` is removed. */
@@ -116,7 +119,10 @@ export type DeclarationId = "cluster" | TableId | NodeId;
 interface MoveSettings {
   /** The user's latest request about moves. It applies until the cluster is balanced. */
   readonly wish?: "rebalance" | "cancel" | undefined;
-  /** The peak number of unfinished moves since the cluster last had none. */
+  /**
+   * The total from which the moves' progress percentage is computed.
+   * It is the highest number of unfinished moves seen so far, and is reset when none are left.
+   */
   readonly total?: number | undefined;
   /**
    * The parts of the desired state that may be outdated after a metadata restore (stale-declarations.ts).
@@ -139,7 +145,10 @@ export interface ClusterState {
   readonly tables: ReadonlyMap<TableId, TableRecord>;
   /** The slot assignments of each table. A table without an entry is not placed yet. */
   readonly assignments: ReadonlyMap<TableId, readonly SlotAssignment[]>;
-  /** The epochs and table ids that this metadata skipped and never issued. */
+  /**
+   * The epochs and table ids that this metadata skipped and never issued.
+   * If a node reports one of them, its topology comes from metadata that has since been lost or rolled back.
+   */
   readonly gaps: Gaps;
   /** The requests for named backups, by id. May be absent if there are none. */
   readonly backups?: ReadonlyMap<string, StoredBackup>;

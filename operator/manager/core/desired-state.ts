@@ -94,8 +94,8 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
     return { ok: false, fault: { code: "NotSupported", ...refusal } };
   }
   const before = current?.spec;
-  // Below `EXTERNAL_ACCESS_LEVEL`, the topology omits external addresses, so changing them creates no new epoch.
-  // Treat them as unchanged, or `configEpoch` would refer to an epoch that does not exist.
+  // A change of `spec.external` normally sets `configEpoch` to the next epoch, which the nodes must then reach.
+  // Below `EXTERNAL_ACCESS_LEVEL`, the topology omits that field, so no new epoch would come. Treat the field as unchanged then.
   const isExternalKept = settings.featureLevel < EXTERNAL_ACCESS_LEVEL || isSameData(before?.external, spec.external);
   const isConfigKept = isExternalKept && isSameData(before?.nodeConfig ?? {}, spec.nodeConfig ?? {});
   const isAdminKept = isSameData(before?.adminPasswordHashes ?? [], spec.adminPasswordHashes);

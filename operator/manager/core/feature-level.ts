@@ -7,10 +7,10 @@
 import { type ClusterState, memberIds } from "./cluster-state.ts";
 
 /**
- * Returns the highest feature level that all processes support and `spec.featureLevel` allows.
- * It is never below the current level.
- * @param managers the highest level that each registered manager supports, including the leader.
- * A manager that is down is not listed. If the level rises above what that manager supports, it can no longer lead.
+ * Returns the level to which the cluster could be raised now. That is the highest feature level that all nodes and managers
+ * support and that `spec.featureLevel` allows. It is never below the current level.
+ * @param managers the highest level that each running manager supports, including the leader.
+ * A manager that is down does not hold the level back. If it returns too old for the new level, it cannot lead.
  */
 export function reachableLevel(state: ClusterState, managers: readonly number[]): number {
   // Keep the current level until a node has registered, because the level that the nodes support is unknown before that.

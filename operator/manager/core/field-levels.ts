@@ -31,7 +31,7 @@ type FieldRow = FieldLevel & { readonly isUsed: (spec: Partial<RequestedSpec>) =
 const SPEC_PATH = "spec.";
 /** A pseudo field path. It stands for those ACL rules in `spec.users` that name a command which needs a higher feature level. */
 const USER_RULES = "users.rules";
-/** This name stands for the `readFrom` of all users. */
+/** A pseudo field path that stands for the `readFrom` field of every entry in `spec.users`. */
 const USER_READ_FROM = "users.readFrom";
 
 /**

@@ -49,14 +49,17 @@ export function colocationCost(candidate: Location, others: readonly Location[])
   return cost;
 }
 
-/** Reorders nodes so that the start of the list covers as many machines as possible, and then as many zones. The sort is stable. */
+/**
+ * Sorts the nodes so that the first ones are on as many different machines as possible.
+ * Different zones are the second criterion. Otherwise the nodes keep their order.
+ */
 export function interleave(nodes: readonly Location[]): Location[] {
   const machineRanks = rankWithin(nodes, ({ id, machine }) => machine ?? id);
   const zoneRanks = rankWithin(nodes.toSorted(byRank(machineRanks)), ({ zone }) => zone);
   return nodes.toSorted(byRank(zoneRanks)).sort(byRank(machineRanks));
 }
 
-/** Maps each node to the number of earlier nodes in the list that have the same key. */
+/** Groups the nodes by `keyOf`, such as by zone, and numbers them from 0 within each group. */
 function rankWithin(nodes: readonly Location[], keyOf: (node: Location) => string): Map<Location, number> {
   const groups = [...Map.groupBy(nodes, keyOf).values()];
   return new Map(groups.flatMap((group) => group.map((node, rank) => [node, rank] as const)));
@@ -67,8 +70,10 @@ function byRank(ranks: ReadonlyMap<Location, number>): (a: Location, b: Location
 }
 
 /**
- * Groups nodes into failure domains, within which all nodes have the same `colocationCost` for a new replica.
- * Nodes that share a machine form one domain. Nodes that have a machine to themselves form one domain per zone.
+ * Groups nodes into failure domains. The nodes of a domain are equally good for keeping a slot's replicas apart, so the planner
+ * computes `colocationCost` once for each domain.
+ * - A machine with several nodes is one domain.
+ * - Within each zone, all nodes that are alone on their machine form one more domain.
  */
 export class Domains {
   /** Each node's domain, indexed by node number. */
@@ -93,7 +98,7 @@ export class Domains {
     });
   }
 
-  /** Returns one failure domain for each zone that `nodes` are in. A failure domain is a machine within a zone. */
+  /** Returns the numbers of the failure domains that `nodes` are in, keeping only one domain from each zone. */
   onePerZone(nodes: readonly number[]): number[] {
     const domains = nodes.map((node) => this.ofNode[node] as number);
     return [...new Map(domains.map((domain) => [this.#zones[domain], domain])).values()];

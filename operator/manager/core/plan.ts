@@ -250,8 +250,9 @@ function onOneNode(
 }
 
 /**
- * Returns the node with the most log entries over all `slots`, among the nodes that could lead them all.
- * A node that is ahead in just one slot may still be copying other slots, and so have only part of a transaction.
+ * Chooses one node to lead all `slots` of a `Together` table.
+ * Of the nodes that could lead every slot, it returns the one with the most log entries in total.
+ * Judging by a single slot would be unsafe: that node may still be copying other slots, and so have only part of a transaction.
  */
 function findWholeFollower(slots: readonly SlotAssignment[], observed: MemberObservations): NodeId | undefined {
   const mayLead = (slot: SlotAssignment, node: NodeId) => {

@@ -1,8 +1,10 @@
 /**
- * Classifies and records a registering node: known, new, new under a known name, or retired (docs/formats/metadata.md,
- * "Identity"). Pure.
- * `raiseTerms` must be committed before `recordStart`. If the manager dies between the two, the retried registration raises the
- * terms again. In the opposite order, the retry would find the start recorded and never raise the terms.
+ * Handles a node's registration (docs/formats/metadata.md, "Identity"). Pure.
+ * The node is either known, new, new under the name of a known node, or retired.
+ *
+ * The result of `raiseTerms` must be committed before that of `recordStart`, in case the manager dies between the two.
+ * The node then registers again, and raising the terms twice is harmless.
+ * In the opposite order, the retry would find the start already recorded, and the terms would never be raised.
  */
 
 import { hostPort } from "../../../node/base/network/host-port.ts";
@@ -87,8 +89,8 @@ function findNamesake(state: ClusterState, request: RegisterRequest): TopologyNo
 }
 
 /**
- * Raises the terms of the slots that the node leads, once per process start.
- * Returns the same state if this start is already recorded.
+ * Gives a new term to every slot that the registering node leads, because a restarted node must not lead in its old term.
+ * Returns the same state if this process of the node has registered before.
  */
 export function raiseTerms(state: ClusterState, request: RegisterRequest): ClusterState {
   if (state.nodes.get(request.nodeId)?.startId === request.startId) return state;
@@ -106,8 +108,9 @@ export function raiseTerms(state: ClusterState, request: RegisterRequest): Clust
 }
 
 /**
- * Gives a new term to each slot that `node` leads, if the node reports that the assigned term was used before.
- * A report is ignored if the slot's term has changed since.
+ * Raises the term of the slots in `usedTerms`. `node` was told to lead them in a term that was already used, and a term must
+ * never be used twice.
+ * A slot is skipped if its term has changed since the node's report.
  */
 export function replaceUsedTerms(state: ClusterState, node: NodeId, usedTerms: readonly UsedTerm[]): ClusterState {
   const given = new Map<ReplicaId, number>(usedTerms.map(([id, term]) => [id, term]));
@@ -150,8 +153,8 @@ export function recordStart(state: ClusterState, request: RegisterRequest): Clus
   const known = state.nodes.get(request.nodeId);
   const namesake = findNamesake(state, request);
   const replaced = namesake && state.nodes.get(namesake.id);
-  // If a draining node returns with a new disk, it keeps draining, so that its removal continues.
-  // The exception is a drain started by an automatic replacement, which the new disk makes unnecessary.
+  // A node that returns with an empty disk has a new id. It inherits the drain of its old id, so that its removal continues.
+  // A drain that an automatic replacement started is not inherited, because the node is back.
   const drained = known ?? (replaced && !isBeingReplaced(replaced) ? replaced : undefined);
   const node: TopologyNode = {
     id: request.nodeId,

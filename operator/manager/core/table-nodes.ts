@@ -16,8 +16,9 @@ export function isInPlacement({ spec }: TableRecord, node: TopologyNode): boolea
 }
 
 /**
- * Chooses the nodes on which all slots of a `Together` table are gathered. It prefers nodes that already hold most of the table,
- * spread over machines and zones. Later calls choose the same nodes, because each move gives them even more of the table.
+ * Chooses the `count` nodes that should hold all slots of a `Together` table.
+ * It prefers nodes that already have most of the table's replicas, while spreading them over machines and zones.
+ * The choice is stable across planning passes, because each move only adds replicas to the chosen nodes.
  */
 export function chooseHome(
   slots: readonly SlotAssignment[],

@@ -59,7 +59,7 @@ export class HandOverGrace implements Observations {
     return position;
   }
 
-  /** Called with each committed state. */
+  /** Starts the grace period for the replicas of each slot whose hand-over has begun or ended. Called with each committed state. */
   follow({ assignments }: ClusterState): void {
     for (const [table, slots] of assignments) {
       const before = this.#assignments.get(table);

@@ -1,7 +1,9 @@
 /**
  * Lists the incidents of the last hour for users: failovers, elections, lost majorities, lost writes and gaps in the backup.
  * An incident's text never changes, so a client that polls the list can recognize new incidents.
- * The list is in memory only. A new manager's list lacks earlier failovers, although nodes report their lost writes again.
+ *
+ * The list is in memory only, so a new leading manager starts without the earlier failovers.
+ * Lost writes reappear, because the nodes report them again.
  * For a durable record, each incident is also added to the time line.
  */
 
@@ -13,7 +15,7 @@ import type { EventStep, Tally } from "../insight/core/event-log.ts";
 import type { Failover } from "./leadership.ts";
 
 const REPORTED_FOR_MS = 3600 * 1000;
-/** The number of incidents that fit into the message of a condition. */
+/** The most incidents that are kept. They must all fit into the message of a Kubernetes condition. */
 const MAX_INCIDENTS = 10;
 const ELECTION = "Election";
 const BACKUP_GAP = "BackupGap";

@@ -1,9 +1,10 @@
 /**
- * Tracks nodes that came back with less data than they had, and reports them for an hour.
+ * Detects nodes that restart with less data than they had, and reports them in the status for an hour.
  * The cause can be a volume restored from a snapshot, unsynced writes, or disk errors.
- * Only slots without another replica lose data.
- * The check compares with the node's last heartbeat, which is kept in memory only.
- * A manager elected after that heartbeat cannot detect the loss.
+ * The data is lost only in slots that have no other replica.
+ *
+ * A node's registration is compared with its last heartbeat before the restart.
+ * Heartbeats are not stored, so a manager that was elected in between cannot detect the loss.
  */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";

@@ -50,8 +50,8 @@ export class Insight {
   }
 
   /**
-   * Records the events that do not come from metadata changes, and saves the time line if that is due.
-   * Called on every planning pass.
+   * Checks the nodes, ranges, evictions and backup for changes, and adds them to the time line as events.
+   * Then saves the time line if that is due. Called on every planning pass.
    */
   watch(state: ClusterState, view: FailoverView): void {
     this.nodes.watch(state, view);

@@ -73,7 +73,7 @@ export class RangeWatch {
         RangeTooHot: recall(inherited, record, "RangeTooHot"),
       }));
       const loads = this.#loadsOf(id);
-      // The WATCH_MS interval starts only once loads have been reported. Until then, every planning pass checks.
+      // Delay the next check by WATCH_MS only if there were loads to check. Otherwise try again in the next planning pass.
       if (loads !== undefined) this.#watchedMs = view.nowMs;
       // Skip the comparison of the ranges' loads in two cases, where it would raise false warnings:
       // - A restore or a standby's replicator is filling the ranges one by one.
@@ -88,8 +88,9 @@ export class RangeWatch {
 }
 
 /**
- * Updates `known`, the states of a table's warnings about uneven ranges. Returns the warnings that began or ended.
- * Without `loads`, a `raised` warning stays raised, and a `suspected` one is dropped.
+ * Checks one table for ranges that are too large or too hot, and updates its warning states in `known`.
+ * Returns the warnings that began or ended.
+ * If `loads` is undefined, an active warning stays active, and a range that was only `suspected` is cleared.
  */
 function advance(
   known: Record<UnevenKind, Unevenness>,

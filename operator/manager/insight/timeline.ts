@@ -58,7 +58,10 @@ export class Timeline {
     else if (this.#early.length < MAX_EARLY_STEPS) this.#early.push({ step, atMs });
   }
 
-  /** Called with each state that is committed or read. */
+  /**
+   * Adds events for whatever has changed since the previous state. Called with each state that is committed or read.
+   * The first call only starts to load the stored events.
+   */
   follow(state: ClusterState): void {
     const before = this.#state;
     this.#state = state;

@@ -27,7 +27,10 @@ export interface PrepareMemberOptions {
   readonly isBootstrapped: boolean;
   /** The file that the termination report is written to, or "" for no report. */
   readonly reportFile: string;
-  /** The file that keeps the error code of the last termination report across container restarts. It is deleted with the pod. */
+  /**
+   * The file that remembers which error code this member last wrote to its termination message.
+   * It survives container restarts, and is deleted with the pod.
+   */
   readonly noteFile: string;
 }
 
@@ -41,7 +44,11 @@ export interface PrepareMemberDeps {
 
 const ASK_AGAIN_MS = 1000;
 
-/** Resolves when etcd may start. @throws OperatingError with the same code as the termination report. */
+/**
+ * Writes etcd's configuration file, and resolves when etcd may start.
+ * If the member has lost its volume, this first waits for the managers to replace it.
+ * @throws OperatingError with the code that is also written to the container's termination message.
+ */
 export async function prepareMember(options: PrepareMemberOptions, deps: PrepareMemberDeps): Promise<void> {
   const { isBootstrapped, configFile, flags } = options;
   const dataDirectory = textOf(flags, "data-dir");

@@ -24,8 +24,8 @@ export class MachineBook {
   }
 
   /**
-   * Adds the reported machines to the state, regardless of the feature level.
-   * The result is for the status, and must not be stored.
+   * Returns a copy of the state in which each node's record names the machine that the node has reported.
+   * This ignores the feature level, so use it only for the status. Use `record` for a state that will be stored.
    */
   overlay(state: ClusterState): ClusterState {
     let { nodes } = state;
@@ -36,7 +36,7 @@ export class MachineBook {
     return nodes === state.nodes ? state : { ...state, nodes };
   }
 
-  /** Adds the reported machines to the state if the feature level allows storing them. */
+  /** Writes each node's reported machine into its record. Changes nothing below the feature level MACHINES_LEVEL. */
   record(state: ClusterState): ClusterState {
     return state.settings.featureLevel < MACHINES_LEVEL ? state : this.overlay(state);
   }

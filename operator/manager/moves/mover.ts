@@ -236,8 +236,8 @@ export class Mover {
       obstacles,
       progressedMs: this.progress.progressedMs,
     };
-    // A user's cancellation of moves ends once the cluster is balanced, but only if all nodes are up.
-    // No moves are planned for a node that is down, so the cluster could merely look balanced.
+    // Clear `wish`, the user's request to rebalance or to cancel moves, once the cluster is balanced and all nodes are up.
+    // With a node down, the cluster may only look balanced, because no moves are planned for that node.
     const isOver = isBalanced && usableNodes(state).every(({ id }) => view.isUp(id));
     return withMoves(state, { total, wish: isOver ? undefined : wish });
   }

@@ -32,7 +32,7 @@ export class MoveProgress {
   progressedMs: number | undefined;
   readonly #deps: MoveProgressDeps;
   readonly #copies = new Map<NodeId, ReadonlyMap<ReplicaId, CopyReport>>();
-  /** Targets of moves that were not in sync when they were last measured. */
+  /** The new replicas of running moves that were not in sync at the last check. `note` watches the heartbeats for them. */
   #awaited = new Set<ReplicaId>();
   /** A checksum that changes whenever any copy or move makes progress, and the time of its last change. */
   #activity = { sum: 0, atMs: 0 };
@@ -115,8 +115,8 @@ export class MoveProgress {
   }
 
   /**
-   * Returns a blocker for each node that keeps failing to copy slots.
-   * Unlike a move, a copy that adds a missing replica is retried forever, so the user has to fix the cause.
+   * Returns a blocker for each node that keeps failing to copy slots, so that the user can fix the cause.
+   * A failing move is abandoned after a while, but a copy that adds a missing replica is retried forever.
    */
   explainFailures(state: ClusterState): Blocker[] {
     return usableNodes(state).flatMap(({ id, name }) => {

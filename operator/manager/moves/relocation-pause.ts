@@ -1,7 +1,8 @@
 /**
- * Delays optional moves while pods are being rescheduled. In a rolling update or a drain of Kubernetes nodes, pods change
- * machines one by one, and reacting to each change would move data several times.
- * In memory only: a new leading manager starts the wait again.
+ * Delays optional moves, such as those for balance, while pods are being rescheduled.
+ * In a rolling update or a drain of Kubernetes nodes, pods change machines one by one.
+ * Reacting to each change would move the same data several times.
+ * The pause is tracked in memory only, so a new leading manager starts it again.
  */
 
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -15,7 +16,10 @@ export const QUIET_MS = 60_000;
  * Attaching the node's volume to another machine can take minutes.
  */
 export const QUIET_WITH_NODE_DOWN_MS = 5 * 60_000;
-/** The longest pause of optional moves. Without a limit, a crash-looping node could keep a slot's replicas on one machine forever. */
+/**
+ * The pause for rescheduled pods ends after this long, even if nodes keep restarting.
+ * Otherwise a crash-looping node could forever delay the moves that spread a slot's replicas over machines.
+ */
 export const LONGEST_PAUSE_MS = 30 * 60_000;
 
 interface PauseView {

@@ -47,8 +47,9 @@ interface Departure {
   /** The epoch in which the move was first seen in its `removing` stage. */
   epoch?: number;
   /**
-   * The leader's log index after it learned of the `removing` stage, by storing the topology of `epoch`.
-   * No write after this index relies on an acknowledgement from the departing replica.
+   * The log index that the remaining replicas must reach before the old replica is removed.
+   * It is the leader's index after the leader has stored the topology of `epoch`, and so knows of the removal.
+   * Later writes do not rely on acknowledgements from the old replica.
    */
   index?: number | undefined;
   sinceMs?: number;
@@ -233,8 +234,8 @@ export class RunningMoves {
   }
 
   /**
-   * Whether the departing replica may still have to save lost writes in `lost-writes/`.
-   * These are writes that it had not replicated before a failover.
+   * Whether the replica that the move removes may hold writes that it never replicated before a failover.
+   * If so, its removal waits, so that its node can first save those writes in `lost-writes/`.
    */
   #mayHaveTail(state: ClusterState, slot: SlotAssignment, view: FailoverView): boolean {
     if (slot.consensus !== undefined) return false;

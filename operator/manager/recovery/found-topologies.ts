@@ -83,7 +83,10 @@ export class FoundTopologies {
     return this.#reporters(state).some(({ sinceMs }) => clock.monotonicMs() - sinceMs < patienceMs);
   }
 
-  /** The findings about topologies and tables that could not be adopted. */
+  /**
+   * Returns the findings about an incomplete metadata recovery.
+   * They name nodes whose newer topology is overdue, and nodes that keep data of a table whose id another table has taken.
+   */
   findings(state: ClusterState): Finding[] {
     return [...this.#findLate(state), ...this.#findDisplaced(state)];
   }

@@ -44,7 +44,7 @@ const OPEN_CALLS = [
 export class Rebuilder {
   readonly #deps: RebuilderDeps;
   #newest: Topology | undefined;
-  /** The cluster id of the last caller from a different cluster. */
+  /** The cluster id sent by the last caller whose id differed from ours. It suggests that the rebuild's id was mistyped. */
   #otherCluster: string | undefined;
   #loggedReason = "";
   #adoption: Promise<void> | undefined;
@@ -82,8 +82,8 @@ export class Rebuilder {
   }
 
   /**
-   * During a rebuild, refuses a node without data until another node's topology has confirmed the cluster id.
-   * The user may have mistyped that id, and a node without data would adopt it permanently.
+   * During a metadata rebuild, makes a new, empty node wait until the cluster id is confirmed by another node's topology.
+   * The user may have mistyped the id for the rebuild, and an empty node would adopt the wrong id permanently.
    */
   refuseRegistration({ knownEpoch }: RegisterRequest): ApiReply | undefined {
     return this.isRunning && knownEpoch === 0 && this.#newest === undefined ? this.#wait() : undefined;

@@ -29,8 +29,8 @@ interface Downtime {
 
 const NO_DOWNTIME: Downtime = { totalMs: 0, aloneMs: 0 };
 /**
- * Each planning pass adds the time since the previous pass to a node's downtime, up to this limit.
- * After a longer gap, the manager itself may have stalled, and so cannot know that the node was down.
+ * The most downtime that one planning pass adds to a node that is down. A pass normally adds the time since the previous pass.
+ * A longer gap suggests that the manager itself stalled, and so cannot know that the node was down meanwhile.
  */
 const LONGEST_GAP_MS = 3000;
 

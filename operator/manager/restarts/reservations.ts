@@ -41,8 +41,8 @@ export class RestartReservations {
   }
 
   /**
-   * Whether a node that is reserved for a restart is still running. No replicas are placed meanwhile, because a new replica could
-   * count as in sync on a node that is about to stop.
+   * Whether any node that is reserved for a restart has not stopped yet.
+   * While that is so, the manager places no replicas. A new replica on that node could count as in sync just before it goes down.
    */
   get isStopping(): boolean {
     return this.#reserved.keys().some(this.#isAlive);

@@ -59,7 +59,8 @@ export class EtcdMembers implements StoreMembers {
 
   async makeRoom(): Promise<number> {
     const { members, revision } = await this.#call(async (client) => {
-      // `status` returns only the revision that this member has applied. A linearizable read first makes the member catch up.
+      // Get the latest revision, to compact up to it. `status` returns the revision of the member that answers, which may be
+      // behind. The linearizable read makes that member catch up first.
       const { members } = await client.cluster.memberList({ linearizable: true });
       return { members, revision: (await client.maintenance.status()).header.revision };
     });

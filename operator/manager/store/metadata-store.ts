@@ -9,7 +9,7 @@
 export interface MetadataEntry {
   readonly key: string;
   readonly value: Buffer;
-  /** Revision at which the key came into being; a key that was deleted and put again has a new one. */
+  /** The revision at which the key was created. It changes if the key is deleted and created again. */
   readonly createdRevision: number;
   readonly modifiedRevision: number;
 }

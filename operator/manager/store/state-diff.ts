@@ -28,14 +28,14 @@ export interface Draft {
   readonly writes: readonly MetadataWrite[];
 }
 
-/** The smallest change that leaves a valid state. */
+/** A group of writes that must go into the same transaction, because only all of them together leave a valid state. */
 interface Change {
   readonly writes: readonly MetadataWrite[];
   readonly isVisible: boolean;
   readonly apply: (state: StoredState) => StoredState;
 }
 
-/** The transactions that lead from `current` to `next`, in order; none where nothing changed. */
+/** Returns the transactions that turn `current` into `next`, in order. The list is empty if nothing changed. */
 export function diffStates(current: StoredState, next: ClusterState, keys: MetadataKeys): Draft[] {
   const drafts: Draft[] = [];
   let state = current;

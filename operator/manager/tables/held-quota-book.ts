@@ -1,5 +1,5 @@
 /**
- * Tracks the quota changes that wait for a user's confirmation. They are kept in memory, only for display.
+ * Remembers the quota changes that are held back until a user confirms them, so that the status can show them. In memory only.
  * The table's owner (the operator or `pika up`) reports such a change every few seconds. The entry expires when the reports stop.
  */
 

@@ -12,7 +12,10 @@ import type { TableId } from "../../../node/meta/ids.ts";
  */
 const CHANGE_MS = 50;
 const BYTES_PER_MS = 200;
-/** The burst size of the rate limit on a table's user changes, in ms of time budget. Each change costs at least `CHANGE_MS`. */
+/**
+ * The burst size of the rate limit on a table's user changes. A burst may use up this many ms of the rate in advance.
+ * At `CHANGE_MS` each, that is up to 300 changes.
+ */
 const BURST_MS = 15_000;
 
 export class UserPace {

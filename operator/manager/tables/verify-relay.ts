@@ -30,7 +30,7 @@ interface RelayedStep {
 
 interface Mailbox {
   readonly steps: Map<string, RelayedStep>;
-  /** Ends the wait of the node's newest poll. */
+  /** Aborting this wakes the node's latest long poll, so that a new `pika verify` step reaches the node at once. */
   poll?: AbortController;
 }
 

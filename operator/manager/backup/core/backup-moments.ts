@@ -45,8 +45,8 @@ export function listTablesOf({ tables }: ClusterState, backup: StoredBackup): To
 }
 
 /**
- * Returns a problem while one of the tables waits for its first base copy.
- * A backup whose moment precedes that copy could not be restored.
+ * Returns the problem `BaseCopyRunning` if one of `tables` has no base copy in the archive yet, and otherwise undefined.
+ * A named backup must wait for that copy, because no earlier moment can be restored.
  */
 export function findFirstCopy(
   tables: readonly TopologyTable[],

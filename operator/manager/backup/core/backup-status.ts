@@ -164,7 +164,8 @@ function findLag(windows: readonly RestorableWindow[], nowMs: number): BackupPro
 }
 
 /**
- * Lists the backup's problems, most urgent first. A message changes only when its cause does, so that a condition is not
+ * Lists the backup's problems, most urgent first.
+ * The messages end up in a Kubernetes condition. They must stay the same while their cause lasts, or the condition would be
  * rewritten every second.
  */
 function listFindings(state: ClusterState, tables: readonly TableBackup[], view: BackupView): Finding[] {

@@ -61,9 +61,11 @@ export function withFoundMarks(record: TableRecord, found: TopologyTable): Table
 }
 
 /**
- * Returns the table's record, or undefined if `spec` adds the field `restore` to a table that is already placed.
- * Exception: a table that was recovered from the nodes has lost its spec, so it may get `restore` back.
- * Its restore had already ended, so the returned record marks the restore as finished.
+ * Checks `spec.restore`, which must not be added to a table that is already placed.
+ * Returns undefined to refuse the spec, and otherwise the table's record.
+ *
+ * A table that was recovered from the nodes is exempt, because its lost spec may have had the field all along.
+ * Its restore is marked as finished, so that the table stays open to clients.
  */
 export function acceptRestoreSpec(state: ClusterState, record: TableRecord, spec: TableSpec): TableRecord | undefined {
   const isAdded = spec.restore === true && record.spec.restore === undefined;
@@ -77,8 +79,9 @@ export function restoreStateOf(record: TableRecord): RestoreStepReply["state"] {
 }
 
 /**
- * Closes the table to clients for a restore. The caller must have checked that the table has no keys.
- * A read-only table is returned unchanged, because setting `isRestoring` would let the restore write to it.
+ * Sets `isRestoring`, which closes the table to clients and lets the restore write to it.
+ * A read-only table must not be written to, so it is returned unchanged.
+ * The caller must have checked that the table has no keys.
  */
 export function beginRestore(record: TableRecord): TableRecord {
   if (record.table.isRestoring || record.table.readOnly) return record;
@@ -102,7 +105,7 @@ export function endRestore(record: TableRecord, progress: RestoreProgress | unde
   return { ...withMarks(record, { isArchived: false, isRestoring: false }), restore };
 }
 
-/** Opens a table that PKRESTORE BEGIN has closed. */
+/** Reopens a table to clients after PKRESTORE BEGIN has closed it. A table that waits for its `spec.restore` stays closed. */
 export function abortRestore(record: TableRecord): TableRecord {
   if (!record.table.isRestoring || awaitsRestore(record)) return record;
   return { ...withMarks(record, { isArchived: false, isRestoring: false }), restore: withoutReport(record) };

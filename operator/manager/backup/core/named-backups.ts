@@ -114,7 +114,7 @@ export function holdBackups(state: ClusterState, held: readonly HeldBackup[], no
   return withBackups(state, [...records.values()]);
 }
 
-/** Returns a refusal if the backup of this name cannot be removed because a PikaBackup holds it. */
+/** Checks whether the named backup may be removed. Returns a refusal if a PikaBackup holds it, and otherwise undefined. */
 export function findHold(state: ClusterState, name: string): BackupRefusal | undefined {
   if (!listBackups(state).some((one) => one.name === name && one.isHeld)) return undefined;
   return { code: "NameInUse", message: `backup ${name} is held by a PikaBackup: remove that first`, path: "name" };
@@ -186,8 +186,8 @@ function isDisposable({ isHeld, state }: StoredBackup): boolean {
 }
 
 /**
- * Stores the records. Above MAX_NAMED_BACKUPS, it drops finished requests first, then pending ones.
- * Returns the same state if nothing changes.
+ * Returns the state with `records` as its named backups, or the same state if they are unchanged.
+ * If there are more than MAX_NAMED_BACKUPS, finished backups are dropped first, then pending ones, and held ones last.
  */
 function withBackups(state: ClusterState, records: readonly StoredBackup[]): ClusterState {
   const rank = (one: StoredBackup) => (one.isHeld ? 2 : isDisposable(one) ? 0 : 1);

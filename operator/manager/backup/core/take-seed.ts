@@ -11,8 +11,8 @@ import { type ClusterState, type TableRecord, withEntry, withoutTable } from "..
 import { awaitsRestore } from "./marks.ts";
 
 /**
- * Returns the reason why a restore cannot copy the source table's slots into this table, or undefined if it can.
- * The check assumes that the table gets the source's hash seed. The reason is a phrase such as "is older than its source".
+ * Checks whether a restore could copy whole slots from `source` into this table, once the table has the source's hash seed.
+ * Returns undefined if it could. Otherwise returns the reason, as a phrase such as "is older than its source".
  */
 export function findSeedBlocker(state: ClusterState, record: TableRecord, source: SeedSource): string | undefined {
   if (state.settings.featureLevel < RESTORE_COPY_LEVEL) return `needs feature level ${RESTORE_COPY_LEVEL} for copies`;
@@ -43,8 +43,8 @@ export function takeSeed(state: ClusterState, id: TableId, source: SeedSource): 
 }
 
 /**
- * Whether `after` is the result of applying `takeSeed` to `before`.
- * A table that was deleted and recreated does not match, because its `createdMs` differs.
+ * Whether `before` and `after` are the same table, to which `takeSeed` has given a new id for a restore.
+ * A table that was deleted and recreated under the same name does not match, because its `createdMs` differs.
  */
 export function hasTakenSeed(before: TableRecord, after: TableRecord): boolean {
   return awaitsRestore(before) && before.table.name === after.table.name && before.createdMs === after.createdMs;

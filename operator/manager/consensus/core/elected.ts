@@ -51,7 +51,7 @@ function withWinner(slot: SlotAssignment, winner: Winner | undefined): SlotAssig
   return { ...kept, term: winner.term, leader: slot.replicas.indexOf(winner.replica) };
 }
 
-/** Whether a voter has reported winning an election since the term in the metadata began. The voter need not still be alive. */
+/** Whether any voter, alive or not, has reported that it won an election in `slot.term` or a later term. */
 export function hasElected(slot: SlotAssignment, observed: Observations): boolean {
   return votersOf(slot).some(({ id }) => {
     const position = observed.positionOf(id);

@@ -62,9 +62,9 @@ export function leapTerm(slots: readonly PlacedSlot[], observed: Observations): 
 }
 
 /**
- * Returns the nodes of the intact voters, longest log first.
- * If no voter is intact, returns the single node with the longest log, even if its replica is a learner or comes from an old
- * volume.
+ * Returns the nodes from which a consensus group that lost its majority can continue, longest log first.
+ * These are the live nodes whose voters still have their data (`isIntact`).
+ * If there are none, it returns just the live node with the longest log, even if that replica is a learner or from an old volume.
  */
 function listSurvivors(group: Group, observed: Observations): NodeId[] {
   const isHeard = ({ id, node }: Replica) =>

@@ -6,7 +6,10 @@ import type { Consensus, Replica, SlotAssignment } from "../../../../node/meta/t
 import { MIN_TERM_LEAP, majorityOf, votersOf } from "../../../../node/meta/topology/voters.ts";
 import type { ClusterState, Observations } from "../../core/cluster-state.ts";
 
-/** Added to a term that the manager assigns, so that the result exceeds any term that nodes have reached but not reported. */
+/**
+ * When the manager sets the term of a consistent table's slot, it jumps this far past the highest known term.
+ * The new term then also exceeds any term that the nodes have reached in elections and not reported yet.
+ */
 export const TERM_LEAP = 2 * MIN_TERM_LEAP;
 
 /** Returns the table's consensus phase: `joining`, `on` or `leaving`. Undefined while the table is asynchronous or not placed. */

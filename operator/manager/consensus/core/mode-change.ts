@@ -101,8 +101,8 @@ function join(slots: Slots, observed: Observations): Slots {
 }
 
 /**
- * Whether no election threatens the slot's leader: the leader serves, and every voter is alive, not suspect, and still in the
- * slot's term.
+ * Whether the slot has an elected leader, and no new election can be under way.
+ * To rule out an election, every voter must be alive, must not be suspect, and must still report `slot.term`.
  */
 function isUnchallenged(slot: SlotAssignment, observed: Observations): boolean {
   const isInSameTerm = (voter: Replica) =>
@@ -111,8 +111,8 @@ function isUnchallenged(slot: SlotAssignment, observed: Observations): boolean {
 }
 
 /**
- * Returns the condition that must hold before the table can start to change its consistency mode, as text for the user.
- * Returns undefined if it can start now.
+ * Returns what the table must wait for before it can switch between asynchronous and consistent, or undefined if nothing.
+ * The result is a phrase for the user, such as "each slot has 3 replicas in sync".
  */
 export function findModeBlocker(state: ClusterState, record: TableRecord, observed: Observations): string | undefined {
   const { id, leaders } = record.table;

@@ -22,10 +22,11 @@ export interface CompletenessView extends NodeReports {
 }
 
 /**
- * Whether the replicas in `heard`, taken together, are certain to have every acknowledged write.
- * Each such write is on the leader and `minInSync` followers, so at most `minInSync` of the slot's replicas may be missing from
- * `heard`.
- * Learners and suspect replicas count as missing. If `minInSync` is 0, there is no guarantee to check, and the result is true.
+ * Whether every acknowledged write is certain to be on at least one replica in `heard`.
+ * Each such write is on `minInSync + 1` replicas, the leader included.
+ * So this holds if `heard` lacks at most `minInSync` replicas.
+ * Learners and suspect replicas in `heard` are not counted.
+ * Returns true if `minInSync` is 0, because the table then gives no such guarantee.
  */
 export function hearsEnough(
   slot: SlotAssignment,

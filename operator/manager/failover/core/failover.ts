@@ -216,9 +216,9 @@ function explainBar(state: ClusterState, node: NodeId, view: FailoverView): Fail
  */
 export function isStranding(state: ClusterState, node: NodeId, view: FailoverView): boolean {
   if (view.isAlive(node)) return false;
-  // Check only asynchronous slots. There, if no follower is in sync, the leader is not serving.
-  // That inference fails in a table that is being switched to consistent: the followers disconnect, while an unaware leader keeps
-  // serving.
+  // The check below concludes that the leader is not serving if none of its followers is in sync.
+  // That holds only for asynchronous slots, so skip the others. While a table is being made consistent, the followers disconnect,
+  // but a leader that has not heard of the switch keeps serving.
   const slots = slotsAssignedTo(state, node).filter(({ slot }) => slot.consensus === undefined);
   return slots.some(({ slot }) =>
     slot.replicas.every((replica) => {
@@ -297,7 +297,8 @@ class SuccessorChoice {
   }
 
   /**
-   * Chooses the successor among the followers that have confirmed the lease revocation: longest log first, then the fittest node.
+   * Chooses the slot's new leader. Only followers that have confirmed the revocation of the old leader's lease qualify.
+   * The longest log wins, and then the node with the lowest unfitness.
    * Before the successor leads, it fetches any newer entries from the other replicas.
    */
   choose({ slot }: PlacedSlot): Replica | undefined {
@@ -335,8 +336,8 @@ class SuccessorChoice {
   }
 
   /**
-   * Whether the leader has restarted and has a longer log than this replica.
-   * The leader then keeps the slot, because waiting for it loses no writes.
+   * Whether the slot's leader is running again after a restart, and has a longer log than this replica.
+   * Such a replica must not take over. That would lose writes, while waiting for the leader loses none.
    */
   #isBehindLiveLeader(slot: SlotAssignment, { id }: Replica): boolean {
     const leader = slot.replicas[slot.leader];

@@ -90,9 +90,9 @@ export interface SuccessorRequest {
 }
 
 /**
- * Names a successor for each requested slot that has a candidate. It prefers the fittest follower, then the node that leads the
- * fewest slots.
- * A follower that is less fit than the leader is chosen only if the leader must give up the slot.
+ * Starts hand-overs, by setting `successor` on each requested slot that has a suitable follower.
+ * It prefers the node with the lowest `unfitnessOf`, and then the node that leads the fewest slots.
+ * A node that is more unfit than the leader is chosen only if the leader has to go, because it is evicted or being moved.
  */
 export function nameSuccessors(state: ClusterState, request: SuccessorRequest, view: FailoverView): ClusterState {
   if (request.slots.length === 0) return state;
@@ -136,8 +136,8 @@ export function relieveUnfit(
   const unfit = memberIds(state).filter((node) => unfitnessOf(node, view) !== FIT);
   const slots = unfit.flatMap((node) => slotsLedBy(state, node)).filter(({ slot }) => canElect(slot, view));
   const isJudged = (node: NodeId) => view.nowMs - (view.reportOf(node)?.readySinceMs ?? view.nowMs) >= JUDGED_MS;
-  // Do not choose a replica that is being removed as the successor. It would have to hand the slot back at once, so its removal
-  // would never finish.
+  // A replica that a move is removing must not become the successor.
+  // The move would make it give the slot back at once, and the slot could go back and forth without the removal ever finishing.
   const leaving = new Set(slots.map(({ slot }) => joiningOf(slot) === undefined && slot.move?.from));
   const accepts = ({ id, node }: Replica) =>
     unfitnessOf(node, view) === FIT && isJudged(node) && !hasFailed(id) && !leaving.has(id);

@@ -70,8 +70,9 @@ export function planLeases(state: ClusterState, reports: NodeReports): ClusterSt
 function planGranters(state: ClusterState, reports: NodeReports): Omit<LeaseRules, "bars" | "detectionMs"> {
   const { granters = [], sinceEpoch = 0, formerGranters } = state.settings.leases ?? {};
   const members = memberIds(state).toSorted();
-  // Whether some slot still waits for a new leader because its leader was retired.
-  // While one does, keep `formerGranters`, the previous lease voters: the retired node may still hold a lease from their votes.
+  // Whether some slot has had no leader since its leader's node was retired.
+  // That node may still hold a lease from the previous lease voters, `formerGranters`.
+  // So that list is kept until the slot is led.
   const hasUnled = () =>
     findSlots(
       state,
@@ -165,8 +166,9 @@ function hasQuorum(
   reports: NodeReports,
 ): boolean {
   const { leases } = state.settings;
-  // Without leases, or without other lease voters, the node cannot be fenced.
-  // A failover is then allowed only if the node is retired, or the user confirms that it has stopped.
+  // Fencing relies on other nodes withholding their lease votes. It is impossible if the cluster has no leases or no other
+  // voters.
+  // In that case, allow a failover only if the node is retired, or the user confirms that it has stopped.
   const isGone = isVouched || isRetired(state, node);
   if (leases === undefined) return isGone;
   const knowsGranters = (reports.reportOf(node)?.keptEpoch ?? 0) >= leases.sinceEpoch;

@@ -24,8 +24,8 @@ const CUT_OFF_SLACK_MS = 3000;
  */
 const UNKNOWN_SLACK_MS = 5000;
 /**
- * The allowance for clock drift, as a fraction of the time since the leader was last heard from.
- * The allowance is capped at MAX_DRIFT_MS. Without the cap, it would keep growing until any data loss was accepted.
+ * The loss window is widened to allow for clock drift, by this fraction of the time since the leader was last heard from.
+ * MAX_DRIFT_MS caps the extra time. Without the cap, a long outage would widen the window until any data loss was accepted.
  */
 const CLOCK_DRIFT = 0.02;
 const MAX_DRIFT_MS = 500;
@@ -128,8 +128,8 @@ export class LossWindow {
     const view = this.#view;
     const leader = slot.replicas[slot.leader];
     if (leader === undefined) return false;
-    // Missing entries do not matter if the old leader never started this term and its peers still reach it.
-    // The successor can then fetch the entries from the old leader.
+    // Exception: the leader is reachable, but has not started to lead in the slot's current term.
+    // Nothing is lost then, because the successor can fetch the missing entries from it.
     if (!view.isAbsent(this.#node) && (view.positionOf(leader.id)?.term ?? 0) < slot.term) return false;
     return (view.positionOf(follower.id)?.index ?? 0) < (view.historyOf(leader)?.indexAt(this.#sinceMs) ?? 0);
   }

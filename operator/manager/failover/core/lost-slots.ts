@@ -39,9 +39,9 @@ export function isLost(state: ClusterState, slot: SlotAssignment, observed: Obse
 }
 
 /**
- * Gives each lost slot of a table an empty leader in a new term. The next planning pass replaces the slot's replicas on retired
- * nodes.
- * In a consistent table, it also gives new voters to the slots that have permanently lost their majority.
+ * Restarts a table's lost slots without their data, after a user has accepted the loss.
+ * Each gets an empty leader in a new term. The next planning pass replaces its replicas on retired nodes.
+ * In a consistent table, slots that have permanently lost their majority also get new voters.
  */
 export function acceptLoss(
   state: ClusterState,

@@ -1,6 +1,7 @@
 /**
- * Explains why a live leader does not serve a table with `minInSyncReplicas`: it waits for a replica that is down and may hold
- * the only copy of an acknowledged write (node/replication/core/candidacy.ts). Pure.
+ * Builds the findings for leaders that are running but do not serve yet. Pure.
+ * In a table with `minInSyncReplicas`, a replica that is down may hold the only copy of an acknowledged write.
+ * A new leader then waits for that replica (node/replication/core/candidacy.ts).
  */
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";

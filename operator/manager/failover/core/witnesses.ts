@@ -1,7 +1,6 @@
 /**
- * Finds the nodes that their peers have lost contact with. Pure.
- * It does not matter here whether the manager gets a node's heartbeats.
- * As long as peers reach a node, it serves the commands that they forward.
+ * Finds the nodes that most of their peers cannot reach. Pure.
+ * A node that has lost contact only with the manager is not included, because it still serves the commands that peers forward.
  */
 
 import type { PeerReport } from "../../../../node/meta/api/manager-api.ts";

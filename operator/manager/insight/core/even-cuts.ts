@@ -86,8 +86,9 @@ function* findAtoms(sorted: readonly WeightedKey[]): Steps<Atom[]> {
 }
 
 /**
- * Returns the prefix sums of `weights`, ending with the total. Each weight is first capped at one range's fair share.
- * A huge key thus gets its own range, and the other keys share the remaining ranges evenly.
+ * Returns the running totals of `weights`, from which the cuts into `count` ranges are chosen.
+ * No weight counts for more than one range's fair share. A huge key therefore uses up only one range, and the other keys are
+ * spread evenly over the rest.
  */
 function sumUp(weights: readonly number[], count: number): Float64Array {
   const ascending = Float64Array.from(weights).sort();

@@ -82,8 +82,8 @@ export class EventLog {
   }
 
   /**
-   * Records one occurrence, either as a new event (`isNew`) or merged into an earlier event.
-   * Returns the number of the changed page. Returns undefined if the occurrence is a duplicate.
+   * Adds `step` to the time line, as a new event (`isNew`) or merged into an earlier event.
+   * Events are stored in pages, and `page` is the one that must be saved. Returns undefined if `step` is a duplicate.
    */
   add(step: EventStep, nowMs: number): { readonly page: number; readonly isNew: boolean } | undefined {
     const { kind, severity = "info", node, slot, atMs = nowMs, joins } = step;

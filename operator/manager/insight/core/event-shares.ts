@@ -1,6 +1,7 @@
 /**
- * Decides which events of the time line are protected from eviction by newer events. Pure.
- * A table's clients can cause any number of events, so the cluster and each table have reserved room for their latest events.
+ * Decides which events the time line must keep when it is full. Pure.
+ * One table's clients can cause any number of events, which would push out all others.
+ * So room is reserved for the latest events of the cluster, and for those of each table.
  */
 
 import { type ClusterEvent, type EventKind, MAX_EVENTS } from "../../../../node/meta/api/insight-api.ts";

@@ -11,7 +11,7 @@ export function joinKeyLists(answers: readonly NodeKeys[]): Omit<KeysReply, "tab
   const sum = (field: "usesPerSecond" | "sampledKeys" | "totalKeys") =>
     answers.reduce((total, answer) => total + answer[field], 0);
   const reported = answers.flatMap(({ node, hot }) => hot.map((key) => ({ ...key, node })));
-  // Several nodes may report the same hot key: the leader, followers that serve reads, and a former leader.
+  // Add up the reports for each hot key. They can come from its leader, a former leader, and followers that serve reads.
   const byKey = Map.groupBy(reported, ({ database, digest, key }) => `${database} ${digest} ${key}`);
   const hot = [...byKey.values()].map((parts) => {
     const { digest: _, ...most } = parts.reduce((one, other) => (other.opsPerSecond > one.opsPerSecond ? other : one));

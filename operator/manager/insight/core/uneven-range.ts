@@ -25,9 +25,10 @@ export const RAISE_AFTER_MS = 30_000;
 export const CLEAR_AFTER_MS = 10 * 60_000;
 
 /**
- * The state of a table's warning about an uneven range.
- * - `inherited`: an earlier manager may have warned, and did not record the slot.
- * - `suspected`: the slot has been above the `start` thresholds since `sinceMs`.
+ * The state of a table's warning about a range that is too large or too hot. The thresholds are in UNEVEN_LIMITS.
+ * - `even`: there is no warning.
+ * - `inherited`: an earlier manager may have warned about this table, but the time line does not say for which slot.
+ * - `suspected`: the slot has been above the `start` thresholds since `sinceMs`, which is not long enough for a warning.
  * - `raised`: the warning is active. If `calmSinceMs` is set, the slot has been below the `end` thresholds since then.
  */
 export type Unevenness =

@@ -26,8 +26,8 @@ const MAX_HOLD_MS = 16 * 60 * MINUTE_MS;
  */
 const RETRY_MS = 10 * MINUTE_MS;
 /**
- * The record of a load-based hand-over expires at this age. It is kept longer if the slot or table still has load and is still
- * led by the node that it was handed to.
+ * How long the record of a load-based hand-over is kept.
+ * An older record stays while it is still in effect: the receiving node still leads the slot or table, which still has load.
  */
 const REMEMBERED_MS = 24 * 60 * MINUTE_MS;
 

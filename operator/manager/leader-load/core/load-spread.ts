@@ -79,8 +79,8 @@ export class LoadSpread {
     if (sinceReadMs < READING_MS) return state;
     this.#readMs = view.nowMs;
     const takers = new Takers(state, view);
-    // Any change of `nodes` restarts the observation period, and slow peer links are too common to restart it for each.
-    // So use `takers.willing`, which still includes a node with a slow link.
+    // Balancing starts only after the set of `nodes` has been stable for WINDOW_MS.
+    // Slow peer links are common, and must not restart that wait. So use `takers.willing`, which keeps a node with a slow link.
     const nodes = listSteadyNodes(state, takers.willing, view).filter((node) => view.threadOf(node)?.led !== undefined);
     const key = nodes.toSorted().join();
     if (key !== this.#members.key || sinceReadMs > WINDOW_MS) this.#members = { key, sinceMs: view.nowMs };
@@ -94,8 +94,8 @@ export class LoadSpread {
   }
 
   /**
-   * Returns a guard for the balancing of leaders by slot count. The guard vetoes a hand-over that would undo a load-based
-   * hand-over, or that would unbalance the load.
+   * Leaders are balanced by slot count as well as by load. The returned guard keeps the first from working against the second.
+   * It vetoes a hand-over that would undo a load-based hand-over, or that would unbalance the load.
    */
   guardOf(state: ClusterState): LoadGuard | undefined {
     if (!isSpreadByLoad(state)) return undefined;
@@ -246,8 +246,8 @@ function slotsOf(state: ClusterState, { table, slot: only }: UnitId): PlacedSlot
 }
 
 /**
- * Returns the node that leads the given slot or `Together` table, going by the table's first slot.
- * If `subject` is a node, returns that node.
+ * Returns the node that carries the load of `subject`. For a slot, that is its leader.
+ * For a `Together` table, it is the leader of the first slot. For a node, it is the node itself.
  */
 function leaderOf(state: ClusterState, subject: Subject): NodeId | undefined {
   if (!("table" in subject)) return subject.node;

@@ -84,8 +84,8 @@ function removeWhereSafe(joiner: JoiningMember, members: Members, own: Member): 
 }
 
 /**
- * Returns the step that adds the etcd member, or a wait if any other member is unhealthy.
- * Adding a member can raise the quorum, which the remaining healthy members might then not reach.
+ * Returns the step `add` if all current etcd members are healthy, and otherwise `wait`.
+ * The new member can raise the quorum before it has started. With another member down, etcd could then lose its quorum.
  */
 function addWhereSafe(joiner: JoiningMember, members: Members): MemberStep {
   const missing = members.find(({ isHealthy }) => !isHealthy);

@@ -50,8 +50,8 @@ const UNIT_OPS = 1000;
 /** A slot gets extra weight once its size or load exceeds this multiple of its table's mean. */
 const HEAVY_FROM = 1.5;
 /**
- * An unusually large or busy slot gets extra weight in balancing. This fraction of the extra weight is tolerated as imbalance, so
- * that fluctuations do not move replicas back and forth.
+ * The balancing tolerance for unusually large or busy slots, as a fraction of the extra weight that they get.
+ * Nodes whose loads differ by less count as balanced, so that fluctuations do not move replicas back and forth.
  */
 const HEAVY_SLACK = 0.25;
 /**
@@ -73,7 +73,7 @@ export class Fleet {
   readonly domains: Domains;
   readonly isUp: readonly boolean[];
   readonly rooms: Float64Array;
-  /** Each node's total over all tables: the sum of `TableLayout.sizeOf` for its replicas. */
+  /** Each node's load from all tables, by node number. It is the sum of `TableLayout.sizeOf` over the node's replicas. */
   readonly totals: Float64Array;
 
   constructor(state: ClusterState, view: MoveView) {
@@ -99,8 +99,8 @@ export class TableLayout {
   readonly unitCount: number;
   readonly slotsPerUnit: number;
   /**
-   * One cell for each replica, holding its node's number or NO_NODE. Replica i of a unit is at `unit * width + i`.
-   * A unit is a slot, or a whole `Together` table.
+   * Where the table's replicas are, as a flat matrix with one row for each unit (a slot, or a whole `Together` table).
+   * `cells[unit * width + i]` is the number of the node that has the unit's replica i, or NO_NODE.
    */
   readonly cells: Int32Array;
   readonly width: number;
@@ -194,7 +194,10 @@ export class TableLayout {
     return false;
   }
 
-  /** Returns the `colocationCost` that the replica at `cells[cell]` would have in the given failure domain. */
+  /**
+   * Returns the penalty for sharing machines or zones with the slot's other replicas, if this replica were in `domain`.
+   * @param cell the replica's index in `cells`.
+   */
   costIn(cell: number, domain: number): number {
     const first = cell - (cell % this.width);
     let cost = 0;

@@ -78,8 +78,8 @@ export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: 
   if (slot.consensus !== undefined && slot.consensus !== "on") return false;
   if (to !== undefined) return slot.replicas.length < MAX_REPLICAS && !replicaOn(slot, to);
   // A replica may be removed if at least one other replica is in sync.
-  // Requiring all others to be in sync would deadlock: unhealthy replicas are removed first, and two of them would block each
-  // other.
+  // Requiring all others to be in sync would deadlock. Unhealthy replicas are removed first, so with two of them, each would wait
+  // for the other.
   return slot.replicas.some((replica) => replica.node !== from && isInSyncNow(slot, replica, view));
 }
 

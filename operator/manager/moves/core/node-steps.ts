@@ -61,8 +61,9 @@ export function epochFault(state: ClusterState, expectedEpoch: number): StepResu
 
 /**
  * Starts or cancels a drain. A draining node gets no new replicas, and the planner moves its replicas to other nodes.
- * If an automatic replacement is already draining the node, the request takes precedence.
- * A start makes the caller the drain's owner. After a cancellation, the replacement does not restart the drain.
+ * The request overrides an automatic replacement that is already draining the node:
+ * - A request to drain makes the caller the owner of that drain.
+ * - A request to cancel ends that drain, and the replacement does not start it again.
  */
 export function drainNode(state: ClusterState, idOrName: string, request: DrainRequest): StepResult {
   const record = findNode(state, idOrName);

@@ -1,4 +1,7 @@
-/** Builds the findings about a table's placement that can only be derived from the manager's metadata. Pure. */
+/**
+ * Builds the findings about a table's placement, such as why it is not placed yet. Pure.
+ * They are built here because they need the manager's metadata.
+ */
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";

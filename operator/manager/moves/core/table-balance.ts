@@ -82,8 +82,8 @@ export class TableBalance {
   /** The nodes that may take replicas. */
   readonly #takers: readonly number[];
   /**
-   * Maps each replica that must move (by its index in `TableLayout.cells`) to the index of its move in the plan.
-   * Balancing can then change that move's target instead of adding a second move.
+   * The mandatory moves that are already planned, as a map from a replica's index in `TableLayout.cells` to an index in `#moves`.
+   * If balancing wants to move the same replica, it changes the target of that move instead of adding a second move.
    */
   readonly #needed = new Map<number, number>();
   readonly #holdings: Holdings;
@@ -126,8 +126,8 @@ export class TableBalance {
       if (count < record.table.replicas) short.push(unit);
     }
     const lacking = new Set(this.#moveOverflows());
-    // Checking the first slot that lacks a replica is enough. placement.ts has already added every replica that fits on some
-    // node, so the remaining slots all have the same blocker.
+    // If no node can take the first slot that lacks a replica, report all such slots as blocked.
+    // One check is enough: placement.ts has already added every replica that fits somewhere, so the rest have the same blocker.
     const [first] = short;
     if (first !== undefined && !this.#takers.some((node) => this.#takes(node, first)))
       for (const unit of short) lacking.add(unit);
@@ -209,7 +209,10 @@ export class TableBalance {
     return best;
   }
 
-  /** Builds each node's circular list of replicas. Replicas that must move anyway come first. */
+  /**
+   * Builds a circular list of each node's replicas, from which balancing picks the replicas to move.
+   * Replicas that already have a planned move come first, because redirecting that move costs no extra copy.
+   */
   #makeRings(): Rings {
     const { cells, moved } = this.#layout;
     const last = new Int32Array(this.#loads.length).fill(-1);
@@ -237,8 +240,8 @@ export class TableBalance {
   }
 
   /**
-   * Returns the replicas of a slot or `Together` table as indexes into `cells`.
-   * The replica that should be moved or removed first comes first.
+   * Ranks the replicas of a slot or `Together` table, starting with the best candidate for a move or removal.
+   * Returns them as indexes into `cells`.
    */
   #worstFirst(unit: number): number[] {
     const { cells, width, slots } = this.#layout;
@@ -261,9 +264,9 @@ export class TableBalance {
   }
 
   /**
-   * Whether moving the replica might lower its `colocationCost`. It might if the replica shares a machine with another replica of
-   * its slot, or if another zone has fewer of them.
-   * This quick test avoids most searches through all failure domains.
+   * A quick test of whether a move might spread the slot's replicas better. It saves most searches for a target.
+   * It is true if the replica shares its machine with another replica of the slot.
+   * It is also true if another zone has fewer of the slot's other replicas than this replica's zone.
    */
   #mayGetCheaper(cell: number, zones: readonly number[]): boolean {
     const cost = this.#costOf(cell);

@@ -41,7 +41,7 @@ interface Holding {
   readonly ops: Tally;
 }
 
-/** A part of a node's load that cannot be divided. */
+/** A part of a node's load that cannot be spread over several nodes, such as one slot or a `Together` table. */
 interface LoadUnit extends ReliefBlocker {
   readonly kind: ReliefBlockerKind;
   readonly weight: number;
@@ -141,7 +141,8 @@ function judgeThread(
 }
 
 /**
- * Returns the largest part of a table's load on the node that cannot be split across nodes: one slot, or the whole table.
+ * Returns the largest piece of a table's load on this node that more nodes could not divide.
+ * That is normally the heaviest slot. It is the whole load if the table is `Together`, or if its replicas cannot move.
  * @param weight the table's total load on the node.
  */
 function unitOf({ record, tie }: Holding, tally: Tally, weight: number): LoadUnit {

@@ -1,7 +1,8 @@
 /**
- * Tracks declarations that may be outdated because the metadata was restored from a backup (docs/operations/metadata.md). Pure.
- * The nodes' topology contains neither `placement` nor the owner of a drain, so these settings cannot be recovered.
- * Moves that depend on them wait until they are declared again, or a user requests a rebalance.
+ * Tracks the specs and drains that may be outdated after the metadata was restored from a backup. Pure.
+ * Most settings are recovered from the nodes' topology, but it contains neither `placement` nor the owner of a drain.
+ * Moves that depend on those two wait until they are declared again, or until a user requests a rebalance.
+ * See docs/operations/metadata.md.
  */
 
 import type { TableId } from "../../../../node/meta/ids.ts";

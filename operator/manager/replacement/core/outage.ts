@@ -16,7 +16,7 @@ export interface Outage {
    */
   readonly needed: readonly NodeRecord[];
   /**
-   * Whether the missing nodes in `needed` span more than one machine.
+   * Whether the outage affects more than one machine, counting only the nodes in `needed`.
    * That suggests a zone outage, a network outage, or that the whole cluster is starting.
    */
   readonly isWide: boolean;

@@ -96,9 +96,9 @@ function findUnled(state: ClusterState, node: NodeId, view: FailoverView): Place
 }
 
 /**
- * Whether the disk of a node that is being replaced may be discarded.
- * Other nodes must have all its data, and the drain must have nothing more that it can copy.
- * If there is no spare node to copy to, the replicas are rebuilt later on the node's new disk.
+ * Whether the disk of a down node may be discarded during the node's automatic replacement.
+ * Other nodes must have all its data, and every replica that can be recreated elsewhere must have been copied.
+ * Replicas for which there is no spare node are not waited for. They are rebuilt later on the node's new disk.
  */
 export function isDiskDispensable(
   state: ClusterState,

@@ -80,9 +80,8 @@ export function chooseBatch(state: ClusterState, request: BatchRequest, view: Ba
 }
 
 /**
- * Returns how many lease voters must stay up during a restart batch.
- * If one more node fails, the rest must still be able to revoke its lease.
- * The result is always a majority.
+ * Returns how many lease voters must stay up while a batch of nodes restarts. The result is always a majority.
+ * It allows for one of them to fail meanwhile: the rest are still enough to revoke that node's lease.
  */
 function countNeededToStay(voterCount: number): number {
   return 1 + countNeededPromises(voterCount - 1);

@@ -1,11 +1,11 @@
 /**
- * Confirms that all nodes enforce a table's `readOnly`, and stores the confirmation (docs/decisions/0069-read-only-tables.md).
- * Pure.
+ * Confirms that a table's `readOnly` is in force on all nodes, and stores the confirmation. Pure.
+ * See docs/decisions/0069-read-only-tables.md.
  *
  * A confirmation needs two things:
- * 1. Every node with a replica has stored a topology with `readOnly`. A node applies a topology before storing it.
- *    The required epoch is taken from a committed state with `readOnly`, so it cannot be too low.
- * 2. Every replica, except learners, has all earlier log entries.
+ * 1. Every node with a replica has stored a topology with `readOnly`. Nodes apply a topology before they store it.
+ *    This is checked by comparing the node's stored epoch with that of a committed state that has `readOnly`.
+ * 2. Every replica, except learners, has all log entries that were written before then.
  *
  * The confirmation stays until `readOnly` is removed. Replicas that are added later are read-only from the start.
  */
@@ -35,7 +35,10 @@ export interface ReadOnlyView extends Observations {
   epochsOf(node: NodeId): { readonly knownEpoch: number; readonly keptEpoch: number } | undefined;
 }
 
-/** A table whose `readOnly` is set or was just removed. `epoch` is the epoch in which this version of `table` was first seen. */
+/**
+ * Tracks a table whose `readOnly` is set or was just removed.
+ * `epoch` is the epoch in which the manager first saw this version of `table`. A node that has reached it knows the setting.
+ */
 interface Watched {
   readonly table: TopologyTable;
   readonly epoch: number;
