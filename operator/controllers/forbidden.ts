@@ -1,6 +1,6 @@
 /**
- * Turns missing RBAC permissions into blockers for a condition.
- * A cache that may not be listed appears empty, so the operator must make no decision that depends on it.
+ * Turns missing RBAC permissions into blockers, which the status reports.
+ * If the operator is forbidden to list a kind, that kind's cache looks empty. No decision may then be based on that cache.
  */
 
 import { messageOf } from "../../node/base/errors.ts";

@@ -29,7 +29,7 @@ export interface PikaOperatorOptions {
   readonly clusterDomain: string;
   /** Whether pod specs omit user and group ids, so that the platform assigns them. */
   readonly omitsUserIds?: boolean;
-  /** If false, the operator never reads Kubernetes Nodes, so a role without that permission causes no refused requests. */
+  /** If false, the operator never reads Kubernetes Nodes. That avoids 403 errors where its RBAC role lacks this permission. */
   readonly readsNodes?: boolean;
   readonly monitoring?: OperatorSettings["monitoring"];
   /** The start of each alert's `runbook_url`. */

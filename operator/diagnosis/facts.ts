@@ -36,8 +36,10 @@ export interface Member extends NodeReply {
 }
 
 /**
- * The input of a rule. When one table is diagnosed, `tables` has only that table, `nodes` only the nodes with its replicas, and
- * `leads` counts only its slots.
+ * The input of a diagnosis rule. When a single table is diagnosed, the input is narrowed to that table:
+ * - `tables` has only that table.
+ * - `nodes` has only the nodes that hold its replicas.
+ * - Each node's `leads` counts only that table's slots.
  */
 export interface RuleInput extends ClusterFacts {
   /** The nodes that are not retired. */

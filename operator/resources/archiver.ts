@@ -32,8 +32,10 @@ import {
 const ORDERLY_STOP = { graceSeconds: 60, preStopSeconds: LEAVING_SECONDS + 5 };
 
 /**
- * A Deployment strategy that creates the new pod as soon as the old pod is asked to stop. `Recreate` would wait forever for a pod
- * on a dead machine, and a surge pod would wait forever for a ReadWriteOnce volume. A brief overlap of two archivers is harmless.
+ * A Deployment strategy that creates the new pod as soon as the old pod is asked to stop.
+ * Two archivers may overlap briefly, which is harmless. The alternatives can hang:
+ * - `Recreate` waits for the old pod to end, which a pod on a dead machine never does.
+ * - With `maxSurge` above 0, the new pod waits for a ReadWriteOnce volume that the old pod still holds.
  */
 export const REPLACE_AT_ONCE = { type: "RollingUpdate", rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } };
 

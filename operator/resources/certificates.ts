@@ -121,7 +121,10 @@ export function issuedCertificateName(cluster: string): string {
   return `${cluster}-clients`;
 }
 
-/** The cert-manager Certificate of `spec.tls.certManager`. The wildcards are for cluster clients, which connect to single nodes. */
+/**
+ * Builds the cert-manager Certificate for `spec.tls.certManager`.
+ * It includes wildcard names for the node pods, because Redis Cluster clients connect to each node directly.
+ */
 export function issuedCertificate(
   place: ClusterPlace,
   { issuerRef }: NonNullable<TlsSpec["certManager"]>,

@@ -24,7 +24,7 @@ export const PORTS = {
   etcdPeer: 2380,
   /** etcd's port for health checks and metrics. It requires no client certificate. */
   etcdHttp: 2381,
-  /** Health and metrics of the archiver and of replicators. */
+  /** The port on which the archiver and the replicators serve health checks and metrics. */
   archiverHttp: 9250,
 } as const;
 
@@ -39,7 +39,10 @@ export const NODE_LABEL = "pika.io/node";
 export const TABLE_LABEL = "pika.io/table";
 /** Annotation on pods that access an archive: a hash of the object store's credentials, so that changing them restarts the pod. */
 export const CREDENTIALS_HASH = "pika.io/credentials-hash";
-/** A user sets this annotation of a PikaCluster to the cluster's id, to have the metadata in an empty etcd rebuilt from the nodes. */
+/**
+ * An annotation that a user sets on a PikaCluster after etcd has lost its data. Its value must be the cluster's id.
+ * The managers then rebuild their metadata from the nodes.
+ */
 export const REBUILD_METADATA = "pika.io/rebuild-metadata";
 export const INPUT_HASH = "pika.io/input-hash";
 /** The label in which Kubernetes records the revision of each StatefulSet pod. */
@@ -49,8 +52,8 @@ export const CREATED_REVISION = "pika.io/created-revision";
 /** Annotation on volume claims and StatefulSets: the id of the cluster whose data they hold. */
 export const CLUSTER_ID = "pika.io/cluster-id";
 /**
- * Annotation on StatefulSets and on etcd's volume claims: the set's desired number of pods, which is kept while the cluster is
- * suspended.
+ * Annotation on StatefulSets and on etcd's volume claims: the StatefulSet's desired number of pods.
+ * Unlike `replicas`, it does not drop to 0 while the cluster is suspended.
  */
 export const MEMBERS = "pika.io/members";
 /**
@@ -78,14 +81,20 @@ export const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
  * The operator records that request here when it first sees the StatefulSet, so that upgrading the operator restarts no pods.
  */
 export const RESTARTS_SINCE = "pika.io/restarts-since";
-/** The annotations of a StatefulSet that plans read back. They are carried over when the set gets another claim template. */
+/**
+ * The annotations in which the operator stores state on a StatefulSet.
+ * They are preserved when the StatefulSet is recreated to change its claim template.
+ */
 export const SET_STATE: readonly string[] = [MEMBERS, UNFILLED, QUOTA_SIZE, MEMORY_LIMITED, RESTARTS_SINCE];
 /**
  * Annotation that a volume replacement puts on the new claim template. Claims inherit it from the template.
  * Its value is the template's StorageClass and size in bytes, such as `fast/10737418240`.
  */
 export const CREATED_FOR = "pika.io/created-for";
-/** Annotation on a node's claim: the class and size of the `storage.replaceWith` that the claim has satisfied. */
+/**
+ * Annotation on a node's claim that matches `storage.replaceWith`. Its value is the requested StorageClass and size.
+ * It keeps the claim from being replaced as too large if it is expanded later.
+ */
 export const SATISFIES = "pika.io/satisfies";
 /** Marks the node pods that mount the certificate for client TLS. */
 export const CLIENT_TLS = "pika.io/client-tls";

@@ -20,7 +20,10 @@ export interface SecretChoice {
   readonly version?: string | undefined;
 }
 
-/** A Secret with one key. Its resourceVersion is a precondition, so a user's concurrent change is not overwritten. */
+/**
+ * Plans a Secret with one key. The write is conditional on the resourceVersion that was read, so that it cannot overwrite a
+ * user's concurrent change.
+ */
 function opaqueSecret(
   blueprint: ClusterBlueprint,
   { name, key }: { readonly name: string; readonly key: string },

@@ -65,7 +65,9 @@ function clientService(blueprint: ClusterBlueprint): PlannedChild {
       metadata: { ...metadata, ...(annotations ? { annotations: { ...annotations } } : {}) },
       spec: {
         type,
-        // AKS Automatic refuses a selector that equals that of the headless Service. Both select the same pods.
+        // AKS Automatic refuses two Services with the same selector. `NODE_POOL` makes this selector differ from the headless
+        // Service's.
+        // All node pods have that label, so both Services still select the same pods.
         selector: { ...selectorOf(name, "node"), ...(followsPlatformRules(blueprint) && NODE_POOL) },
         ports: servicePorts([CLIENT_PORT]).map((port) => ({ ...port, targetPort })),
         ...(externalTrafficPolicy && type !== "ClusterIP" ? { externalTrafficPolicy } : {}),

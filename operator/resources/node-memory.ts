@@ -21,7 +21,8 @@ export interface Resources {
 
 /** The memory limit for a node with these options, in bytes, rounded up to a whole MiB. The options must be valid. */
 export function nodeMemoryBytes(config: NodeConfig, table: OptionTable): number {
-  // Count only explicitly configured I/O threads. Counting automatic ones would change the pods of existing clusters.
+  // Add memory for I/O threads only if `ioThreads` gives their number.
+  // Adding it for automatically started threads would change the memory limit in the pods of existing clusters.
   const threadBytes = Math.max(0, Number(config.ioThreads ?? 0)) * IO_THREAD_BYTES;
   return Math.ceil((memoryLimitFor(cacheBytesOf(config, table)) + threadBytes) / MIB) * MIB;
 }

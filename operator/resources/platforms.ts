@@ -1,4 +1,7 @@
-/** What managed platforms, service meshes and the cluster autoscaler require of a cluster's objects (docs/operations/platforms.md). Pure. */
+/**
+ * Settings that a cluster's objects need for managed Kubernetes platforms, service meshes and the cluster autoscaler
+ * (docs/operations/platforms.md). Pure.
+ */
 
 import { runsAtLeast } from "./cluster-blueprint.ts";
 

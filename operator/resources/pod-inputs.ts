@@ -1,7 +1,8 @@
 /**
- * The hash of a pod's inputs, which decides when the pod must be restarted (docs/operator.md).
- * The rendered template is not hashed, so a newer operator that renders it differently restarts nothing.
- * The hashed structure must stay stable. A new field must be undefined for existing clusters, which leaves their hash unchanged.
+ * Hashes the settings from which a role's pods are built, their "inputs".
+ * A pod is restarted when that hash changes (docs/operator.md).
+ * The rendered pod template is not hashed, so a newer operator that renders it differently restarts nothing.
+ * Keep the hashed structure stable. A new field must be undefined for existing clusters, so that their hash stays the same.
  */
 
 import { createHash } from "node:crypto";
@@ -20,7 +21,10 @@ export function inputHash(blueprint: ClusterBlueprint, role: Role): string {
   return createHash("sha256").update(canonicalJson(inputs)).digest("hex");
 }
 
-/** The volume size from which etcd's quota is derived. It comes from the current spec or an earlier one. */
+/**
+ * Returns the volume size from which etcd's storage quota is derived.
+ * This is the size in the spec, or the previous size while etcd's volumes have not all grown yet.
+ */
 export function quotaSizeOf({ spec, etcdQuotaSize }: ClusterBlueprint): string {
   return etcdQuotaSize ?? spec.etcd?.managed?.storage.size ?? DEFAULT_ETCD_SIZE;
 }
@@ -55,7 +59,7 @@ function inputsOf(blueprint: ClusterBlueprint, role: Role): Readonly<Record<stri
   }
 }
 
-/** Makes an empty pod template hash like an absent one. */
+/** Converts `{}` to undefined, so that an empty pod template and an absent one give the same hash. */
 function dropEmpty(template: object | undefined): object | undefined {
   return Object.keys(template ?? {}).length === 0 ? undefined : template;
 }

@@ -88,8 +88,8 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
         ? blueprint.clusterId
         : undefined,
     "scratch-dir": SCRATCH_FOLDER,
-    // Pass the ephemeral-storage limit as a flag. The restore cannot see it in the file system's free space, because the kubelet
-    // enforces it by eviction.
+    // Tell the restore the pod's ephemeral-storage limit. The restore cannot detect it, because the limit does not reduce the
+    // file system's free space. The kubelet just evicts a pod that exceeds it.
     "scratch-size": limitNanos === undefined ? undefined : `${limitNanos / 10n ** 9n}`,
     "target-password-file": password && `${PASSWORD_FOLDER}/password`,
     "target-ca-file": tls?.caKey && `${CA_FOLDER}/ca.crt`,

@@ -86,7 +86,7 @@ export interface SetChoice {
 const DATA = "/data";
 const MACHINE = { name: "PIKA_MACHINE", valueFrom: { fieldRef: { fieldPath: "spec.nodeName" } } };
 
-/** The first version whose pods run on IPv6 and behind a service mesh. */
+/** The first Pika version whose pods support IPv6 and service meshes. */
 const ANY_NETWORK_SINCE = "0.3.0";
 
 /**
@@ -258,8 +258,11 @@ function etcdCredentials(external: ExternalEtcd, hasCertificate: boolean) {
 }
 
 /**
- * AKS Automatic requires a liveness probe. `/health` fails without a quorum, which no restart fixes, and older images lack `/livez`.
- * etcd opens this port after it has loaded its data, for which the threshold allows ten minutes.
+ * etcd's liveness probe, which AKS Automatic requires. It only opens a TCP connection, because neither HTTP check is suitable:
+ * - `/health` fails without a quorum, which a restart does not fix.
+ * - `/livez` is missing in older etcd images.
+ *
+ * etcd opens the port only after loading its data. `failureThreshold` allows ten minutes for that.
  */
 const ETCD_LIVENESS = { tcpSocket: { port: PORTS.etcdHttp }, ...LIVENESS, failureThreshold: 60 };
 
@@ -399,7 +402,7 @@ function quotaBytes(size: string): number {
   return Math.min(Math.floor(toBytes(size) * QUOTA_SHARE), MAX_QUOTA_BYTES);
 }
 
-/** The bytes of a quantity in a spec or in a volume's status; 0 if the text is not a quantity. */
+/** Converts a Kubernetes quantity such as `10Gi` to bytes. Returns 0 if the text is not a quantity. */
 export function toBytes(size: string): number {
   return Number((nanosOf(size) ?? 0n) / 1_000_000_000n);
 }
@@ -441,8 +444,8 @@ interface StorageSpec {
   readonly size: string;
   readonly storageClassName?: string | undefined;
   /**
-   * The number of etcd members, which never changes. It is recorded on the volume claims, for a cluster that is recreated on the
-   * same volumes.
+   * The number of etcd members, which must never change. It is stored in an annotation on etcd's claims, so that a PikaCluster
+   * that is recreated on these volumes can be checked against it.
    */
   readonly members?: number;
 }

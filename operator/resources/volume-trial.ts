@@ -15,7 +15,10 @@ import { followsPlatformRules, JOB_PROBES } from "./platforms.ts";
 import { type PodParts, type PodPlace, restrictedPod } from "./pods.ts";
 import { SCRATCH_FOLDER, scratchVolume } from "./table-pods.ts";
 
-/** A Job's template cannot change. Its annotation `pika.io/input-hash` shows whether the Job must be replaced. */
+/**
+ * Builds the Job that tests etcd's new StorageClass. A Job's pod template is immutable, so a changed Job must be recreated.
+ * The annotation `pika.io/input-hash` lets the operator detect such a change.
+ */
 export function volumeTrialJob(place: PodPlace): ChildIntent {
   const { storage, podTemplate = {} } = place.spec.etcd?.managed ?? {};
   // Use etcd's pod template, but without its pod affinities and spread constraints.

@@ -67,7 +67,10 @@ class RestoreReconciler {
     this.#namespace = observation.live.metadata.namespace ?? "";
   }
 
-  /** Ensures the Job once every slot has a leader, and returns what the restore is waiting for. */
+  /**
+   * Creates the restore Job, or replaces an outdated one, once every slot of the table has a leader.
+   * Returns the blocker that shows the restore's progress or error.
+   */
   async run({ known, isApplied }: TablePlan): Promise<Blocker> {
     const { spec, manager, nowMs } = this.#observation;
     if (manager.kind === "Unavailable" && manager.reason === SUSPENDED) {

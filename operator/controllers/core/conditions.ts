@@ -16,7 +16,10 @@ export const SUSPENDED = "Suspended";
 /** The reason of Available, and of a table's Ready, while slots of a consistent table have no majority. */
 export const MAJORITY_LOST = "MajorityLost";
 
-/** Milder reasons to report during the first start, when it is normal that components are still missing. */
+/**
+ * Maps an alarming `Ready` reason to a milder one. It applies during a resource's first start, when missing components are
+ * normal.
+ */
 const FIRST_REASONS = new Map([
   ["EtcdUnavailable", "WaitingForEtcd"],
   ["ManagerUnavailable", "WaitingForManagers"],

@@ -43,7 +43,10 @@ function limitOf(spec: unknown, component: LimitedComponent): string {
   return String(valueAt(spec, limitFieldOf(component).split(".")) ?? "");
 }
 
-/** Kubernetes takes 0 as no limit, and refuses a malformed or negative quantity itself. `512m` is half a byte. */
+/**
+ * Whether the memory limit, a Kubernetes quantity, is less than `bytes`. That includes `512m`, which means 0.512 bytes.
+ * False for 0, which means no limit. Also false for a malformed or negative quantity, which Kubernetes refuses itself.
+ */
 function isBelow(limit: string, bytes: number): boolean {
   const nanos = nanosOf(limit) ?? 0n;
   return nanos > 0n && nanos < BigInt(bytes) * 1_000_000_000n;
@@ -58,8 +61,9 @@ export function findUnusableLimit(spec: unknown, component: LimitedComponent): s
 }
 
 /**
- * The first unusable limit that a new cluster or an edit introduces, with its path below `spec`.
- * A limit that an earlier operator may have applied is never refused, because that would stop the management of the cluster.
+ * Finds a newly set memory limit that is too low for its process to run. Returns the error, and the field's path below `spec`.
+ * A limit that may already be in effect is let through. An earlier operator may have accepted it, and refusing it now would leave
+ * the cluster unmanaged.
  */
 export function findNewUnusableLimit({
   live,

@@ -10,7 +10,10 @@ export interface OperatorSettings {
   readonly clusterDomain: string;
   /** Whether pod specs omit user and group ids, so that the platform assigns them. */
   readonly omitsUserIds?: boolean | undefined;
-  /** The fields of `spec.monitoring` that are on for every cluster, for a Prometheus that confines objects to their namespace. */
+  /**
+   * Enables these fields of `spec.monitoring` for every cluster. Use it if Prometheus restricts each ServiceMonitor and
+   * PrometheusRule to its own namespace, so that each cluster needs its own.
+   */
   readonly monitoring?: { readonly serviceMonitor: boolean; readonly prometheusRule: boolean } | undefined;
   /** The start of each alert's `runbook_url`. */
   readonly runbookBaseUrl?: string | undefined;

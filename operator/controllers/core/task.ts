@@ -68,7 +68,10 @@ export function retry(reason: AnyReason, message: string, afterMs: number = POLL
  */
 export const WAITING_FOR_LEVEL = "WaitingForFeatureLevel";
 
-/** The time to convert a node's storage engine depends on its data, so this wait has no deadline. */
+/**
+ * The `Ready` reason while a node converts its data to another storage engine.
+ * No progress deadline applies, because the duration depends on the amount of data.
+ */
 export const CONVERTING_ENGINE = "ConvertingEngine";
 
 export function hasDeadline(reason: string | undefined): boolean {

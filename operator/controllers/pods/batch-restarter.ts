@@ -60,9 +60,9 @@ async function reserve(
 }
 
 /**
- * Sets the nodes' disruption budget to 0 at once. A later reconcile raises it again (node-budget.ts).
- * This is needed because the budget's selector excludes the pods of a batch restart. If the batch is a whole StatefulSet, such as
- * one zone's, Kubernetes does not count its pods as missing and could allow another eviction.
+ * Sets the nodes' disruption budget to 0 for a batch restart. A later reconcile raises it again (node-budget.ts).
+ * The batch's pods are labelled so that the budget does not select them. If they make up a whole StatefulSet, Kubernetes leaves
+ * that StatefulSet out of the budget altogether. It would then see no pod missing, and allow another eviction.
  */
 async function closeBudget({ runtime, cluster, signal }: RestartCall): Promise<void> {
   const { namespace = "", name = "" } = cluster.metadata;

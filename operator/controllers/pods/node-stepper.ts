@@ -58,8 +58,9 @@ async function askWhileDue(step: NodeStep, call: StepCall, plannedEpoch: number)
 }
 
 /**
- * Returns the current epoch for a retry of the step, or undefined if the step is no longer valid.
- * The epoch is read before the node. If the node changes in between, the epoch is outdated, and the retry fails safely.
+ * Decides whether to retry a drain, undrain or retirement that failed with `EpochChanged`.
+ * Returns the epoch to retry with, or undefined if the node or the spec has changed since the step was planned.
+ * The epoch is read before the node, so that any later change of the topology makes the retry fail too.
  */
 async function findEpochIfDue({ node }: NodeStep, { port, cluster, runtime }: StepCall): Promise<number | undefined> {
   const { epoch, generation } = await port.cluster();

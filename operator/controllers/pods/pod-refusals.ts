@@ -37,7 +37,8 @@ export async function findRefusal(
     // An unreachable webhook counts as a refusal, because it would block the real pod too.
     const isServerError = status === undefined || status === 429 || (status >= 500 && !message.includes("webhook"));
     if (isServerError) throw error;
-    // A 409 means that the old pod still has the name. The name is checked last, so the pod has passed all admission checks.
+    // A 409 (name already exists) counts as success. The old pod still has that name, and the API server detects the conflict
+    // only after all admission checks have passed.
     if (status === 409 || isRightMissing(error) || /not support dry.?run/i.test(message)) return undefined;
     if (leaving && /exceeded quota/.test(message)) {
       const { namespace = "", name: old = "" } = leaving.metadata;

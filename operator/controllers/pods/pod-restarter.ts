@@ -104,9 +104,10 @@ async function judgeRestart(
 const BUDGET_REFUSAL = /violate the pod's disruption budget/;
 
 /**
- * Evicts the pod, and turns any refusal into a retry.
- * The cluster's own disruption budget drops to 0 after each restart, so its refusals (HTTP 429) are reported as a normal wait.
- * They cannot be confused with a second budget's refusals, because Kubernetes answers 500 for a pod with two budgets.
+ * Evicts the pod. If the API server refuses, returns a blocker that asks for a retry.
+ * The cluster's own disruption budget routinely refuses (HTTP 429), because it drops to 0 after each restart.
+ * That is reported as `Updating`, a normal wait.
+ * A user's additional budget is not mistaken for it, because Kubernetes answers 500 for a pod with two budgets.
  */
 async function evict(
   { pod, hasBudget }: PodRestart,
@@ -129,7 +130,7 @@ async function evict(
   }
 }
 
-/** The answer for a node that has not registered, and so has no replicas. */
+/** The restart-safety reply to assume for a node that the managers do not know. It has no replicas, so restarting it is safe. */
 const UNKNOWN: RestartSafetyReply = { isSafe: true, blockers: [], blockerCount: 0 };
 
 /** Asks the managers whether the node is safe to restart. Returns undefined while they are temporarily unavailable. */

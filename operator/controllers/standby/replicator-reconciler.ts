@@ -54,7 +54,10 @@ export async function ensureReplicator(
   return { ...plan, replicatorFault, ...(wait && isMinor && { blocker: wait }) };
 }
 
-/** Turns an API error into a fault. It must not stop the reconcile, which may still have to send a promotion to the managers. */
+/**
+ * Converts an API error into a reason and message for the status.
+ * Throwing the error would stop the reconcile, which may still have to send the standby's promotion to the managers.
+ */
 function describeFailure(error: unknown): Why | undefined {
   if (!(error instanceof OperatingError)) throw error;
   // A 409 means that the Deployment has just changed. That is no fault, and the next reconcile tries again.
@@ -104,8 +107,9 @@ class ReplicatorReconciler {
       ({ metadata, status }) => !metadata.deletionTimestamp && status?.containerStatuses?.[0]?.state?.running,
     );
     const call = { owner: live, field: FIELD, secrets: caches.secrets, signal };
-    // Checking the archive's volume claim costs an API request, so skip the check while a pod runs.
-    // A running pod proves that the claim exists, except during a promotion, when a replicator may start without the claim.
+    // Check that the archive's volume claim exists. To save an API request, skip this while a pod runs, since the pod mounts the
+    // claim.
+    // During a promotion, always check, because the pod may have been started without the claim.
     const claimFault = isRunning && !replicaOf.promote ? undefined : await this.#findClaimFault(replicaOf);
     const hash = claimFault ?? (await hashArchiveSecrets(replicaOf, call));
     if (typeof hash === "string") return await this.#apply(replicaOf, { location: replicaOf, credentialsHash: hash });

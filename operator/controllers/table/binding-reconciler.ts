@@ -117,7 +117,10 @@ class BindingReconciler {
     return undefined;
   }
 
-  /** Adopts an orphaned connection Secret. An orphan keeps its labels and is in the cache, so checking for one costs no request. */
+  /**
+   * Makes this PikaTable the owner of its connection Secret, if an earlier PikaTable has left that Secret without an owner.
+   * Only the cache is searched. Such a Secret still has the operator's labels, so it is cached.
+   */
   async #adopt(binding: Binding): Promise<void> {
     const { store, owner } = this.#call;
     const secret = store.get(this.#namespace, binding.name) as Secret | undefined;

@@ -1,4 +1,7 @@
-/** Reads and sets a PikaTable's finalizer. A table has the finalizer only while it has data to be deleted with it. */
+/**
+ * Reads and sets a PikaTable's finalizer. The finalizer is present only while deleting the PikaTable would require the operator
+ * to delete the table's data.
+ */
 
 import { PIKA_TABLES } from "../../resources/kinds.ts";
 import type { TableContext } from "./context.ts";

@@ -16,8 +16,8 @@ import { type ClaimChange, ownershipOf } from "./core/plan-claims.ts";
 
 const RECENT_MS = 60_000;
 /**
- * A claim is cleaned up if it was created at most this long after the cluster's deletion. The StatefulSets that create claims are
- * normally gone by then. If one creates a claim later, the only harm is a leftover empty volume.
+ * A StatefulSet can still create a claim just after its PikaCluster was deleted. Claims created up to this long after the
+ * deletion are cleaned up. StatefulSets are normally gone by then, and a later claim only leaves an empty volume behind.
  */
 const LATE_MS = 10_000;
 /** How long a deleted cluster is remembered. By then its StatefulSets are gone and create no more claims. */

@@ -20,7 +20,10 @@ const THE_CLUSTER = "{{ $labels.namespace }}/{{ $labels.pika_io_cluster }}";
 const THE_NODE = "{{ $labels.namespace }}/{{ $labels.pod }}";
 const THE_TABLE = `{{ $labels.table }} of ${THE_CLUSTER}`;
 
-/** Selects a manager metric as its maximum in each cluster, because standby managers report 0 for all counts. */
+/**
+ * Returns a function that builds the PromQL for a manager metric, with one value per cluster.
+ * It takes the maximum over the managers, because those that do not lead report 0 for all counts.
+ */
 function ofManagers(select: Select): (name: string) => string {
   return (name) => maxBy(CLUSTER, select(`pika_manager_${name}`));
 }

@@ -276,7 +276,8 @@ function byNode(names: Names) {
 function nodeSymptoms(names: Names): Panel[] {
   const { rated, share } = byNode(names);
   const p99 = (name: string): Query => [quantile(0.99, POD, node(`${name}_bucket`)), names.pod];
-  // Fall back to `commands_total` for nodes before 0.4.0, which count only the commands of their own clients.
+  // Nodes before 0.4.0 lack `executed_commands_total`. For them, show `commands_total`, although it omits the commands that other
+  // nodes forward to them.
   const executed: Query = [`${rated("executed_commands_total")[0]} or ${rated("commands_total")[0]}`, names.pod];
   return [
     chart(

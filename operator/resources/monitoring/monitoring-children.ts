@@ -80,7 +80,7 @@ export function monitoringChildren(cluster: Cluster, runbookBaseUrl: string): Mo
   ];
 }
 
-/** Scrapes the pods behind the headless Services, which also list pods that are not ready. */
+/** Builds the ServiceMonitor's spec. It finds pods through the headless Services, so that unready pods are scraped too. */
 function serviceMonitorSpec(name: string): object {
   const common = { path: "/metrics", interval: SCRAPE_INTERVAL };
   // Do not scrape a manager's port `http`: that is its API, which only its own cluster can reach.

@@ -40,8 +40,8 @@ export class WorkQueue {
   readonly #backoff: BackoffOptions;
   readonly #waiting = new Map<string, Waiting>();
   /**
-   * The keys that are being reconciled. The value is normally undefined.
-   * If the key was added again meanwhile, it is the entry to enqueue afterwards.
+   * The keys that are being reconciled. A key maps to undefined, unless it was added again during its reconcile.
+   * It then maps to the entry that is enqueued when the reconcile ends.
    */
   readonly #taken = new Map<string, Waiting | undefined>();
   readonly #failures = new Map<string, number>();

@@ -34,7 +34,10 @@ export interface LiveBackup extends KubeObject {
  */
 const PROMPT_MS = 1000;
 
-/** Whether the backup belongs to an earlier cluster of the same name. It stays in that cluster's archive, which is never pruned. */
+/**
+ * Whether the backup belongs to an earlier cluster of the same name.
+ * Such a backup is safe without being held, because nothing prunes the earlier cluster's archive any more.
+ */
 export function isOfOtherCluster({ status }: LiveBackup, cluster: LiveCluster | undefined): boolean {
   return status?.clusterID !== undefined && status.clusterID !== cluster?.status?.clusterID;
 }

@@ -120,9 +120,9 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
 }
 
 /**
- * Whether the existing table has an origin other than this `spec.restore`.
- * This is the fallback for managers that have stored no restore source.
- * Returns false if an earlier PikaTable restored the table from the same manifest, so that a recreated PikaTable can adopt it.
+ * Whether the existing table was not created by this `spec.restore`, but in some other way.
+ * This is an estimate, for when the managers have no record of where the table was restored from.
+ * Returns false if an earlier PikaTable with the same manifest restored the table, so that a recreated PikaTable can adopt it.
  */
 function isOtherTable({ live, spec }: TableObservation, known: TableReply): boolean {
   if (known.restore === undefined) return known.spec.restore !== true && !isRebuilt(live, known);
@@ -132,8 +132,8 @@ function isOtherTable({ live, spec }: TableObservation, known: TableReply): bool
   const timeMs = spec.restore?.clock === "Store" ? undefined : timeMsOfRestore(spec.restore ?? {});
   const restoredMs = known.restore.progress?.timeMs;
   if (timeMs !== undefined && restoredMs !== undefined) return timeMs !== restoredMs;
-  // The times cannot be compared, so check the spec that the managers have stored.
-  // If it has no `restore`, a different manifest declared the table.
+  // The requested and restored times cannot be compared. Fall back to the table spec that the managers have stored.
+  // If it lacks the `restore` flag, the table was declared by a different manifest, which had no `spec.restore`.
   return known.spec.restore !== true && !isRebuilt(live, known);
 }
 

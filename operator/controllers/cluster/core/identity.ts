@@ -83,8 +83,8 @@ function findOtherSize(members: readonly Claim[], size: string): string | undefi
 }
 
 /**
- * Reports volumes that have zones while the spec has none, or the reverse.
- * Zones can be added and removed, but whether a cluster uses zones at all is fixed at its creation.
+ * Returns an error message if the existing claims have zone labels while the spec lists no zones, or the reverse.
+ * Single zones can be added and removed, but whether a cluster uses zones at all is fixed at its creation.
  */
 function findOtherZoning(claims: readonly Claim[], hasZones: boolean): string | undefined {
   const other = claims.find(({ metadata }) => ((metadata.labels?.[ZONE_LABEL] ?? "") !== "") !== hasZones);
@@ -95,7 +95,11 @@ function findOtherZoning(claims: readonly Claim[], hasZones: boolean): string | 
   return `the volume ${other.metadata.name} has ${before}, but spec.nodes.zones is ${now}: ${MAKE_AGAIN} ${hasZones ? "none" : "its zones"}`;
 }
 
-/** Reports volumes of another class, unless they are to be replaced, or a replacement has left the classes mixed. */
+/**
+ * Returns an error message if an existing claim has another StorageClass than the spec. There are two exceptions:
+ * - `replaceWith` asks to replace such claims.
+ * - An earlier replacement has left a mix of classes, which includes the spec's class.
+ */
 function findOtherClass(
   observation: ClusterObservation,
   role: VolumeRole,

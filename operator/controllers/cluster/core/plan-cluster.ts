@@ -1,6 +1,6 @@
 /**
- * Plans one reconcile of a PikaCluster (docs/operator.md, "Flow"): the task results, the desired objects and the request to the
- * manager.
+ * Plans one reconcile of a PikaCluster (docs/operator.md, "Flow"). The plan has the desired Kubernetes objects, the request to
+ * the managers, and the results from which `Ready` is computed.
  * Pure and stateless: if the operator is killed between any two writes, the next operator computes the same plan.
  */
 
@@ -155,8 +155,8 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const older = judgeAge(observation);
   if (older) {
     outcomes.push({ task: "desired state", result: older });
-    // Plan only the certificates. They are safe to write even from an outdated observation, because each write is conditional on
-    // the observed resourceVersion.
+    // The observed spec may be outdated, so plan nothing but the certificates.
+    // Those are safe to write, because each write fails if its Secret has changed since it was observed.
     return { ...nothing, certificates };
   }
   const update = planUpdate(observation, blueprint, input.restartBlocker);
@@ -316,8 +316,9 @@ function planChildren(
 }
 
 /**
- * Plans a request that changes only the administrator's password. An error elsewhere must not delay that change, because the old
- * password may have leaked.
+ * Plans a request to the managers that changes only the administrator's password, for when the rest of the spec cannot be
+ * applied.
+ * That change must not wait, because the old password may have leaked.
  */
 function planPasswordOnly({ observation, hashPassword }: PlanInput, clusterId: string): PutClusterRequest | undefined {
   const { live, manager } = observation;

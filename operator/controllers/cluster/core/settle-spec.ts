@@ -16,7 +16,10 @@ export interface SettledSpec {
   readonly refused: readonly RefusedPart[];
 }
 
-/** Reverts the refused edits of the spec. Returns an error instead if the spec cannot be parsed. */
+/**
+ * Returns the spec that the operator acts on: the user's spec, with each invalid edit replaced by its last accepted value.
+ * Returns a blocker if that yields no spec that can be parsed.
+ */
 export function settleSpec(
   live: LiveCluster,
   settings: OperatorSettings,

@@ -41,7 +41,7 @@ function fieldsOf(field: string): readonly string[] {
 }
 
 export interface Fallback {
-  /** The cluster with the spec to try next. */
+  /** A copy of the PikaCluster in which the refused edit is reverted. Its spec is validated next. */
   readonly live: LiveCluster;
   readonly refused: RefusedPart;
 }

@@ -1,4 +1,4 @@
-/** Creates the Job that tries etcd's new StorageClass, and deletes it once it is outdated or no longer needed. */
+/** Creates the Job that tests etcd's new StorageClass by mounting a volume. Deletes the Job once it is outdated or not needed. */
 
 import { INPUT_HASH } from "../../../resources/child-names.ts";
 import { inheritedOf } from "../../../resources/inherited-metadata.ts";

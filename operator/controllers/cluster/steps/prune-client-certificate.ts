@@ -1,4 +1,4 @@
-/** Deletes the operator's copy of the certificate for clients, once no spec, template or pod uses it. */
+/** Deletes the operator's copy of the certificate that nodes present to clients, once no spec, pod template or pod uses it. */
 
 import { SECRETS } from "../../../kube/secret-reader.ts";
 import { storeOf } from "../../caches.ts";

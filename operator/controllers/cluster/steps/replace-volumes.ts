@@ -1,4 +1,4 @@
-/** Takes the next step of `storage.replaceWith`. */
+/** The reconcile step that performs the next planned actions of a volume replacement (`storage.replaceWith`). */
 
 import { isTransient } from "../../manager-poller.ts";
 import { carryOut } from "../../replacement/replacement-actions.ts";

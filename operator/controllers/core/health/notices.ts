@@ -23,7 +23,7 @@ export interface Notice {
 }
 
 /**
- * A set of conditions, with a notice for each problem that they show.
+ * Conditions for a status. `notices` lists the problems that they show, each of which may cause a Warning event.
  * A condition that is copied from the previous status has no notices.
  */
 export interface Report {
@@ -72,7 +72,7 @@ export function reportedPartOf(
   return reported.length === 0 ? {} : { reported };
 }
 
-/** The notices that `after` records and `before` does not. */
+/** Returns the problems that need a Warning event: those that `status.reported` lists in `after`, but not yet in `before`. */
 export function findNewNotices(
   before: ReportedStatus | undefined,
   after: ReportedStatus,

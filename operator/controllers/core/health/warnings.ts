@@ -94,8 +94,8 @@ export function listNotices(condition: string, findings: Health): Notice[] {
 }
 
 function subjectsOf({ reason, nodes, tables, slots }: ShownFinding): string[] {
-  // Include the number of lost slots in the subjects. A new subject triggers a new event, so each further loss is reported, even
-  // in the same table.
+  // A Warning event is recorded whenever this list gains a new entry.
+  // Include the number of lost slots, so that each further loss gets an event, even in the same table.
   if (reason === "SlotsLost") return [`${slots} slots`, ...tables];
   return rowOf(reason)?.about === "table" || nodes.length === 0 ? tables : nodes;
 }

@@ -7,7 +7,7 @@ import type { Reason } from "../../../diagnosis/reasons.ts";
 import type { ConditionReason } from "./condition-types.ts";
 import type { ReadyReason } from "./ready-reasons.ts";
 
-/** A name that the operator passes on, such as the reason of a finding or a manager's error code. */
+/** A condition's reason or type that is not defined in this folder, but comes from a finding or from a manager's error code. */
 export type ReportedName = string & { readonly brand: "ReportedName" };
 
 export type AnyReason = ReadyReason | ConditionReason | Reason | ReportedName;

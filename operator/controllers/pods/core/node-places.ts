@@ -10,7 +10,7 @@ export function podNameOf({ live }: ClusterObservation, { zone, ordinal }: NodeP
   return `${nodeSetName(live.metadata.name ?? "", zone)}-${ordinal}`;
 }
 
-/** The claim of a pod's data. */
+/** Returns the name of the PersistentVolumeClaim that holds the pod's data. */
 export function claimNameOf(pod: string): string {
   return `${DATA_CLAIM}-${pod}`;
 }

@@ -50,8 +50,8 @@ export function becameReadyMs(pod: Pod): number {
 }
 
 /**
- * Returns the desired settings of each zone's StatefulSet. A missing StatefulSet is left out until a manager can report the nodes
- * and their replicas.
+ * Returns the desired settings of each zone's StatefulSet.
+ * While no manager is available, a missing StatefulSet is not created, because its size depends on the managers' list of nodes.
  */
 export function nodeChoices(
   observation: ClusterObservation,

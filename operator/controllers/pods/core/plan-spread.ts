@@ -60,18 +60,25 @@ type SurplusPlan = Omit<SpreadPlan, "unfilled">;
 
 /** The owner that the manager records for the operator's drains. The operator never cancels another owner's drain. */
 export const DRAIN_OWNER = "operator";
-/** The owner of a drain that precedes the replacement of a volume. This plan leaves such drains alone. */
+/**
+ * The owner that the managers record for a drain that empties a node before its volume is replaced.
+ * It differs from `DRAIN_OWNER`, so that the scale-in planning in this file does not cancel such drains.
+ */
 export const VOLUME_DRAIN_OWNER = "operator-volumes";
 /** The most tables that one message names. */
 const MAX_TABLES = 3;
 
-/** The currently intended node count per zone. Manually scaling or deleting a StatefulSet does not change it. */
+/**
+ * Returns the node count per zone as the operator last set it.
+ * The count does not come from `replicas`, so manually scaling or deleting a StatefulSet does not change it.
+ */
 export function currentSpread(observation: ClusterObservation): NodeSpread {
   const spread = liveMembers(observation);
   const raise = ({ zone, ordinal }: NodePlace) => spread.set(zone, Math.max(spread.get(zone) ?? 0, ordinal + 1));
   const isThere = new Set(spread.keys());
   for (const { node, place } of placedMembers(observation)) {
-    // Always include a node that holds replicas. If the zone's StatefulSet is missing, include its empty nodes too.
+    // Raise the zone's node count to cover each registered node that holds replicas, even if the StatefulSet is now smaller.
+    // If the zone's StatefulSet is missing, cover its nodes without replicas too.
     if (node.replicas > 0 || !isThere.has(place.zone)) raise(place);
   }
   if (isThere.size > 0 || observation.manager.kind === "Leads") return spread;
@@ -90,7 +97,10 @@ export function isSteady(observation: ClusterObservation, spread: NodeSpread): b
   return planZoneFill(observation, spread).lacking.length === 0;
 }
 
-/** The spread after a scale-out or a replacement of zones. The spare is left out, so that it does not skew the zones. */
+/**
+ * Returns the node count per zone after adding the nodes that the spec needs, for a scale-out or to replace a removed zone.
+ * @param spare the temporary extra node of a volume replacement. It is not counted, so that it does not affect which zones grow.
+ */
 export function growWithoutSpare(observation: ClusterObservation, spare: NodePlace | undefined): NodeSpread {
   const zones = observation.spec.nodes.zones.map(({ name }) => name);
   const spread = new Map(currentSpread(observation));

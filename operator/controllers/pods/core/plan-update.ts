@@ -242,8 +242,9 @@ function findDyingVolume({ claims }: ClusterObservation, { metadata }: Pod): str
 
 /**
  * Returns the reason why the healthy pods of `role` must not restart now, or undefined.
- * Only `role` and the roles that update before it are checked. Pods of later roles may need this very update to recover, and they
- * can run without the earlier roles for a while.
+ * Roles update in the order etcd, managers, nodes. Only the pods of `role` and of earlier roles must be ready.
+ * For example, unready nodes do not block the managers' update: they may need it to recover, and can run for a while without
+ * managers.
  */
 function findInstability(observation: ClusterObservation, role: Role): string | undefined {
   const roles = ROLES.slice(0, ROLES.indexOf(role) + 1);

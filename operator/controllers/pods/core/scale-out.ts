@@ -153,8 +153,8 @@ function isSettled(observation: ClusterObservation, plan: SpreadPlan): boolean {
     members.length,
     members.filter(({ state, isAlive, isReady, load }) => state === "active" && isAlive && isReady && load).length,
   ];
-  // Require that all nodes have applied the spec's options. Without the spec's watermark, a node miscalculates its usable disk
-  // space.
+  // Require that all nodes have applied `spec.nodes.config`. It may set the disk watermark, on which the usable space that a node
+  // reports depends.
   const hasOptions = !manager.status.behind?.config.length;
   return counts.every((count) => count === nodeCount) && hasOptions && plan.steps.length === 0 && !plan.progress;
 }
@@ -170,9 +170,10 @@ function listDiskNeeds(observation: ClusterObservation, manager: LeadingManager,
     const need = findVolumeNeed(observation, node);
     return need && need.usedBytes >= FORECAST_FROM_SHARE * need.usableBytes ? { node, need } : [];
   });
-  // After replicas have moved, a scale-out normally waits for compaction to free space on the nodes that they left.
-  // Skip that wait if every node's disk is filling, including the new nodes'.
-  // Compaction would leave the old nodes as full as the new ones.
+  // After replicas have moved, the next scale-out normally waits, because compaction has yet to free their space on the old
+  // nodes.
+  // Skip that wait if all disks are filling, even those of the new nodes.
+  // Those hold no leftovers, so they show how full the old nodes will still be after compaction.
   const movedAgoMs =
     filling.length < holders.length ? measureSinceMoves(observation, manager) : Number.POSITIVE_INFINITY;
   return filling.flatMap(({ node, need }) => {
@@ -219,8 +220,8 @@ function measureSinceMoves(observation: ClusterObservation, { status }: LeadingM
   const movedMs = status.moves?.progressedMs;
   if (movedMs !== undefined) return observation.nowMs - movedMs;
   if (!observation.live.status?.nodes?.added) return Number.POSITIVE_INFINITY;
-  // A manager that was elected after the moves does not know when they ended.
-  // Use the creation time of the newest node pod instead.
+  // Nodes were added, but this manager was elected after the resulting moves, and does not know when they ended.
+  // Approximate that time by the creation time of the newest node pod.
   const createdMs = podsOf(observation, "node").map(
     ({ metadata }) => Date.parse(metadata.creationTimestamp ?? "") || 0,
   );
@@ -244,7 +245,10 @@ function listThreadNeeds(manager: LeadingManager): Need[] {
 
 type Blocker = ReliefBlocker | { readonly idle: string };
 
-/** Finds an empty node in the same zone. In a balanced cluster, it proves that a new node would get no replicas either. */
+/**
+ * Returns a blocker for the scale-out if a node in the same zone holds no replicas.
+ * If balancing has left that node empty, it would leave a new node empty too.
+ */
 function findIdle({ zone }: NodeReply, members: readonly NodeReply[]): Blocker | undefined {
   const idle = members.find((other) => other.zone === zone && other.replicas === 0);
   return idle && { idle: idle.name };

@@ -19,7 +19,10 @@ import { hasOtherClass, keyOfShape } from "../../volumes/core/replacement-reques
 import { requestedBytes, rolesOf, storedStateOf } from "../../volumes/core/volume-roles.ts";
 import { type Decision, type Survey, surveyVolumes, working } from "./survey.ts";
 
-/** The time that Kubernetes' garbage collector gets to learn which pods a new StatefulSet has adopted. */
+/**
+ * The minimum age of a StatefulSet before the operator may delete it to change its claim template.
+ * Kubernetes' garbage collector needs this time to learn which pods the StatefulSet has adopted (see `hasAdoptedPods`).
+ */
 const ADOPTION_MS = 5000;
 
 /**
@@ -35,7 +38,7 @@ export function withSavedSets(observation: ClusterObservation): ClusterObservati
   return { ...observation, sets: [...observation.sets, ...placeholders] };
 }
 
-/** The names of the saved StatefulSets for which only a placeholder exists. */
+/** Returns the names of the StatefulSets that were deleted to change their claim template, and have not been recreated yet. */
 export function listPlaceholders(observation: ClusterObservation): string[] {
   return listSavedSets(observation)
     .map(({ name }) => name)
@@ -102,7 +105,7 @@ function needsTemplate({ target, outdated }: Survey, { spec }: StatefulSet): boo
   return outdated.length > 0 || hasOtherClass(template, target) || requestedBytes(template) > toBytes(target.size);
 }
 
-/** The StatefulSets that have yet to be deleted, or to be created again. */
+/** Lists the StatefulSets whose change of claim template is unfinished. Each has yet to be deleted, or yet to be recreated. */
 export function listPendingSets(survey: Survey): StatefulSet[] {
   const isSaved = ({ metadata }: StatefulSet) => survey.record?.savedSets?.some(({ name }) => name === metadata.name);
   return setsOf(survey.observation, survey.role)

@@ -32,13 +32,19 @@ export interface StepInput extends Survey {
   readonly trialJob: ChildIntent;
   /** Whether any pod of the cluster needs a restart. */
   readonly isUpdating: boolean;
-  /** Whether the other role's replacement must advance before this role gives up a volume. */
+  /**
+   * Whether this role must wait for the other role. Nodes wait until etcd's new StorageClass has passed its trial.
+   * etcd waits until the nodes' volumes are replaced.
+   */
   readonly isQueued: boolean;
 }
 
 export const QUEUED: Decision = working("waiting for the other volumes");
 
-/** Returns undefined when nothing is left to do. The stages that finish or undo work come first, because the others can wait long. */
+/**
+ * Returns the next step of the volume replacement, or undefined when nothing is left to do.
+ * Steps that finish or undo earlier work are tried first, so that they are not held up by new work that is blocked.
+ */
 export function decideNextStep(input: StepInput): Decision | undefined {
   const { live, spec, manager } = input.observation;
   if (spec.suspend) return working("waiting until the cluster is resumed");
@@ -168,7 +174,7 @@ function planNextEtcdMember(input: StepInput): Decision | undefined {
   return blocker ?? planDeletion(input, member);
 }
 
-/** Returns undefined once the member's node is drained. */
+/** Starts the drain of the member's node, or reports the drain's progress or blocker. Returns undefined once the node is drained. */
 function planDrain({ observation, members }: StepInput, { name, node }: Member): Decision | undefined {
   if (node === undefined) return working(`waiting until ${name} is ready`);
   if (isDrained(node)) return undefined;

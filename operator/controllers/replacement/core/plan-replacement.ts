@@ -25,11 +25,14 @@ import { type Decision, isUp, type ReplacementAction, type Survey, surveyVolumes
 
 export interface ReplacementPlan {
   readonly result: TaskResult;
-  /** Whether the only members that are down are those that the replacement adds or restarts. */
+  /**
+   * True if the volume replacement accounts for every node or etcd pod that is down, because it is adding or restarting that pod.
+   * `Ready` then shows the replacement's progress instead of reporting missing nodes.
+   */
   readonly explainsDownPods: boolean;
   readonly actions: readonly ReplacementAction[];
   readonly spare: SparePlace | undefined;
-  /** The trial Job, while it should exist. */
+  /** The Job that tests etcd's new StorageClass. Undefined if that Job should not exist now. */
   readonly trialJob: ChildIntent | undefined;
   /** The next `status.volumes`. */
   readonly status: VolumesStatus;

@@ -81,7 +81,11 @@ export function awaitTrial(survey: Survey, wanted: ChildIntent): Decision | unde
   return { result: retry("WaitingForVolumes", `${message}: ${cause}`) };
 }
 
-/** Finds a new claim that would have to be replaced again, and so would make the replacement endless. */
+/**
+ * Blocks the replacement if a newly created claim lacks the requested StorageClass or size, as when an admission policy changed
+ * it.
+ * Otherwise that claim would be replaced again and again.
+ */
 export function findAlteredClaim(survey: Survey, spare: Member | undefined): Decision | undefined {
   const { observation, outdated, target } = survey;
   const isSpareAltered = spare?.claim && isToBeReplaced(observation, spare.claim) && !lastGrowthOf(spare.claim);
@@ -92,7 +96,10 @@ export function findAlteredClaim(survey: Survey, spare: Member | undefined): Dec
   return altered && blocked(`the new claim ${claimNameOf(altered.name)} lacks the requested class or size: ${remedy}`);
 }
 
-/** Why the role cannot do without one of its members now. */
+/**
+ * Returns the reason why no node or etcd member may give up its volume now, such as another member that is down.
+ * Returns undefined if the cluster is healthy enough.
+ */
 export function findWeakness({ observation, role, members }: Survey): Decision | undefined {
   const { live, manager } = observation;
   const down = members.find((member) => !isUp(member, role));

@@ -1,7 +1,9 @@
 /**
- * The spare node, which holds the replicas of the node whose volume is replaced. Its joining proves that new claims work. Pure.
- * It is the next ordinal of one zone at a time. plan-spread.ts adds it, and removes it like any surplus node.
- * The managers' desired node count leaves it out, so they do not rebalance onto it before the first drain.
+ * Plans the spare node: a temporary extra node that takes over replicas while another node's volume is replaced. Pure.
+ * - The spare gets a claim of the new kind. Once it has joined, such claims are known to work.
+ * - There is one spare at a time, an extra pod in the StatefulSet of the zone whose volumes are being replaced.
+ * - plan-spread.ts adds the spare, and later removes it like any surplus node.
+ * - The node count that is sent to the managers excludes the spare, so they move no replicas onto it before the first drain.
  */
 
 import { CLUSTER_ID, CREATED_FOR } from "../../../resources/child-names.ts";
@@ -30,7 +32,10 @@ import {
 
 export type Spare = Member & SparePlace;
 
-/** The recorded spare. A change of the node count or the zones releases it, and the replacement resumes after that change. */
+/**
+ * Returns the temporary spare node that the status names, if any. `isKept` is false once the spare should be removed.
+ * An edit of the node count or the zones also makes `isKept` false. The replacement continues after that edit is applied.
+ */
 export function findSpare({ observation, record, outdated, current, target }: Survey): Spare | undefined {
   const place = placeOf(observation, record?.spare ?? "");
   if (place === undefined) return undefined;

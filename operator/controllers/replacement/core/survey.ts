@@ -1,4 +1,7 @@
-/** The facts about one role's volumes on which each stage of a replacement decides, and the form of a decision. Pure. */
+/**
+ * Collects the `Survey`: the state of the nodes' or etcd's volumes, from which a volume replacement is planned.
+ * Also defines the `Decision` that each planning function returns. Pure.
+ */
 
 import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
 import type { ReplacementRecord } from "../../../api/v1alpha1/cluster/volume-changes.ts";
@@ -34,11 +37,11 @@ export interface Survey {
   readonly target: VolumeShape;
   /** The record as the API server has stored it. */
   readonly record: ReplacementRecord | undefined;
-  /** The role's members, without the spare. */
+  /** The cluster's nodes or its etcd members, depending on `role`. The temporary spare node is not included. */
   readonly members: readonly Member[];
   /** The members whose claims must be replaced to satisfy `storage.replaceWith`. */
   readonly outdated: readonly Member[];
-  /** The member that the record names. `isDeleted` means that its old claim is terminating or gone. */
+  /** The member whose volume is being replaced now, from `record.current`. `isDeleted`: its old claim is terminating or gone. */
   readonly current: (Member & { readonly isDeleted: boolean }) | undefined;
 }
 

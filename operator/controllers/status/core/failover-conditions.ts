@@ -1,4 +1,4 @@
-/** The conditions that say whether leaders can change, and which failovers have happened. Pure. */
+/** Builds the PikaCluster conditions that say whether failover is enabled, and that list failovers and lost writes. Pure. */
 
 import type { StatusReply } from "../../../../node/meta/api/manager-api.ts";
 import { FAILOVER_LEVEL, rollbackLimitText } from "../../../../node/meta/protocol-version.ts";

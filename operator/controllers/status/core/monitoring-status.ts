@@ -1,4 +1,4 @@
-/** What a PikaCluster's status says about `spec.monitoring`. Nothing here affects `Ready`. Pure. */
+/** Builds a PikaCluster's `status.monitoring` and its `MonitoringApplied` condition. Neither affects `Ready`. Pure. */
 
 import type { MonitoringStatus } from "../../../api/v1alpha1/cluster/monitoring.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";

@@ -87,8 +87,8 @@ export function eventsOfTable(
 }
 
 /**
- * Appends the `Ready` events, except those that repeat a warning's reason.
- * A problem such as a full disk thus gets only one event.
+ * Returns `events`, followed by the events about `Ready` in `progress`. An event about `Ready` is dropped if a Warning in
+ * `events` has the same reason, so that a problem such as a full disk is reported once.
  */
 function withProgress(events: readonly StatusEvent[], progress: readonly StatusEvent[]): StatusEvent[] {
   const warned = new Set(events.filter(({ type }) => type === "Warning").map(({ reason }) => reason));
@@ -216,7 +216,7 @@ export function eventsOfProgress(before: ReportedStatus | undefined, after: Repo
   const is = find(after, "Ready");
   if (is === undefined) return [];
   const isStalled = find(after, "Stalled") !== undefined;
-  // A `Conflict` begins as a wait, and keeps its reason when it becomes a failure.
+  // The reason can stay the same while a wait turns into a failure, as `Conflict` does at its deadline. That needs an event too.
   const hasJustFailed = isStalled && isFinal(is.reason) && find(before, "Stalled") === undefined;
   if (was?.reason === is.reason && !hasJustFailed) return [];
   // A new object is normally not ready at first, so it gets an event only if the reason is alarming.

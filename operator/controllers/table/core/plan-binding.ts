@@ -22,8 +22,8 @@ export interface Binding {
   readonly user: string | undefined;
   readonly login: string;
   /**
-   * The passwords, the current one first. Undefined until the managers have them, because applications must not get a password
-   * earlier.
+   * The passwords to put in the Secret, the current one first. Undefined until the managers have stored them, so that
+   * applications do not get a password that the cluster does not know yet.
    */
   readonly passwords: readonly string[] | undefined;
   /** Whether some node has not applied the passwords yet. */

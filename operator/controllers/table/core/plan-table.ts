@@ -181,9 +181,9 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
 }
 
 /**
- * Validates the table's key distribution. If the table already exists, the spec's distribution must match it, which the API
- * server cannot check.
- * That comparison is skipped for a standby, because the managers make it.
+ * Validates how the spec distributes keys among slots: by hash, or by ranges with split keys.
+ * For an existing table, the distribution must also match what the managers have stored, which the API server cannot check.
+ * A standby is exempt from that second check, because the managers perform it.
  */
 function judgeDistribution(
   { spec }: TableObservation,
@@ -202,8 +202,8 @@ function levelTwoFields(spec: TableObservation["spec"]) {
 }
 
 /**
- * Finds the spec field that needs the highest feature level. Returns it with a blocker if the cluster cannot use that level yet.
- * Otherwise returns undefined.
+ * Finds a field of the table's spec that needs a higher feature level than the cluster allows, and returns it with a blocker.
+ * Among several such fields, it returns the one that needs the highest level.
  */
 function findLaterField(
   { live, cluster, manager }: TableObservation,
@@ -224,7 +224,10 @@ export function acceptedLevelOf({ status, nodes }: Pick<LeadingManager, "status"
   return isEmpty ? (status.maxFeatureLevel ?? 1) : status.featureLevel;
 }
 
-/** The blocker while no manager is available. A suspended cluster is not polled, because resuming it causes a watch event. */
+/**
+ * Returns the table's blocker while no manager is available. It normally asks for a retry.
+ * A suspended cluster needs no retry, because resuming it triggers a reconcile anyway.
+ */
 export function waitForManager({ reason, message }: Extract<TablesView, { readonly kind: "Unavailable" }>): Blocker {
   return reason === SUSPENDED ? waitFor(reason, message) : retry("ManagerUnavailable", message);
 }

@@ -103,8 +103,8 @@ export function planCredentialsOnly(
   const remaining = stored.filter(({ name }) => wanted.some((user) => user.name === name));
   const specs = [wanted, remaining].map((users) => ({
     ...rest,
-    // Change the table's password here, but never remove it. A removal is not urgent, because it revokes no access.
-    // It could also leave the table unprotected, if the setting that replaces the password was refused.
+    // This fallback may change the table's password, but never removes it. The user may have meant to replace the password with a
+    // setting that was refused, which would leave the table unprotected. A removal can wait, because it revokes no access.
     ...(passwordHashes?.length && { passwordHashes }),
     ...(users.length > 0 && { users }),
   }));

@@ -1,4 +1,4 @@
-/** What a PikaTable's status says about `spec.readOnly`. Pure. */
+/** Builds a PikaTable's `ReadOnly` condition, which says whether `spec.readOnly` has taken effect. Pure. */
 
 import { describeReadOnly } from "../../../../node/meta/tables/read-only.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";

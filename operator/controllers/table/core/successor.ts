@@ -51,7 +51,7 @@ export function findSuccessor(
 
 /**
  * Whether the PikaTable `table` can adopt the existing table `known` with its data.
- * Fixable errors such as a missing Secret are ignored, because returning false would let the data be deleted.
+ * If no PikaTable can, the data are deleted. So an error that the user can still fix, such as a missing Secret, does not count.
  */
 function canAdopt(table: LiveTable, known: TableReply): boolean {
   const spec = { slots: DEFAULT_SLOTS, ...(table.spec as Partial<TableSpec>) };

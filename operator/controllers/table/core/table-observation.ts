@@ -23,7 +23,7 @@ export interface LiveTable extends KubeObject {
 
 /** The leading manager's report on the cluster's tables, or the reason why there is none. */
 export type TablesView =
-  /** No report is available. `reason` is set if the cluster is suspended. The other fields are as in `ManagerView`. */
+  /** No leading manager has answered. `reason` is set if that is because the cluster is suspended. See `ManagerView` for the rest. */
   | {
       readonly kind: "Unavailable";
       readonly message: string;

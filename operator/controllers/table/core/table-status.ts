@@ -103,7 +103,10 @@ function slotsOf({ slots: { total, withLeader, underReplicated, migrating = 0 } 
   return { total, withLeader, underReplicated, migrating, summary: `${withLeader}/${total}` };
 }
 
-/** The slot counts while no manager reports the table. The previous counts are kept, unless a suspension has stopped all leaders. */
+/**
+ * Returns `status.slots` for when no manager reports the table. Normally these are the previous counts.
+ * Once a suspension has stopped the cluster, all slots are shown without a leader.
+ */
 function slotsUnheard({ live, cluster, manager }: TableObservation): TableStatus["slots"] {
   const { slots } = live.status ?? {};
   if (!slots || !isSuspended(manager) || cluster?.status?.slots?.withLeader !== 0) return slots;

@@ -98,7 +98,8 @@ export function planClientCertificate(observation: ClusterObservation): PlannedC
   const { certificate } = chooseClientCertificate(observation);
   const { namespace = "", name = "" } = observation.live.metadata;
   if (certificate === undefined) return [];
-  // An apply does not remove a key that the Secret was created with, so the key is emptied instead.
+  // If the client CAs are no longer needed, set their key in the Secret to "" instead of omitting it.
+  // Server-side apply would not remove a key that the original create request wrote.
   const hadCas = observation.clientTls?.kept?.secret.data?.[CLIENT_CA_FILE] !== undefined;
   const pem = chooseCas(observation).pem ?? (hadCas ? "" : undefined);
   const texts = { ...certificate.texts, ...(pem !== undefined && { [CLIENT_CA_FILE]: pem }) };

@@ -8,7 +8,10 @@ export interface Certificate extends KubeObject {
   readonly status?: { readonly conditions?: readonly Partial<Condition>[] };
 }
 
-/** Certificates are polled, because a watch would need their CRD in every installation. */
+/**
+ * The poll interval for cert-manager Certificates. They are not watched, because a watch fails where cert-manager is not
+ * installed.
+ */
 export const ISSUANCE_POLL_MS = 5000;
 
 /**

@@ -1,13 +1,13 @@
 /**
  * Plans the issuance and rotation of a cluster's internal certificates (docs/operator.md, "Internal certificates"). Pure.
  * Invariants:
- * - Processes trust a CA before they meet its certificates. They were started with the CA, or have had it in `ca.crt` for a day.
- *   That day is cut short only if the old CA has expired or has lost its key.
+ * - A CA issues certificates only once all processes trust it: they were started with it, or have had it in `ca.crt` for a day.
+ *   That wait is shortened only if the old CA has expired or has lost its key.
  * - A CA is removed only after all its certificates have expired.
  * - A CA rotation takes one step at a time. Each write is conditional on the Secret's observed resourceVersion.
  *
- * An unusable CA is refused, and never replaced automatically. A CA is unusable if it is malformed, has expired, or did not issue
- * the certificates in use.
+ * A CA that is malformed, has expired, or did not issue the certificates in use is reported as an error.
+ * The operator never replaces such a CA automatically.
  */
 
 import { formatTime } from "../../../../node/base/text/format-time.ts";

@@ -7,7 +7,10 @@ import type { LeadingManager } from "../../core/cluster-observation.ts";
 
 /** A node needs more disk space once it has used this share of its usable space. */
 export const NEED_SHARE = 0.7;
-/** A warning stays until usage falls below this share, so that usage near `NEED_SHARE` is reported only once. */
+/**
+ * A warning about disk space clears only when usage falls below this share of the usable space.
+ * The gap to `NEED_SHARE` keeps the warning from flapping.
+ */
 export const RELIEF_SHARE = 0.6;
 const FRESH_MS = 10_000;
 

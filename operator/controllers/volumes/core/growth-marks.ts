@@ -6,7 +6,7 @@ import type { Claim } from "../../core/cluster-observation.ts";
 
 /** Annotation on a claim that describes its last automatic expansion, as JSON. It is written in the same patch as the new size. */
 export const LAST_GROWTH = "pika.io/last-growth";
-/** Why and when the API server refused the pending expansion, as JSON. */
+/** Annotation on a claim whose expansion the API server has refused: the error message and its time, as JSON. */
 export const GROWTH_REFUSED = "pika.io/growth-refused";
 
 const lastGrowthSchema = z.object({

@@ -30,7 +30,10 @@ const RETRY_TURN_MS = 5000;
 export interface ClaimChange {
   readonly claim: Claim;
   readonly body: { readonly metadata?: object; readonly spec?: object };
-  /** Set if the patch names a VolumeAttributesClass, which the API server may drop silently. */
+  /**
+   * The VolumeAttributesClass that the patch sets, if any.
+   * The patched claim is checked against it, because the API server may drop the field without an error.
+   */
   readonly attributesClass?: string;
   /** Set for an automatic expansion. Such an expansion emits an event, and its refusal does not make the cluster unready. */
   readonly growth?: { readonly cluster: LiveCluster; readonly message: string; readonly nowMs: number };
@@ -68,7 +71,10 @@ export function planClaims(
   return [...automatic, ...declared, ...marks, ...attributes];
 }
 
-/** Whether the spec's size and attributes apply to the claim. A claim that awaits its replacement stays as it is. */
+/**
+ * Whether the claim stays in use: a current or planned pod needs it, and it is not about to be replaced.
+ * Only such claims are patched to the spec's size and VolumeAttributesClass.
+ */
 function isLasting(observation: ClusterObservation, claim: Claim, spread: NodeSpread): boolean {
   return hasNode(observation, claim, spread) && !isToBeReplaced(observation, claim);
 }
@@ -197,7 +203,7 @@ export function findSmallUnbound(
   return waitFor("ResizingVolumes", `the claim ${small.metadata.name} is not bound and requests ${sizes}`);
 }
 
-/** Whether every volume that is in use has the VolumeAttributesClass that the spec names. */
+/** Returns a blocker until every volume in use has the VolumeAttributesClass that the spec names. */
 export function judgeAttributes(observation: ClusterObservation, clusterId: string, spread: NodeSpread): TaskResult {
   const waits = ownClaims(observation, clusterId).flatMap((claim) => {
     const wait = findAttributesWait(observation, claim);
@@ -206,7 +212,10 @@ export function judgeAttributes(observation: ClusterObservation, clusterId: stri
   return waits[0] ?? COMPLETE;
 }
 
-/** Whether an etcd volume may be smaller than the spec says. Depending on its StorageClass, it may grow later or never. */
+/**
+ * Whether an etcd volume is smaller than the spec's size, or may be because etcd's volumes are being replaced.
+ * Callers must not count on the volume growing, because its StorageClass may not allow that.
+ */
 export function hasSmallEtcdVolume(observation: ClusterObservation, clusterId: string): boolean {
   if (storedStateOf(observation, "etcd")?.replacement) return true;
   return ownClaims(observation, clusterId).some(

@@ -33,7 +33,10 @@ export function hasOtherClass(claim: Pick<Claim, "spec"> | undefined, { storageC
   return storageClassName !== undefined && claim?.spec?.storageClassName !== storageClassName;
 }
 
-/** The facts about earlier replacements that stay in the status. `finishedFor` lasts only as long as its request. */
+/**
+ * Returns the status fields about the role's past volume replacements, to be carried into the next status.
+ * `finishedFor` names the `replaceWith` value that was completed. It is dropped once `replaceWith` is changed or removed.
+ */
 export function historyOf(
   observation: ClusterObservation,
   role: VolumeRole,
@@ -71,7 +74,13 @@ export function withoutOldPeers(
   );
 }
 
-/** Whether the claim has another class than the request, or is a node's and is larger. A smaller claim is expanded instead. */
+/**
+ * Whether the claim must be replaced to match `replaceWith`. That is so in two cases:
+ * - It has another StorageClass.
+ * - It belongs to a node, is larger than requested, and lacks the `SATISFIES` annotation for this request.
+ *
+ * A claim that is merely too small is expanded instead.
+ */
 function differsFromRequest(observation: ClusterObservation, claim: Claim): boolean {
   const role = roleOfClaim(claim);
   const request = findRequest(observation, role);

@@ -56,9 +56,9 @@ function isTooSmall(
 }
 
 /**
- * Returns the StatefulSets whose claim template still has the StorageClass of an earlier spec.
- * Returns none if the class in the status matches the spec. The spec was not edited then, and a template can differ because an
- * admission webhook changed it.
+ * Returns the StatefulSets whose claim template has another StorageClass than the spec, if the user has edited that class.
+ * An edit shows as a difference between the spec and the status. Without an edit, a differing template is accepted, because an
+ * admission webhook may have changed it.
  */
 function outdatedSets(observation: ClusterObservation, role: VolumeRole): StatefulSet[] {
   const wanted = storageOf(observation, role).storageClassName;
@@ -89,9 +89,10 @@ function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPla
   if (wasBound(observation, role)) {
     if (isReplacing(observation, role)) return undefined;
     if (otherClass.length === 0) return refuseShrink(observation, role);
-    // The StorageClass was edited after a claim was bound, but before the status showed the binding.
-    // Or `replaceWith` was removed before a volume was replaced.
-    // Ask the user to revert the edit, which the CRD's validation rules allow.
+    // The spec has a new StorageClass without `replaceWith`, but a volume is already bound.
+    // Ask the user to revert the edit, which the CRD's validation rules allow. This state can arise in two ways:
+    // - The class was edited just after a claim was bound, before the status showed the binding.
+    // - `replaceWith` was removed before any volume was replaced.
     const before = storedStateOf(observation, role)?.storageClassName;
     const remedy = before === undefined ? "remove the field again" : `set it back to "${before}"`;
     const message = `${STORAGE_FIELDS[role]}.storageClassName was changed, but a volume is already bound: ${remedy}, or repeat the class and size in replaceWith`;
@@ -146,8 +147,8 @@ function isOutdated(observation: ClusterObservation, { metadata, spec }: Claim, 
   if (role === "node" && hasZone !== observation.spec.nodes.zones.length > 0) return true;
   const wanted = storageOf(observation, role).storageClassName;
   if (spec?.storageClassName === wanted) return false;
-  // A different StorageClass does not prove that the claim is outdated, because Kubernetes fills in the default class.
-  // So also require the claim to be older than the StatefulSets, which shows that it comes from an earlier spec.
+  // A claim's StorageClass can differ from the spec's just because Kubernetes has filled in the default class.
+  // So count the claim as outdated only if it is older than all of the role's StatefulSets, and thus comes from an earlier spec.
   const createdMs = Date.parse(metadata.creationTimestamp ?? "") - (wanted === undefined ? 0 : LATE_CLAIM_MS);
   return setsOf(observation, role).every((set) => Date.parse(set.metadata.creationTimestamp ?? "") > createdMs);
 }

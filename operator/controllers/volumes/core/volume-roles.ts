@@ -35,7 +35,10 @@ export function claimsOf({ claims }: ClusterObservation, role: VolumeRole): Clai
   return claims.filter(({ metadata }) => metadata.labels?.[COMPONENT_LABEL] === role);
 }
 
-/** The size that a claim or a claim template requests. It is NaN without a request, so that every comparison fails. */
+/**
+ * Returns the bytes that a claim or a claim template requests.
+ * Returns NaN if it requests no size, so that it counts as neither too small nor too large.
+ */
 export function requestedBytes(claim: Pick<Claim, "spec"> | undefined): number {
   const size = claim?.spec?.resources?.requests?.storage;
   return size === undefined ? Number.NaN : toBytes(size);
