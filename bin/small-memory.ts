@@ -14,9 +14,9 @@ const SMALL_BELOW_BYTES = 512 * 1024 * 1024;
 const SEMI_SPACE = { usual: "--max-semi-space-size=16", small: "--max-semi-space-size=4" };
 
 /**
- * malloc's mmap threshold: larger allocations use mmap instead of the heap.
- * The `small` value moves the 64 KiB socket buffers off the heap.
- * There, a few large commands would waste about 10 MiB through fragmentation.
+ * The values of MALLOC_MMAP_THRESHOLD_, the size from which malloc uses mmap instead of the heap.
+ * With the `small` value, the 64 KiB socket buffers use mmap too. On the heap they cause fragmentation, which wastes about 10 MiB
+ * after a few large commands.
  */
 const MAPPED_FROM_BYTES = { usual: "131072", small: "32768" };
 
@@ -27,8 +27,9 @@ export interface StartSettings {
 }
 
 /**
- * Returns the settings to re-execute with, or undefined to keep the current ones.
- * Only the launcher's default values are replaced.
+ * Returns the flags and the environment with which a process that has little memory re-executes itself.
+ * Returns undefined if it need not.
+ * Only the defaults from the script bin/pika are replaced, so values that the user has set are kept.
  */
 export function settingsForSmallMemory(
   { flags, environment }: StartSettings,

@@ -81,7 +81,7 @@ export interface TableEnd {
   open(side: Side, table: string, command: Command): Promise<Address>;
 }
 
-/** The flags that `addEndOptions` adds. */
+/** The password and TLS flags of the source and the target, as defined by `addEndOptions`. */
 export type EndFlags = {
   readonly [Name in `${Side}${"PasswordFile" | "CaFile" | "TlsServerName" | "CertFile" | "KeyFile"}`]?: string;
 };
@@ -161,8 +161,9 @@ export function addImport(program: Command, deps: ImportVerbDeps, table?: TableE
     .addHelpText("after", table ? MORE_HELP : URL_HELP + MORE_HELP);
   addEndOptions(command, table ? ["source"] : ["source", "target"]);
   addFeedOptions(command);
-  // Collect the options that `import finish` rejects. The options that select a cluster are added only afterwards, so `finish`
-  // tolerates them. Users of `kubectl pika` pass them to every verb.
+  // `import finish` rejects every option defined so far, except `--state-file`.
+  // The options that select a cluster are deliberately added after this line.
+  // `import finish` must accept them, because users of `kubectl pika` pass them to every command.
   const importOptions = command.options.filter(({ long }) => long !== "--state-file");
   table?.addOptions(command);
   command.action(async (source: string, target: string | undefined, flags: ImportFlags) => {
@@ -224,7 +225,10 @@ export function createPatienceOption(ends: string): Option {
     .default(DEFAULT_PATIENCE_SECONDS);
 }
 
-/** Adds the options for the password and the TLS of each side, and keeps passwords out of usage errors. */
+/**
+ * Adds the password and TLS flags for the source, the target or both, such as `--source-ca-file`.
+ * It also masks passwords in the command's usage errors.
+ */
 export function addEndOptions(command: Command, sides: readonly Side[]): void {
   // Usage errors echo the arguments, so mask the credentials in URLs.
   command.configureOutput({ outputError: (text, write) => write(text.replaceAll(/\/\/.*@/g, "//…@")) });

@@ -104,10 +104,11 @@ export class ChildWriter {
   }
 
   /**
-   * Creates an empty child that has only its labels, type and owner.
-   * This is the first step for data that must be generated only once.
-   * The caller then adds the data with `apply`, using the empty child's resourceVersion as a precondition.
-   * If the child already exists, it keeps its fields, because this request uses a separate field manager.
+   * Creates the child object without its data, with only its labels, type and owner.
+   * An existing object loses no fields, because the request uses a separate field manager.
+   *
+   * Use this for data that must be generated only once, such as a random secret. Add the data afterwards with `apply`, passing
+   * the empty object's resourceVersion. If two operators race, only one of those writes succeeds.
    */
   async reserve(intent: KubeObject, call: ChildCall): Promise<void> {
     const { resource, store } = call;
@@ -136,9 +137,11 @@ export class ChildWriter {
   }
 
   /**
-   * Removes the inherited labels and annotations that a Secret should no longer have.
-   * This needs a patch, because server-side apply does not remove entries that were set when the Secret was created with POST.
-   * Returns the options for the apply that follows, or undefined if the Secret was changed or deleted meanwhile.
+   * Removes labels and annotations from a Secret after they were removed from `spec.inheritedMetadata`.
+   * It uses a merge patch, because Secrets are created with POST, and server-side apply does not remove fields that were set that
+   * way.
+   * Returns `call`, with the new resourceVersion if it patched the Secret.
+   * Returns undefined if the Secret has been deleted or recreated.
    */
   async #disinherit(intent: KubeObject, live: KubeObject, call: ChildCall): Promise<ChildCall | undefined> {
     const patch = planInheritedPatch(live.metadata, intent.metadata, call.inherited ?? {});

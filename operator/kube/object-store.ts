@@ -37,7 +37,7 @@ export const MAX_TOMBSTONES = 10_000;
 
 interface Tombstone {
   readonly uid: string | undefined;
-  /** The object's version at its deletion. If it is unknown, the store rejects every version of this UID. */
+  /** The resourceVersion at which the object was deleted. If that is unknown, the cache ignores all later events with this UID. */
   readonly resourceVersion: string | undefined;
 }
 
@@ -95,7 +95,7 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     return this.#forbidden;
   }
 
-  /** Whether the kind's CustomResourceDefinition is missing from the API server. Set only for optional kinds. */
+  /** Whether the CRD of this resource type is not installed. It can be true only for types that the operator can run without. */
   get isUndefined(): boolean {
     return this.#isUndefined;
   }

@@ -41,7 +41,10 @@ export interface ReflectorDeps {
 }
 
 const PAGE_SIZE = 500;
-/** A watch that is silent for this long has missed two bookmarks, which the API server sends about once a minute. */
+/**
+ * A watch that receives nothing for this long is considered dead. The API server sends a bookmark about once a minute, so two
+ * have been missed by then.
+ */
 export const SILENCE_MS = 150_000;
 /**
  * A streamed list is abandoned if the API server sends nothing for this long.
@@ -235,10 +238,12 @@ export class Reflector implements Service {
       else if (event.type !== "BOOKMARK") listing.put(event.object);
       else if (event.object.metadata.annotations?.[INITIAL_END] === "true") {
         const { resourceVersion = "" } = event.object.metadata;
-        // If the list is older than the cache, abandon it. `finish` would wrongly remove the cached objects that the list lacks.
-        // The objects already streamed did no harm, because the store ignores older versions.
-        // The verdict "rollback" also abandons the list. Only a paginated list can roll the cache back, because its version is
-        // known before its objects are stored.
+        // Abandon a streamed list that turns out to be older than the cache.
+        // Otherwise `finish` would remove newer objects, which the list lacks.
+        // The objects that were already streamed did no harm, because the cache ignores older versions.
+        //
+        // Do so even if the API server seems to be restored from a backup ("rollback").
+        // Rolling the cache back needs the list's version before its objects, and only an ordinary list provides that.
         if (this.#state.judgeList(resourceVersion) !== "take") throw new AbandonedWatch("the streamed list was stale");
         listing.finish(resourceVersion);
         this.#allow();

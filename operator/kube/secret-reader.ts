@@ -36,7 +36,10 @@ export class SecretReader {
     });
   }
 
-  /** Returns the Secret, at least as new as its cached metadata, or undefined if it does not exist. Throws the client's errors. */
+  /**
+   * Returns the Secret with its data, or undefined if it does not exist.
+   * The result is never older than the version that the metadata watch has seen. API errors are passed on.
+   */
   async read(namespace: string, name: string, options: CallOptions = {}): Promise<Secret | undefined> {
     const { client, clock } = this.#deps;
     const key = objectKey(namespace, name);

@@ -42,7 +42,10 @@ export interface RunningKubectl {
 }
 
 const CALL_MS = 40_000;
-/** With `mayLogIn`, kubectl's stderr is shown after this time, because it may be waiting for the user to log in. */
+/**
+ * If a kubectl call with `mayLogIn` is still running after this time, its stderr is shown to the user.
+ * It may contain a login prompt.
+ */
 const QUIET_MS = 2000;
 const MAX_STDERR_CHARS = 16 * 1024;
 const MAX_OUTPUT_BYTES = 256 * 1024 * 1024;

@@ -15,8 +15,9 @@ const LOCAL_FLAGS = ["--data-dir", "--manager", "--url"];
 
 /**
  * Whether a `kubectl pika` command runs as plain `pika`, without Kubernetes.
- * - `explicit`: yes, because of its verb or of arguments such as `--data-dir`.
- * - `ifRunning`: only if a local cluster is running in the working directory.
+ * - `no`: it uses Kubernetes.
+ * - `explicit`: it runs as `pika`, because of a verb such as `up` or an argument such as `--data-dir`.
+ * - `ifRunning`: it runs as `pika` only if a local cluster is running in the working directory.
  */
 export type LocalUse = "no" | "explicit" | "ifRunning";
 
@@ -47,8 +48,9 @@ const ON_KUBERNETES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Returns a usage error if the command line combines a kubectl flag with a verb or flag that does not use Kubernetes.
- * Ignoring either of them could send the command to the wrong cluster.
+ * Returns a usage error if the command line points both at Kubernetes and away from it, as in `--namespace` with `--data-dir`, or
+ * with the verb `up`.
+ * Guessing which one the user meant could send the command to the wrong cluster.
  */
 export function explainMixedUse(
   words: readonly string[],

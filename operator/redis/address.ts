@@ -110,7 +110,8 @@ export function readAddress(side: Side, given: GivenEnd | Address): Address {
 
 /**
  * Reads a client certificate and its key. Returns undefined if neither file is given.
- * `prefix` starts the flag names in error messages, for example `--target-`.
+ * @param prefix how the two flags' names begin, for error messages.
+ * `--target-` gives `--target-cert-file` and `--target-key-file`.
  * @throws OperatingError `InvalidOption`
  */
 export function readIdentity(

@@ -24,8 +24,8 @@ export interface Subscriber {
 
 const CONNECT_SECONDS = 5;
 /**
- * The reply timeout. During a failover, a node holds commands until the slot has a new leader.
- * This timeout is longer than the default limit of that wait.
+ * The reply timeout. It must survive a failover, during which a node delays commands until the slot has a new leader.
+ * So it is longer than the node's default limit for that delay.
  */
 const SILENCE_SECONDS = 30;
 

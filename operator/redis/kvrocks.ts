@@ -42,9 +42,10 @@ export async function scanKvrocks(
 }
 
 /**
- * Returns the cursor for the next HSCAN, SSCAN or ZSCAN after a full page. `last` is that page's last element.
- * Kvrocks may use that element's name as the cursor. Some names are unsafe: `0` ends the scan, and Kvrocks strips a leading `_`.
- * So this function escapes every name by prefixing it with `_`.
+ * Returns the cursor to send with the next HSCAN, SSCAN or ZSCAN. `last` is the last element of the full page just read.
+ * Kvrocks may return that element's name as the cursor. But an element named `0` would look like the end of the scan, and Kvrocks
+ * strips one leading `_` from a cursor.
+ * Prefixing the name with `_` solves both problems.
  */
 export function elementCursorOf(cursor: Buffer, last: Buffer): Buffer {
   return cursor.equals(last) ? Buffer.concat([NAME_PREFIX, last]) : cursor;

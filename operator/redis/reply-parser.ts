@@ -112,8 +112,9 @@ export class ReplyParser<Part = Reply> {
   }
 
   /**
-   * The fast path for an integer or a bulk string that is entirely within the chunk. It allocates no string for the header.
-   * Returns the offset after the part, or 0 if the fast path does not apply.
+   * The fast path for parsing an integer or a bulk string that lies entirely within `chunk`.
+   * It reads the digits without allocating a string.
+   * Returns the offset after the parsed value, or 0 if the caller must use the general path.
    */
   #readCommon(chunk: Buffer, start: number): number {
     const format = this.#format;

@@ -221,8 +221,9 @@ export class Lane {
   }
 
   /**
-   * Like `replicate`, but also returns `isConfirmed`, which is true if no failover can lose the writes.
-   * That is the case if a follower has acknowledged them, or if the table has only one node.
+   * Sends a batch with a WAIT after its writes, like `replicate`. The result also has `isConfirmed`, which means that no failover
+   * can lose the writes.
+   * It is true if a follower has acknowledged them, or if the table has only one node and so cannot fail over.
    */
   async confirm(
     node: ClusterNode,
@@ -298,8 +299,9 @@ export class Lane {
   }
 
   /**
-   * Converts error replies to `Refused` results. A temporary error or a login error is thrown instead, because it may have caused
-   * the other errors in the pipeline.
+   * Converts a pipeline's replies to results. An error reply becomes an OperatingError `Refused` for its own command.
+   * A temporary error or a login error fails the whole pipeline instead, because the other commands' errors may be only its
+   * consequences.
    */
   #toResults(replies: readonly (Reply | undefined)[]): Result[] {
     return replies.map((reply) => {

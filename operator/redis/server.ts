@@ -231,20 +231,24 @@ export function unlessRefused<Result = Reply>(reply: Promise<Result>): Promise<R
   return reply.catch((error: unknown) => (codeOf(error) === "Refused" ? undefined : Promise.reject(error)));
 }
 
-/** Runs a CLUSTER query, and repeats it with PKCLUSTER if the table is Standalone. A table can become Standalone at any time. */
+/**
+ * Calls `ask` with the command name CLUSTER. If the server answers that cluster support is disabled, as a Standalone table does,
+ * calls it again with PKCLUSTER.
+ * The fallback is always needed, because a table can be switched to Standalone at any time.
+ */
 export function askCluster(ask: (command: string) => Promise<Reply>, first = "CLUSTER"): Promise<Reply> {
   return ask(first).catch((error: unknown) =>
     isClusterDisabled(errorReplyOf(error)) ? ask("PKCLUSTER") : Promise.reject(error),
   );
 }
 
-/** @throws OperatingError `Refused` if the reply is not an array. */
+/** Returns the reply as an array. @throws OperatingError `Refused` if it is anything else. */
 export function itemsOf(reply: Reply | undefined): readonly Reply[] {
   if (Array.isArray(reply)) return reply;
   throw new OperatingError("Refused", "unexpected reply: not an array");
 }
 
-/** @throws OperatingError `Refused` if the reply is not an array of strings. */
+/** Returns the reply as an array of strings. @throws OperatingError `Refused` if it is anything else. */
 export function stringsOf(reply: Reply | undefined): readonly Buffer[] {
   const items = itemsOf(reply);
   if (items.every((item) => Buffer.isBuffer(item))) return items;

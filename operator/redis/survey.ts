@@ -53,7 +53,8 @@ export async function identify(server: Server): Promise<ServerFacts> {
   if (mode === "sentinel") {
     throw new OperatingError("Unfit", `the ${server.address.side} is a Sentinel: give the address of its master`);
   }
-  // A key that is read right after its change was announced could still have its old value, and the copy would keep that.
+  // Refuse a user with `readFrom: Local`, whose reads may go to a follower that lags.
+  // An import that is notified of a changed key could then read the old value, and would leave that value in the target.
   if (info.get("user_read_from") === "local") {
     const remedy = "log in as the table, or as a user without that field";
     throw new OperatingError(
@@ -92,9 +93,9 @@ async function isClusterEnabled(server: Server): Promise<boolean> {
 }
 
 /**
- * Returns a Range table's ranges, and stores any table's nodes in `server.otherNodes`.
- * If the user may not list the nodes, the error is ignored. One node is enough, because every node of a Pika cluster serves all
- * keys.
+ * Discovers the nodes of a Pika cluster, and stores them in `server.otherNodes`.
+ * Returns the key ranges if the table is a Range table.
+ * It is no error if the ACL forbids listing the nodes. The client can work with one node, because every node serves all keys.
  */
 async function learnTable(
   server: Server,
@@ -238,8 +239,9 @@ export async function countLastingKeys(server: Server, facts: ServerFacts): Prom
   for (const { node } of await findMasters(server, facts)) {
     const line = (await unlessRefused(readInfo(server, node, "keyspace")))?.get(`db${database}`) ?? "";
     const [counts, all = 0, expiring = 0] = /^keys=(\d+),expires=(\d+)/.exec(line) ?? [];
-    // If INFO does not list the database, confirm with DBSIZE that it is empty.
-    // The line is also missing if the keyspace section is hidden or a table's leader is slow.
+    // INFO keyspace omits an empty database. But the line is also missing if the server hides that section, or if a slot's leader
+    // is slow to answer.
+    // So if it is missing, trust the count of 0 only if DBSIZE confirms it.
     if (counts === undefined && (await unlessRefused(server.callAt(node, ["DBSIZE"]))) !== 0) return undefined;
     count += Number(all) - Number(expiring);
   }

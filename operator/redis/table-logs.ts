@@ -8,7 +8,10 @@ const count = z.int().nonnegative();
 
 export const logReadingSchema = z.object({
   tableId: z.string(),
-  /** The reply to PIKA LOGS. A row has the slot, term, last index, no-ops, field expiries and evictions. */
+  /**
+   * The reply to PIKA LOGS, with one row per slot. The first three columns are the slot, its term and its last log index.
+   * The other three count no-op entries, expiries of hash fields, and evictions.
+   */
   slots: z.array(z.tuple([count, count, count, count, count, count])).min(1),
 });
 

@@ -105,8 +105,8 @@ export function checkLocation(value: z.infer<typeof location>, context: z.Refine
 }
 
 /**
- * CEL rules that refuse `field` if it matches one of `faults`. They name the cause, which the API server's own message for a
- * failed `pattern` does not.
+ * Returns one CEL rule for each known mistake in `faults`. The rule refuses `field` if it matches the mistake's pattern.
+ * The user then gets a specific explanation, whereas a failed `pattern` in the schema gives only a generic message.
  */
 export function faultRules(
   field: string,

@@ -143,8 +143,8 @@ export function encryptionFlagsOf({
 }
 
 /**
- * Returns the name of the first setting in `spec` that needs version `STORE_SETTINGS_SINCE`, or undefined.
- * Older versions fail to start with such a setting.
+ * Finds a backup setting that images older than `STORE_SETTINGS_SINCE` do not support, and with which they would fail to start.
+ * Returns its name, or undefined if `spec` has none.
  */
 export function findNewStoreSetting(
   spec: Pick<BackupSpec, "addressingStyle" | "serverSideEncryption" | "schedule">,
@@ -271,9 +271,10 @@ export function timeMsOfRestore({ time }: Pick<RestoreSpec, "time">): number | u
 }
 
 /**
- * Returns the values of `--time`, `--clock` and `--expiries`. The time is converted to RFC 3339, the only form that version 0.3.0
- * accepts.
- * A time that already has this form is passed verbatim, because any change of the arguments would replace a running Job.
+ * Returns the values of the flags `--time`, `--clock` and `--expiries` of `pika restore`.
+ * The time is converted to RFC 3339, because version 0.3.0 accepts no other form.
+ * A time that is already in RFC 3339 is not normalized. That would change the arguments of an existing restore Job, which the
+ * operator would then replace.
  */
 export function flagsOfRestore(restore: RestoreSpec): {
   time: string | undefined;

@@ -30,7 +30,7 @@ export interface ManifestProblem {
 /** A decoded object that remembers its position in the manifest, so that later checks can report the line of a field. */
 export interface Located<T> {
   readonly object: T;
-  /** Creates a problem that points at the line of the field at `path`. */
+  /** Creates a validation error for the field at `path`, with that field's file and line. */
   readonly problem: (path: readonly (string | number)[], message: string) => ManifestProblem;
 }
 

@@ -13,7 +13,10 @@ export interface SecretKeyRef {
 /** The values of a Secret as text, by key; undefined if there is no such Secret. */
 export type SecretLookup = (name: string) => Readonly<Record<string, string>> | undefined;
 
-/** The accepted passwords. The first is the current one, which connection Secrets get. */
+/**
+ * The passwords that a login accepts: the current one, followed by the previous one during a rotation.
+ * Only the current one is written to connection Secrets.
+ */
 export type Passwords = readonly [string, ...string[]];
 
 export interface SecretFault {

@@ -16,7 +16,10 @@ export interface PreviewQuery extends RestoreChoice, Pick<RestoreRequest, "expir
   readonly measuresSize: boolean;
 }
 
-/** The largest factor by which `RestorePreview.neededBytes` overestimates the restored table's size. It never underestimates. */
+/**
+ * The accuracy of the estimate `RestorePreview.neededBytes`. It lies between the restored table's real size and this multiple of
+ * it.
+ */
 export const MAX_SIZE_OVERESTIMATE = 1.15;
 
 export interface RestorePreview {

@@ -113,8 +113,8 @@ export function specifyRestore(
 
 /**
  * Returns the TLS flags with which a restore connects to the local cluster.
- * A certificate from a Secret usually does not cover the loopback address.
- * The flags then set its DNS name as the expected server name.
+ * The restore connects to a loopback address, which a certificate from a Secret usually does not list.
+ * In that case, the flags tell it to expect the certificate's first DNS name instead.
  */
 function tlsArgs({ tls, host }: LocalPlan, state: StateDirectory): string[] {
   const fileOf = (name: string) => join(state.tlsDirectory, name);

@@ -19,7 +19,10 @@ export interface BackupDeletion {
   readonly name: string;
   /** The id of the cluster that made the backup. It can be omitted if only one cluster in the archive has a backup of this name. */
   readonly clusterId?: string | undefined;
-  /** Whether the manager had a request for this backup. If so, it is not an error that the archive lacks the backup. */
+  /**
+   * Whether the manager knew a backup of this name. If so, the deletion succeeds even if the backup is not in the archive, where
+   * it may not have arrived yet.
+   */
   readonly wasRequested: boolean;
 }
 

@@ -172,7 +172,10 @@ function lastErrorIn(logFile: string): string {
   }
 }
 
-/** The lines about backups and restores to print once the cluster is ready. @param restoring the tables that are still closed. */
+/**
+ * Returns the lines about backups and restores that are printed once the cluster is ready.
+ * @param restoring the tables that refuse clients because their restore has not finished.
+ */
 export function describeBackups(
   { backup }: LocalPlan,
   state: StateDirectory,

@@ -31,7 +31,10 @@ export interface VictimArchive {
 }
 
 interface QuotaExcess {
-  /** Whether the data exceeds the quota even if its size was overestimated by `MAX_SIZE_OVERESTIMATE`. */
+  /**
+   * True if the data certainly does not fit, because the estimate exceeds the quota by more than its margin of error
+   * (`MAX_SIZE_OVERESTIMATE`).
+   */
   readonly isCertain: boolean;
   readonly sizes: string;
   readonly remedy: string;
@@ -103,8 +106,9 @@ function findQuotaRisk(observed: ObservedRecreation): string | undefined {
 }
 
 /**
- * Returns the sizes and a remedy if the restored data is estimated to exceed `quota.maxBytes`, and otherwise undefined.
- * The eviction policy does not matter, because a table evicts nothing while it is restored.
+ * Compares the estimated size of the restored data with `quota.maxBytes`.
+ * Returns undefined if the data fits, and otherwise the texts for a message.
+ * An eviction policy does not make it fit, because a table evicts nothing while it is restored.
  */
 function findQuotaExcess({ wanted, preview }: ObservedRecreation): QuotaExcess | undefined {
   const maxBytes = wanted.quota?.maxBytes;

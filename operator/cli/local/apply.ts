@@ -22,8 +22,9 @@ import { type ClusterRecord, StateDirectory } from "./state-directory.ts";
 import { describeReady, describeWaiting, planManifest, refuseOrphans } from "./up.ts";
 
 /**
- * `pika apply` waits this much longer than the supervisor's timeout, so that the supervisor normally gives up first.
- * Copying replicas extends only the supervisor's timeout, so `pika apply` may then be the first to give up.
+ * How much longer `pika apply` waits than the `pika up` process that does the work.
+ * So `pika up` normally times out first, and can report why.
+ * The exception is while replicas are copied, because only `pika up` extends its timeout for that.
  */
 const GRACE_MS = 30_000;
 const POLL_MS = 50;

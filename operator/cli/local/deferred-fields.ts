@@ -37,9 +37,8 @@ export async function putOrDefer<Spec extends object>(
       return finish("applied");
     } catch (error) {
       const later = readLevelRefusal(error);
-      // After a field is refused for its feature level, the loop retries with that field's old value.
-      // The old value may conflict with the other new fields.
-      // The managers then answer `NotSupported`, and the whole stored spec stays unchanged.
+      // A retry sends a mixed spec: old values for the deferred fields, and new values for the rest.
+      // If that mix is invalid, the managers answer `NotSupported`. Then defer the whole change instead of failing.
       if (later === undefined && refused.length > 0 && codeOf(error) === "NotSupported") return finish("unchanged");
       if (later === undefined) throw error;
       if (!refused.some(({ field }) => field === later.field)) refused.push(later);

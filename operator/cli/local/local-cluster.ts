@@ -129,9 +129,9 @@ export class LocalCluster {
     );
     await deadlines.untilAccepted(() => reconcileDrains(plan, this.#deps));
     await this.#changeZones(deadlines, plan);
-    // Send the tables only after the manager has heard from the nodes.
-    // If the manager's metadata was restored, it may lack a table or have an outdated quota.
-    // Sending the tables at that point would override the nodes' newer state.
+    // If a table can evict keys, wait until the nodes have reported to the manager before sending the table specs.
+    // A manager whose metadata was restored from a backup may lack a table, or have an old quota, until then.
+    // A spec sent that early would override the newer state that the nodes have.
     if (plan.tables.some(hasEvictionPolicy)) await this.#untilStatus(deadlines, plan, hasHeardNodes);
     const first = await this.#tables.put(deadlines, { tables: plan.tables, owner, generation });
     deferred.push(...first.deferred);
@@ -165,8 +165,9 @@ export class LocalCluster {
   }
 
   /**
-   * Starts missing processes. Also cancels any storage engine conversion that the plan no longer asks for, by restarting that
-   * node with its old engine.
+   * Starts the plan's processes that are not running yet.
+   * If a node is converting its data to a storage engine that the plan no longer asks for, the node is restarted with its old
+   * engine. That cancels the conversion.
    */
   async #startProcesses(plan: LocalPlan): Promise<void> {
     const { supervisor, askConverting } = this.#deps;
@@ -212,7 +213,8 @@ export class LocalCluster {
       deadlines.signal.throwIfAborted();
       await this.#restart(plan, ...batch);
       deadlines.begin();
-      // Ask the node itself, because the manager briefly still shows the old process as ready.
+      // Wait until each restarted node itself reports that it is ready.
+      // The manager's status cannot be used yet, because for a moment it still shows the old process as ready.
       for (const node of batch) {
         while ((await this.#readinessOf(deadlines, node)) !== undefined)
           await deadlines.wait(`${node.name} restarts for spec.tls.clientCertificates`);
@@ -398,8 +400,10 @@ export class LocalCluster {
 }
 
 /**
- * Describes a pending change of `consistency` or `readOnly` that the apply must wait for. Returns undefined if there is none.
- * A table that awaits a restore is not checked for `readOnly`, because `pika up` starts the restore only after the apply.
+ * Returns a progress message if a change of the table's `consistency` or `readOnly` has not taken effect yet, and otherwise
+ * undefined. The apply waits for such changes.
+ * It must not wait for `readOnly` on a table that is still to be restored, because the restore starts only after the apply has
+ * finished.
  */
 function describeModeChange({ name, spec, presentConsistency, readOnly, restore }: KnownTable): string | undefined {
   if (presentConsistency !== undefined) return `table ${name} is changing to ${spec.consistency}`;
@@ -420,8 +424,8 @@ function processOf({ index }: LocalNode): string {
 }
 
 /**
- * Whether the cluster has finished starting. Full disks are ignored, although they make the cluster unready.
- * Otherwise the start would fail, and the user could not free space by deleting keys or adding nodes.
+ * Whether the cluster has finished starting. That is the same as being ready, except that full disks are tolerated.
+ * A cluster with full disks must be able to start, so that the user can delete keys or add nodes.
  */
 function isStarted({ isReady, writeFaults, isSettling, storeFault, nodes, tables, behind }: StatusReply): boolean {
   if (isReady || writeFaults === undefined || isSettling || storeFault !== undefined) return isReady;

@@ -79,8 +79,8 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
    */
   readonly statesSpread?: true;
   /**
-   * Set if the manifest explicitly says `orderedKeys: false`. This differs from omitting the field, in which case a promoted
-   * standby keeps its source's setting.
+   * Set if the manifest explicitly says `orderedKeys: false`. This matters for a promoted standby: if its manifest omits
+   * `orderedKeys`, it keeps the setting of its source table instead.
    */
   readonly statesUnordered?: true;
   /** The value of the annotation with which the user confirms a quota that would evict most of the table. */

@@ -37,7 +37,10 @@ export async function findMembers(plan: LocalPlan, { manager }: ScalingDeps): Pr
   });
 }
 
-/** Drains the surplus members, and cancels the scale-in drains of members that the plan wants again. Returns the surplus members. */
+/**
+ * Starts draining the nodes beyond the plan's node count, and returns those nodes.
+ * If the count has been raised again, it cancels the drains that it started for nodes that are now needed.
+ */
 export async function reconcileDrains(plan: LocalPlan, deps: ScalingDeps): Promise<LocalMember[]> {
   const { manager } = deps;
   const members = await findMembers(plan, deps);

@@ -107,7 +107,10 @@ export class LocalTables {
     return { deferred, holds, unpromoted };
   }
 
-  /** Re-evaluates the quotas, and resends to the manager those that still wait for confirmation. */
+  /**
+   * Checks again which quota changes need the user's confirmation, and returns them.
+   * It also reports them to the manager as pending, without applying them.
+   */
   async recheckHolds({ tables, ...intent }: TableIntent): Promise<QuotaHolds> {
     const { manager } = this.#deps;
     const { known, holds } = await this.#readTables(tables);

@@ -341,8 +341,8 @@ class UpRun {
   }
 
   /**
-   * Shows progress in the status line and in cluster.json, where other commands read it.
-   * A fault is printed once on its own line, because it may not fit the status line.
+   * Shows progress in the terminal's status line, and writes it to cluster.json for other commands.
+   * A `fault` message is instead printed once as a normal line, because it may be too long for the status line.
    */
   #showProgress({ text, fault, isConverting = false }: Progress, generation: number): void {
     const { output, signal } = this.#deps;
@@ -416,7 +416,8 @@ class UpRun {
 
   /**
    * Writes the phase of the apply, such as "ready" or "failed", to cluster.json.
-   * Does nothing if newer manifests, valid or not, have superseded `generation`.
+   * `generation` says which manifests the phase is about. The call is ignored if newer manifests have arrived since, even invalid
+   * ones.
    */
   #setPhase(phase: ClusterRecord["phase"], message: string, generation = this.#generation): void {
     if (generation !== this.#generation) return;
@@ -473,7 +474,7 @@ class UpRun {
   }
 }
 
-/** The message for an `apply` that is blocked by a fault outside the cluster. */
+/** Returns the line that is printed while an apply waits for the metadata store. `fault` says what is wrong with the store. */
 export function describeWaiting(fault: string): string {
   return `waiting, for at most ${STORE_DEADLINE_MS / 60_000} minutes: ${fault}`;
 }

@@ -67,9 +67,10 @@ export interface ServedCertificate {
 type TlsSettings = Pick<Address, "isTls" | "ca" | "tlsServerName" | "identity" | "isPinned">;
 
 /**
- * Returns TLS settings that trust the cluster's CA and the nodes' certificate chain.
- * The server name is taken from the certificate, because the connection goes to a loopback address.
- * `served` is undefined if the cluster has no TLS for clients.
+ * Returns the TLS settings for a client connection to the nodes. They trust the cluster's CA and the nodes' own certificate
+ * chain.
+ * The client connects to a loopback address, so the name to verify is taken from the certificate instead of the address.
+ * @param served the nodes' certificate, or undefined if clients do not use TLS.
  * @throws OperatingError `MissingOption` or `InvalidOption` if the client certificate is missing or invalid.
  */
 export function chooseTls(login: TableLogin, served: ServedCertificate | undefined): TlsSettings {

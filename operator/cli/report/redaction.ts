@@ -73,7 +73,8 @@ function redactField(name: string, value: unknown, owner: Fields): unknown {
   if ((name === "env" || name === "httpHeaders") && Array.isArray(value))
     return value.map((item) => redactData(isFields(item) && "value" in item ? { ...item, value: REDACTED } : item));
   if ((name === "args" || name === "command") && !OWN_CONTAINERS.includes(owner.name)) return REDACTED;
-  // Redact a container's whole termination message: it may be cut in the middle of a line, and a sidecar's format is unknown.
+  // Redact a container's termination message entirely. Selective redaction would be unreliable, because the message may be cut in
+  // mid-line, or come from a sidecar with an unknown log format.
   if (name === "message" && "exitCode" in owner) return REDACTED;
   if ((name === "options" || name === "volumeAttributes") && "driver" in owner) return REDACTED;
   const isText = typeof value === "string" || (Array.isArray(value) && value.length > 0);
@@ -88,8 +89,8 @@ export function redactLogLine(text: string): string {
   // In the operator's log, `key` is the name of a resource and not a Redis key, so it is kept.
   const names = "controller" in line ? CLIENT_FIELDS : [...CLIENT_FIELDS, "key"];
   const hidden = names.filter((name) => name in line).map((name) => [name, REDACTED]);
-  // Whether this line logs a failed client command. Releases up to 0.5.0 do not log the field `isOfCommand`, so the message text
-  // is checked too.
+  // The error of a failed client command may quote the command's arguments, so only its stack frames are kept.
+  // Such a log line has the field `isOfCommand`. Releases up to 0.5.0 lack that field, so the message text is checked too.
   const isOfCommand = line.isOfCommand === true || String(line.msg).includes("command failed");
   return JSON.stringify(
     redactData({ ...line, ...Object.fromEntries(hidden), ...(isOfCommand && { error: framesOf(line.error) }) }),

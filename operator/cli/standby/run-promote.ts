@@ -49,7 +49,10 @@ type Standby = Pick<TableReply, "spec"> & { readonly standby: StandbyStatus; rea
 
 /** The clocks of this machine and of the source may differ by this much. */
 const CLOCK_SKEW_MS = 60_000;
-/** How long a promotion request may take to reach the managers. On Kubernetes, it goes through the operator. */
+/**
+ * How long to wait for a promotion request to reach the managers. On Kubernetes, the request is written to the PikaTable, and the
+ * operator must pass it on.
+ */
 const DELIVERY_MS = 60_000;
 /**
  * After a promotion request reaches the managers, the replicator's status can be stale for this long.
@@ -129,9 +132,10 @@ function choosePromotion({ promotion, hasMoment, expiries }: PromoteOptions, sto
 }
 
 /**
- * Checks that the requested promotion is possible.
- * @returns undefined normally. If the requested backup or time could not be checked, returns the reason.
- * @throws OperatingError if the promotion is impossible.
+ * Checks that the requested promotion is possible. There are three outcomes:
+ * - If it is possible, returns undefined.
+ * - If the requested backup or time could not be checked, returns the reason.
+ * - If it is impossible, throws an OperatingError.
  */
 async function checkRequest(
   managers: PromotionSource,

@@ -1,4 +1,7 @@
-/** Builds the spec that `pika up` sends for a standby. A promotion by `pika promote` is kept even if the manifest lacks it. Pure. */
+/**
+ * Builds the table spec that `pika up` sends to the managers for a standby. Pure.
+ * `pika promote` does not edit the manifest, so a promotion that the managers have stored is carried over into the new spec.
+ */
 
 import type { TableReply, TableSpec } from "../../../node/meta/api/manager-api.ts";
 import type { StandbySpec } from "../../../node/meta/api/standby-api.ts";
@@ -21,9 +24,9 @@ export function declareLocalStandby(wanted: TableSpec, table: LocalTable, known:
 
 function keepPromotion(wanted: StandbySpec, known: KnownTable | undefined): StandbySpec | undefined {
   const stored = known?.spec.replicaOf?.promote;
-  // A promoted table keeps the `promote` value that the managers have stored.
-  // `stored` is undefined if the table's `replicaOf` was already removed.
-  // Returning undefined then keeps an older manifest from adding it back.
+  // After the promotion, the manifest can no longer change `promote`, so send the value that the managers have stored.
+  // If they have none, `replicaOf` has been removed from the table. Return undefined then, so that applying an old manifest does
+  // not add it back.
   if (known?.standby?.state === "Promoted") return stored && { ...wanted, promote: stored };
   return wanted.promote === undefined && stored ? { ...wanted, promote: stored } : wanted;
 }

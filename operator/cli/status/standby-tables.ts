@@ -26,8 +26,8 @@ export function printStandbys(tables: readonly TableReply[], output: Output): vo
 }
 
 /**
- * Returns `waiting` or `filling` if the table is a standby that serves no reads yet, and otherwise undefined.
- * Such a standby's slots may already be ready.
+ * Returns "waiting" or "filling" for a standby that has not copied its source yet, and undefined for any other table.
+ * Such a standby serves no reads, even if all its slots are reported as ready.
  */
 export function findUnfilledState({ standby }: TableReply): string | undefined {
   return standby?.state === "Waiting" || standby?.state === "Filling" ? standby.state.toLowerCase() : undefined;

@@ -34,7 +34,10 @@ export interface StatusSource {
 
 export interface StatusOptions {
   readonly isJson: boolean;
-  /** Used to format the commands that remedies suggest: `pika` or `kubectl pika`, and the flags that select this cluster. */
+  /**
+   * How to write the commands that the output suggests as remedies: with `pika` or `kubectl pika`, and with which flags to select
+   * this cluster.
+   */
   readonly target: CommandTarget;
   /** Findings about the cluster's processes or pods, which the managers cannot see. */
   readonly processFindings?: readonly Finding[];

@@ -35,8 +35,8 @@ export async function runAcceptLoss(source: LossSource, table: string, output: O
   const stuck =
     isChanged && withoutMajority > 0 ? ((await source.table(table)).slots.withoutMajority ?? 0) : withoutMajority;
   const recreated = isChanged ? lost : 0;
-  // Count the slots whose lost majority was replaced. `withoutMajority` includes the slots that had lost all replicas, so
-  // subtract those (`recreated`).
+  // Count the slots that got a new majority from their surviving replicas. Start from all slots that had no majority.
+  // Subtract those that still have none (`stuck`), and those that had lost every replica and are now empty (`recreated`).
   const replaced = Math.max(0, withoutMajority - stuck - recreated);
   if (recreated > 0) output.line(`${recreated} of ${total} slots of ${table} were recreated empty`);
   if (replaced > 0)

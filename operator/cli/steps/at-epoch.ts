@@ -1,6 +1,7 @@
 /**
- * Retry helpers for manual operations, such as `pika failover`. A request names the epoch that it expects.
- * The manager also changes the topology by itself, so that epoch can be outdated when the request arrives.
+ * Retry helpers for manual operations, such as `pika failover`.
+ * Each request carries the topology epoch that the client last read, and the manager refuses it if the epoch has changed.
+ * That can happen at any time, because the manager also changes the topology on its own.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";

@@ -1,7 +1,8 @@
 /**
- * `pika failover` and `pika handover`: manual changes of slot leaders. Both normally fail if a slot gets no new leader.
- * `pika failover` can also recover slots of consistent tables that have lost their voter majority.
- * If there were such slots and it recovered them all, any other slot without a new leader causes only a warning.
+ * `pika failover` and `pika handover`: manual changes of slot leaders. Both commands fail if a slot gets no new leader.
+ *
+ * There is one exception. `pika failover` is also used to recover slots of consistent tables that have lost their voter majority.
+ * If it recovers all of those, it succeeds, and only warns about other slots.
  */
 
 import { delay } from "../../../node/base/clock.ts";

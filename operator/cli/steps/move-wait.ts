@@ -8,7 +8,7 @@ import type { Blocker, MoveSummary } from "../../../node/meta/api/moves-api.ts";
 import { type StepDeps, untilAnswered } from "./at-epoch.ts";
 
 export const MOVES_POLL_MS = 250;
-/** How long blocked moves may make no progress. It is long enough for a node to restart. */
+/** A command stops waiting for blocked moves after this long without progress. The time is enough for a node to restart. */
 const STALL_MS = 20_000;
 
 export function isAtRest({ running, pending }: MoveSummary): boolean {
@@ -26,8 +26,10 @@ export function describeMoves(moves: MoveSummary): string {
 }
 
 /**
- * Decides when to stop waiting for blocked moves. The wait ends after STALL_MS without progress.
- * It ends earlier if no other move is left to run, and some blocker has a reason other than `NodeAway` (a node is down).
+ * Decides when a command stops waiting for blocked replica moves. It gives up in two cases:
+ * - There has been no progress for STALL_MS.
+ * - Only blocked moves are left. This rule does not apply if the only blockers are nodes that are down (`NodeAway`), since those
+ *   may come back.
  */
 export class MoveStall {
   readonly #clock: Clock;

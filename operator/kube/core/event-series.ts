@@ -12,7 +12,10 @@ export type EventVerdict =
   | { readonly kind: "update"; readonly name: string; readonly count: number }
   | { readonly kind: "drop" };
 
-/** An event that recurs after a gap this long starts a new series, because Events expire after about an hour. */
+/**
+ * If an event recurs after a gap this long, it gets a new Event object instead of updating the old one.
+ * The old one may soon be gone, because Kubernetes deletes Events after about an hour.
+ */
 const SERIES_MS = 30 * 60_000;
 /** A series is first updated after a minute, and the interval doubles after each update. */
 const FIRST_UPDATE_MS = 60_000;

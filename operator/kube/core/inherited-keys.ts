@@ -39,8 +39,10 @@ export function withInherited<T extends Metadata>(own: T, inherited: Metadata | 
 }
 
 /**
- * Returns the patch that updates the inherited labels and annotations of a live object, or undefined if they are up to date.
- * @param own the object's own entries, such as those from its pod template. The patch neither sets nor removes their keys.
+ * Returns a patch that gives a live object the labels and annotations in `inherited`, and removes those that it no longer
+ * inherits. Returns undefined if nothing has to change.
+ * @param own the labels and annotations that the object has in its own right, for example from its pod template.
+ * The patch leaves those keys alone.
  */
 export function planInheritedPatch(live: ObjectMeta, own: Metadata, inherited: Metadata): MetadataPatch | undefined {
   const wanted = addedTo(own, inherited);

@@ -41,7 +41,10 @@ const CONTAINER_PORT_KEYS = ["containerPort", "protocol"];
 const SERVICE_PORT_KEYS = ["port", "protocol"];
 /** A port without protocol is a TCP port. */
 const KEY_DEFAULTS: Readonly<Record<string, unknown>> = { protocol: "TCP" };
-/** The selector fields, which the API server replaces atomically. */
+/**
+ * The names of fields that hold a label selector. The API server replaces a selector as a whole, so an extra key in one counts as
+ * a difference.
+ */
 const SELECTORS: ReadonlySet<string> = new Set([
   "selector",
   "podSelector",

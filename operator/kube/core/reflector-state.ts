@@ -24,7 +24,7 @@ export interface ReflectorFailure {
   readonly retryAfterMs: number | undefined;
 }
 
-/** The first retry is quick, since many failures are brief. A server that keeps failing is retried twice a minute. */
+/** The backoff after a failed list or watch. It starts short, because many failures are brief, and grows to two retries a minute. */
 const BACKOFF = { initialMs: 500, maxMs: 30_000 };
 /** Consecutive lists have a longer backoff, because they are the most expensive requests for the server. */
 const LIST_BACKOFF = { initialMs: 1_000, maxMs: 60_000 };

@@ -24,7 +24,10 @@ const BACKOFF = { initialMs: 100, maxMs: 5_000 };
  * The controller's work queue then schedules the retry.
  */
 export const MAX_PAUSE_MS = 5_000;
-/** The budget allows a burst of this many retries, and after that one retry per ten requests. */
+/**
+ * Retries of API requests share a token bucket. It allows a burst of this many retries, and after that one retry per ten
+ * requests.
+ */
 export const BUDGET_BURST = 20;
 const BUDGET_PER_REQUEST = 0.1;
 

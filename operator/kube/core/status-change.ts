@@ -12,8 +12,8 @@ export interface Condition {
   readonly message: string;
   readonly observedGeneration?: number;
   /**
-   * When `status` last changed, in RFC 3339 with whole seconds. For the types in `PER_GENERATION_TYPES`, a new generation also
-   * resets it.
+   * When the condition's `status` last changed, in RFC 3339 with whole seconds.
+   * For the `Reconciling` condition, a change of the spec also resets this time (see `PER_GENERATION_TYPES`).
    */
   readonly lastTransitionTime?: string;
 }

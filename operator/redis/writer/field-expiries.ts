@@ -44,8 +44,10 @@ export function withoutExpired(piece: Elements, nowMs: number): Elements {
 export class FieldExpiryReader {
   readonly #source: Server;
   /**
-   * Whether the source may have field expiries. For Redis and Valkey, the version decides.
-   * For Kvrocks, it is true until HPEXPIRETIME is refused. For a Pika cluster, it is always true.
+   * Whether the source may support expiries on hash fields, and so has to be asked for them.
+   * - Redis and Valkey: true from the version that introduced them.
+   * - Kvrocks: true until it refuses HPEXPIRETIME.
+   * - A Pika cluster: always true.
    */
   #mayHaveAny: boolean;
   readonly #isUncertain: boolean;

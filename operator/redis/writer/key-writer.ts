@@ -210,7 +210,10 @@ export class KeyWriter {
     return this.#oversized.isSuspect(task.key) ? this.#oversized.tryAlone(write) : write();
   }
 
-  /** Writes all pieces of a value to the key that `placeValue` chooses. The value is not yet verified or renamed. */
+  /**
+   * Writes all pieces of a value to the target, normally under a work key.
+   * The caller must then verify the value and give it its final name, using the returned writer.
+   */
   async build(key: Buffer, value: PiecewiseValue): Promise<PieceWriter> {
     const { clock } = this.#deps;
     const onSent = (sizeBytes: number) => {

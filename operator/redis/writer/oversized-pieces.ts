@@ -20,7 +20,7 @@ export interface FailedWrite {
 
 /** The value of `FailedWrite.batch` if the whole value was sent in one command. */
 export const WHOLE = -1;
-/** Every server accepts a command of this size, because the request size limit cannot be configured any lower. */
+/** A failed command of up to this size is never suspected of being too large. No server's request size limit can be set lower. */
 const SAFE_BYTES = 1024 * 1024;
 const WHOLE_TRIES = 2;
 const PIECE_TRIES = 3;

@@ -205,9 +205,9 @@ export class PieceWriter {
     onNaming();
     if (this.#marker) await call(this.#channel, ["DEL", this.#marker]);
     if (!this.#hasWorkKey) return true;
-    // A failover since the checks above may have lost pieces. So check the length and set the expiry again, in the same batch as
-    // the rename.
-    // A Bloom filter has no length, so its full checks are repeated.
+    // The target may have failed over since the checks above, and lost pieces or the expiry.
+    // So check the length and set the expiry once more, in the same pipeline as the rename.
+    // For a Bloom filter, which has no length, repeat all checks.
     const lastChecks = type === "filter" ? checks : [];
     const renaming = [isReplacing ? "RENAME" : "RENAMENX", into, key];
     const lastReplies = await send([...lastChecks.map(({ command }) => command), ...ending, renaming]);
@@ -240,8 +240,8 @@ export class PieceWriter {
   }
 
   /**
-   * Returns the command that reads the value's length. For a JSON document or a Bloom filter it is EXISTS, so their length counts
-   * as 1.
+   * Returns the command that reads the value's length, such as HLEN.
+   * JSON documents and Bloom filters use EXISTS instead, so their expected length is 1.
    */
   #toLengthCommand(): Command {
     const { type } = this.#value;

@@ -41,7 +41,10 @@ export interface SourceGroup {
   readonly lastId: StreamId;
   /** The group's `entries-read` counter, or -1 if it is unknown. Called after the stream's entries have been read. */
   entriesRead(): bigint;
-  /** The group's pending ids, in ascending order. All groups are iterated at once, so an iterator should hold little memory. */
+  /**
+   * Yields the ids of the group's pending entries, in ascending order.
+   * Keep the pages small, because the iterators of all the stream's groups are open at the same time.
+   */
   pendingIds(): Pages<StreamId>;
   consumers(): Pages<Buffer>;
   /** The pending entries, in any order. */
@@ -62,7 +65,7 @@ export interface Claim {
 }
 
 interface BuiltEntries {
-  /** The number of entries, not counting placeholders. */
+  /** The number of entries copied from the source. It excludes the temporary entries that are added only for XCLAIM. */
   length: number;
   /**
    * `firstId` is the id of the first entry that was copied from the source.
@@ -85,8 +88,8 @@ interface BuiltEntries {
 
 const PAST_ALL_IDS = MAX_ID + 1n;
 /**
- * The maximum length of `deletedIds`. If a stream has more entries that are deleted but still pending, the rest are not
- * recreated, and are reported as lost.
+ * The maximum length of `deletedIds`, the ids that a consumer group still has pending although their entries were deleted.
+ * Pending ids beyond this limit are not recreated in the target, and are reported as lost.
  */
 const MAX_REMEMBERED_IDS = 100_000;
 const TEMPORARY_GROUP = "pika-import";

@@ -1,4 +1,7 @@
-/** The fields that change existing volumes, and `status.volumes`. Nodes and etcd have the same ones. */
+/**
+ * The schemas for changing existing volumes: the spec fields `volumeAttributesClassName` and `replaceWith`, and `status.volumes`.
+ * The nodes and etcd use the same schemas.
+ */
 
 import { z } from "zod";
 import { boundedMap, listMap, quantity } from "../fields.ts";

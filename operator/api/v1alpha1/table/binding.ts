@@ -13,7 +13,10 @@ export const BINDING_TYPE = "redis";
  */
 const CA_KEYS: readonly string[] = ["ca.crt", "certificates"];
 const COMBINED_KEY = "combined-password";
-/** The keys that may have to be removed from an existing connection Secret. */
+/**
+ * The keys that a connection Secret has only with certain settings, such as the CA with TLS.
+ * When the settings change, they may have to be removed from the existing Secret.
+ */
 export const OPTIONAL_KEYS: readonly string[] = [...CA_KEYS, "ssl", COMBINED_KEY];
 
 export interface BindingInput {
@@ -52,7 +55,8 @@ export function bindingEntries({ host, port, table, tls, ...input }: BindingInpu
     }),
     ...(!input.omitsSsl && { ssl: String(tls !== undefined) }),
     uri,
-    // Spring Cloud Bindings reads neither `uri` nor `username`. Without `url` it would log in to the table `default`.
+    // Repeat the URI under `url` for Spring Cloud Bindings. That library reads neither `uri` nor `username`, so it would
+    // otherwise log in to the table `default`.
     url: uri,
     ...(tls?.ca ? Object.fromEntries(CA_KEYS.map((key) => [key, tls.ca])) : {}),
   };

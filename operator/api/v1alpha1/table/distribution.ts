@@ -45,8 +45,9 @@ export function findDistributionFault(spec: DistributionSpec): DistributionFault
 }
 
 /**
- * The table's actual slot count, with `orderedKeys` and `splitKeys` if it uses them.
- * Unused fields are omitted, since earlier managers drop them.
+ * Returns the fields `slots`, `orderedKeys` and `splitKeys` to send to the managers.
+ * A Range table gets one slot per range, whatever `slots` says.
+ * A field that the table does not use is omitted, because older managers would not store it.
  */
 export function keyLayoutOf({ slots, splitKeys, orderedKeys }: DistributionSpec): KeyLayout {
   if (splitKeys !== undefined) return { slots: splitKeys.length + 1, orderedKeys: true, splitKeys: [...splitKeys] };

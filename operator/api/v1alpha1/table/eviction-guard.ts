@@ -18,7 +18,7 @@ export type SizedTable = Pick<TableReply, "id" | "spec" | "bytes" | "slots" | "i
 
 export interface QuotaChange {
   readonly wanted: TableQuota | undefined;
-  /** The managers' record of the table, regardless of its owner. */
+  /** The existing table as the managers report it, even if a different PikaTable created it. */
   readonly table: SizedTable;
   readonly nodes: readonly Pick<NodeReply, "isAlive" | "leads" | "load">[];
   /** The value of the annotation `pika.io/confirm-eviction`. */
@@ -36,7 +36,10 @@ export interface QuotaHold {
   readonly bytes: number;
 }
 
-/** Returns a hold if the wanted quota must wait for a confirmation, or undefined if it may be applied. */
+/**
+ * Returns undefined if the wanted quota may be applied now. If it could evict most of the table and the user has not confirmed
+ * it, returns a `QuotaHold` with the quota to use meanwhile.
+ */
 export function findQuotaHold({ wanted, table, nodes, confirmation }: QuotaChange): QuotaHold | undefined {
   const { maxBytes, evictionPolicy } = wanted ?? {};
   const stored = table.spec.quota;

@@ -22,8 +22,8 @@ type KnownTable = Pick<TableReply, "spec" | "standby">;
 const EXPIRIES = { Keep: undefined, Shift: "shift", Drop: "drop" } as const;
 
 /**
- * The standby settings from a table's manifest. They are needed even without `replicaOf`, because the table may be a former
- * standby.
+ * The settings in a table's manifest that matter for a standby. They are also built for a manifest without `replicaOf`, because a
+ * former standby still inherits fields from its source.
  */
 export interface StandbyPlan {
   readonly replicaOf?: StandbySpec | undefined;
@@ -71,7 +71,10 @@ export function declareStandby(ordinary: TableSpec, plan: StandbyPlan, known: Kn
   return dropAbsent({ ...spec, consistency: "Asynchronous", quota }) as TableSpec;
 }
 
-/** Keeps the stored `acceptsLoss`. The field has no effect after the promotion, and the managers would refuse a change of it. */
+/**
+ * Returns the spec of a promoted table, with `promote.acceptsLoss` taken from the spec that the managers have stored.
+ * The managers would refuse a change of that field, and it no longer has any effect.
+ */
 function withStoredLoss(spec: TableSpec, stored: TableSpec): TableSpec {
   const { replicaOf } = spec;
   if (!replicaOf?.promote || !stored.replicaOf?.promote) return spec;
