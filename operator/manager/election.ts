@@ -46,8 +46,8 @@ const RENEWALS_PER_LEASE = 4;
 const STOP_TIMEOUT_MS = 2000;
 
 /**
- * If a manager loses its election lease twice within this time, it switches to the longer lease TTL `STARVED_TTL_MS`.
- * It keeps that TTL for `STARVED_FOR_MS`.
+ * A manager that loses its election lease twice within this time is probably too slow to renew it, for example for lack of CPU.
+ * For the next `STARVED_FOR_MS`, it uses the longer lease TTL `STARVED_TTL_MS`.
  */
 const STARVED_WITHIN_MS = 60_000;
 const STARVED_TTL_MS = 6000;
@@ -265,8 +265,8 @@ export class Election implements Service {
       await this.#campaign(0);
     } else {
       this.#leader = decodeRecord("manager", current);
-      // A manager gets a new id at each start, so a key with our id was written by this process, even if the commit's reply was
-      // lost.
+      // The leader key can be ours without our knowing it, if the reply to our write was lost.
+      // It cannot be left over from an earlier process, because a manager gets a new id at each start.
       const isMine = this.#leader.id === this.#options.self.id;
       if (current.createdRevision !== this.#token) this.#stepDown("another manager was elected");
       if (isMine && this.#token === undefined) await this.#leadAgain(current.createdRevision);

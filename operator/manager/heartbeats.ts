@@ -22,8 +22,8 @@ export interface NodeObservation extends NodeReport {
   /** The names of the tables whose data the node still holds, although their ids now belong to other tables. See HeartbeatRequest. */
   readonly displacedTables: readonly string[];
   /**
-   * The last time at which one of the node's replicas got in sync, or −Infinity.
-   * Only each replica's first catch-up after the node's start counts.
+   * When a replica of this node last caught up with its leader, or −Infinity if none has.
+   * A replica that falls behind and catches up again does not count a second time, until the node restarts.
    */
   readonly lastSyncMs: number;
 }
@@ -123,7 +123,8 @@ export class HeartbeatBook {
         ),
       secretIds: request.secretIds,
       displacedTables: request.displacedTables ?? [],
-      // Update `lastSyncMs` only for an incremental report. A full report also lists replicas that caught up long ago.
+      // `lastSyncMs` is when one of the node's replicas last caught up. Only an incremental heartbeat shows that.
+      // A full heartbeat also lists replicas that caught up long ago.
       lastSyncMs: isMerged && caughtUp.length > 0 ? nowMs : (before?.lastSyncMs ?? Number.NEGATIVE_INFINITY),
       replicas: isMerged ? before.replicas : new Set(),
       synced,

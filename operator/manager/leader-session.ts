@@ -114,7 +114,7 @@ export interface SessionDeps {
 
 /** The interval of periodic planning. It advances work that waits for a timeout, or for replicas to report their log positions. */
 const TICK_MS = 500;
-/** The pause before the next periodic planning pass is at least this many times the duration of the last pass. */
+/** Limits periodic planning to about 1/20 of the manager's time. After a pass of 100 ms, the next one waits at least 2 s. */
 const TICK_SHARE = 20;
 
 export class LeaderSession {
@@ -393,8 +393,8 @@ export class LeaderSession {
     let result: StepResult | undefined;
     let epoch: number | undefined;
     await this.#executor.mutate((current) => {
-      // This callback runs twice for a newly elected manager's first change, and the executor raises the epoch in between.
-      // Pass the original epoch to `change` both times, so that the request's `expectedEpoch` still matches.
+      // On a new manager's first change, the executor raises the epoch and then runs this callback a second time.
+      // Show `change` the original epoch in both runs. Otherwise it would refuse the request for a wrong `expectedEpoch`.
       epoch ??= current.epoch;
       const seen = current.epoch === epoch ? current : { ...current, epoch };
       result = change(seen);
@@ -413,8 +413,9 @@ export class LeaderSession {
       await this.#executor.mutate((state) => {
         const startMs = clock.monotonicMs();
         const isSettled = this.settlingReason === undefined;
-        // If an automatic node replacement starts or ends a drain, commit only that change.
-        // It then gets its own epoch, like a manual drain.
+        // If the automatic replacement of a node starts or ends a drain, commit that alone and skip the other planners in this
+        // pass.
+        // The drain then gets an epoch of its own, as a manual drain does.
         const replaced = this.replacer.plan(state, isSettled);
         if (replaced !== state) return replaced;
         const confirmed = isSettled ? this.readOnly.plan(state, clock.wallMs()) : state;

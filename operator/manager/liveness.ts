@@ -46,7 +46,10 @@ export class Liveness {
     return this.#wasHeardWithin(node, this.longestSilenceMs);
   }
 
-  /** Like `mayBeAlive`, but with the shorter timeout of `isAlive`. Used before retiring a node when that cannot lose data. */
+  /**
+   * Whether the node has been silent for less than `#aliveMs`, counting only the time since this manager began to lead.
+   * It is used instead of the more cautious `mayBeAlive` when retiring the node would lose no data.
+   */
   wasHeardLately(node: NodeId): boolean {
     return this.#wasHeardWithin(node, this.#aliveMs);
   }

@@ -119,7 +119,10 @@ export class Manager implements Service {
   #checkFault: string | undefined;
   #checkTimer: Timer | undefined;
   #isStopped = false;
-  /** The last known leader, kept to detect changes: another manager's id, this manager's session, or undefined. */
+  /**
+   * The last known leading manager, kept to detect a change.
+   * It is our own session if this manager leads, the leader's id if another one does, and undefined if none does.
+   */
   #knownLeader: string | LeaderSession | undefined;
   #leaderChange = new AbortController();
 

@@ -1,8 +1,9 @@
 /**
- * Rate-limits the planning passes that registrations and heartbeats trigger. A pass walks all slots, and its new epoch makes
- * every node write its topology. With one pass for each node's update, that work would grow quadratically with the cluster size.
+ * Rate-limits the planning passes that registrations and heartbeats trigger.
+ * Each pass walks all slots, and can create an epoch that every node must write to disk.
+ * If each of n nodes triggered its own pass, that would make n² writes.
  *
- * Invariant: a request is served by a pass that begins after the request.
+ * Invariant: a request for a pass is never satisfied by a pass that began before the request.
  */
 
 import type { Clock, Timer } from "../../node/base/clock.ts";

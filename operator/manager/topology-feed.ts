@@ -88,9 +88,8 @@ export class TopologyFeed {
 }
 
 /**
- * Whether the topology was written by a 0.1.0 manager, as shown by an empty `history.epochs`.
- * Those managers reused epochs after a metadata restore, so a node may have a different topology with the same epoch.
- * Sending that node a delta could corrupt its copy.
+ * Whether the topology is unsafe as the base of a delta, because a node may have a different topology with the same epoch.
+ * Managers of 0.1.0 reused epochs after a metadata restore. Their topologies are recognized by an empty `history.epochs`.
  */
 function hasAmbiguousEpoch({ history }: Topology): boolean {
   return history?.epochs.length === 0;

@@ -41,8 +41,8 @@ export function answerBackups({ session, state }: Pick<Question, "session" | "st
 }
 
 /**
- * Creates a named backup. The reply lacks `recordedMs` if the slots' leaders cannot be asked for their log positions now.
- * The manager then keeps trying.
+ * Creates a named backup, and waits briefly for the slots' log positions to be recorded.
+ * If some leader cannot be asked now, the reply has no `recordedMs`, and the manager keeps trying in the background.
  */
 export async function answerCreateBackup({ session, wallMs }: Question, request: BackupRequest): Promise<ApiReply> {
   let refusal: BackupRefusal | undefined;

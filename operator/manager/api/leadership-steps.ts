@@ -180,7 +180,8 @@ async function replaceLeader(
 
 /**
  * Starts hand-overs for the slots of a reachable leader.
- * If the leader is not serving a slot yet because it waits for other replicas, a request that accepts data loss ends that wait.
+ * That leader may not be serving some slots yet, because it waits for other replicas that could have newer writes.
+ * If the request accepts data loss, the leader is told to stop waiting and serve them.
  */
 function askLeader(state: ClusterState, replacement: Replacement, view: FailoverView): ClusterState {
   const slots = slotsToReplace(state, replacement);
@@ -199,8 +200,8 @@ async function waitForChange(session: LeaderSession, replacement: Replacement): 
     const slots = slotsToReplace(state, replacement);
     const isAsked = !leadership.requested.has(replacement);
     if (slots.every(({ slot }) => isAsked && slot.acceptsLoss) || clock.monotonicMs() >= untilMs) return state;
-    // Try again to name successors. Right after an earlier leader change, no follower qualifies until it has reported that it is
-    // in sync with the new leader.
+    // Retry the hand-overs on each poll, because the first attempt may have found no successor.
+    // Just after a leader change, no follower qualifies until it reports that it is in sync with the new leader.
     const name = (current: ClusterState) =>
       nameSuccessors(
         current,

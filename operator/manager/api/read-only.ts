@@ -1,7 +1,7 @@
 /**
  * Restricts and redacts the replies to callers with the read-only token.
- * The manager that first receives a call must do this. The leading manager cannot, because forwarded calls carry the cluster
- * secret.
+ * This runs on the manager that first receives a call. That manager forwards the call with the full cluster secret, so the
+ * leading manager cannot tell that the caller is read-only.
  * Fields that are not in the route's schema are dropped, so a field added by a newer version cannot escape redaction.
  */
 

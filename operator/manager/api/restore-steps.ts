@@ -40,8 +40,8 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   const refusal = await findRefusal(call, record, step);
   if (refusal !== undefined) return refusal;
   if (step.action === "report" && step.progress) session.backups.noteRestore(record, step.progress);
-  // Before ending the restore, wait for fresh heartbeats, so that the table reports its final key count when it opens to clients.
-  // The count in earlier heartbeats still includes the restore's own journal.
+  // Wait for fresh heartbeats before the table opens to clients, so that its status shows the final key count.
+  // Earlier heartbeats still count the temporary keys in which the restore kept its journal.
   if (step.action === "end" && record.table.isRestoring) await waitForHeartbeats(call);
   const change = changeOf(step, Math.round(call.wallMs));
   const next = change ? await session.change((current) => withRestoreStep(current, step.table, change)) : state;

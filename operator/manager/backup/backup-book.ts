@@ -104,8 +104,9 @@ export class BackupBook {
         const { id, name, tables, isHeld, timeMs, moment } = one;
         return { id, name, tables, isHeld, timeMs, moment, ...(lacksMoment(state, one) && { lacksMoment: true }) };
       });
-    // Allow pruning only while backup is enabled and the held backups are known.
-    // An archiver may still run after `spec.backup` was removed, and must not prune the backups that were held until then.
+    // The archiver deletes old data only if the reply has `wanted`, the complete list of backups to keep.
+    // Send that only while backup is enabled and the held backups are known. An archiver that still runs after `spec.backup` was
+    // removed would otherwise delete the backups that were held until then.
     const mayPrune = this.#expected !== undefined && this.isHeldKnown(state);
     return { epoch: state.epoch, ...(mayPrune ? { wanted } : { wantedSoFar: wanted }), ...this.#noteWindows(report) };
   }

@@ -1,6 +1,7 @@
 /**
  * Lists the feature level that each field of a table's spec needs, and builds the error for a level that is too low. Pure.
- * `pika up` recognizes that error and applies the field later. So to gate a new field, it is enough to add it to the lists here.
+ * On that error, `pika up` holds the field back and applies it once the level has risen.
+ * A new field that needs a feature level therefore only has to be added to the lists in this file.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -35,8 +36,8 @@ const USER_RULES = "users.rules";
 const USER_READ_FROM = "users.readFrom";
 
 /**
- * The feature level that `promote.expiries` needs. Below that level, a promotion with this field waits.
- * Promoting without the field is not an option, because a promotion cannot be undone.
+ * The feature level that `promote.expiries` needs. Below that level, the whole promotion is delayed, and not just this field.
+ * A promotion cannot be undone, so the field could not be applied later.
  */
 export const EXPIRIES_FIELD: FieldLevel = { field: "replicaOf.promote.expiries", level: RETIMING_LEVEL };
 
@@ -142,7 +143,10 @@ function withStoredRules<Spec extends Pick<RequestedSpec, "users">>(spec: Spec, 
   return dropAbsent({ ...spec, users: users.length > 0 ? users : undefined }) as Spec;
 }
 
-/** While `readFrom` waits for its level, no stored user has it. All users are kept, and read from the leaders meanwhile. */
+/**
+ * Returns the spec with `readFrom` removed from every user. Used while the cluster's feature level is too low for that field.
+ * The users still exist meanwhile, and their reads go to the leaders.
+ */
 function withLeaderReads<Spec extends Pick<RequestedSpec, "users">>(spec: Spec): Spec {
   return spec.users === undefined ? spec : { ...spec, users: withoutReadFrom(spec.users) };
 }

@@ -208,8 +208,9 @@ export interface RepairInput extends PlacementInput {
   /** Whether the replica's node is alive and the replica has caught up with its leader. A live leader counts as in sync. */
   readonly isInSync: (replica: Replica) => boolean;
   /**
-   * Whether the node is alive. `repairTable` raises a slot's term only if the leader's node is alive.
-   * A leader that missed the new term would lose its followers.
+   * Whether the manager is in contact with the node. `repairTable` does not raise a slot's term while its leader is out of
+   * contact.
+   * The followers would move to the new term, and stop following a leader that has not heard of it.
    */
   readonly isAlive?: (node: NodeId) => boolean;
   /**
@@ -318,10 +319,11 @@ export function keepReplicas({ move, ...slot }: SlotAssignment, isKept: (replica
 }
 
 /**
- * Adds replicas until the slot has `wanted`. A replica is normally added only on a node with enough disk space.
- * The exception is a replacement for a lost replica, which is placed regardless and moved later.
- * The slot must get back to its previous replica count, `had`, because a failover uses that count to work out which replicas may
- * have acknowledged a write.
+ * Adds replicas until the slot has `wanted` of them, on nodes with enough disk space.
+ *
+ * Lost replicas are replaced even if no node has space, and are moved later.
+ * The reason is that a failover works out from the slot's replica count which replicas may have acknowledged a write.
+ * So the count must not stay below `had`, its value before the loss.
  */
 function addMissing(
   slot: SlotAssignment,

@@ -34,9 +34,10 @@ export interface PlanContext extends Observations {
   /** Whether the retired node certainly holds no lease any more (leases.ts). */
   readonly isFenced: (node: NodeId) => boolean;
   /**
-   * Whether replicas may be placed. False until all members have reported to this manager.
-   * After a metadata restore, it stays false until the nodes have sent their newer topologies.
-   * Until then, a table that looks new could already exist on the nodes.
+   * Whether replicas may be placed. It is false in these cases:
+   * - Some member has not reported to this manager yet.
+   * - After a metadata restore, nodes have yet to send their newer topologies. A table that looks new may already exist on them.
+   * - A node is about to stop for a restart.
    */
   readonly mayPlace: boolean;
   /**
@@ -65,8 +66,8 @@ export function wantedReplicas({ spec }: TableRecord, byDefault: number): number
 }
 
 /**
- * The table's current target number of replicas. While its consistency mode is changing, the table keeps the replicas that the
- * old mode needs.
+ * Returns how many replicas each slot of the table should have now. This is normally `wantedReplicas`.
+ * While the table switches between asynchronous and consistent, it keeps as many replicas as its old mode needs.
  */
 export function aimedReplicas(state: ClusterState, record: TableRecord, byDefault: number): number {
   const { table, spec } = record;
@@ -78,10 +79,11 @@ export function aimedReplicas(state: ClusterState, record: TableRecord, byDefaul
 
 /**
  * Returns the default replica count of a table: two, or one in a single-node cluster.
- * A draining node still counts as a node while its drain is blocked. This avoids dropping second replicas needlessly.
- * What blocks a drain depends on the feature level:
- * - below FAILOVER_LEVEL: the node still leads slots;
- * - from FAILOVER_LEVEL on: some table would be left with too few nodes.
+ *
+ * Draining one of two nodes lowers the default to one, which drops the second replicas.
+ * That is pointless if the drain cannot finish, so a draining node is still counted in these cases:
+ * - below FAILOVER_LEVEL, while it leads slots;
+ * - from FAILOVER_LEVEL on, if some table would have too few nodes without it.
  */
 export function defaultReplicas(state: ClusterState): number {
   const members = [...state.nodes.values()].map(({ node }) => node).filter((node) => node.state !== "retired");

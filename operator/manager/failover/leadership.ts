@@ -70,14 +70,14 @@ export interface Failover {
 const CHECK_MS = 20;
 const CHECK_SHARE = 5;
 /**
- * Running hand-overs are cancelled if none in the cluster has finished for this long.
- * Leader balancing then avoids their successors for AFTER_FAILED_MS.
+ * If no hand-over in the cluster has finished for this long, the running ones are cancelled.
+ * Leader balancing then does not choose the same successors for AFTER_FAILED_MS.
  */
 const HAND_OVER_LIMIT_MS = 10_000;
 const AFTER_FAILED_MS = 60_000;
 /**
- * The failover window after a node's restart. For this long after the node registers, a follower that has all of its log entries
- * may take over its slot.
+ * For this long after a restarted node registers, its slots may still fail over.
+ * A follower takes over only if it has all log entries of the restarted node.
  */
 const RESTART_MS = 1500;
 /** A failover that has waited longer than this for its lease voters is reported as blocked. */
@@ -198,7 +198,7 @@ export class Leadership {
     this.#leftAloneUntilMs.set(replica, this.#deps.clock.monotonicMs() + durationMs);
   }
 
-  /** Records a finished hand-over. This restarts the timeout of the hand-overs that are still queued. */
+  /** Records that a hand-over has finished. The remaining hand-overs time out only if none finishes for HAND_OVER_LIMIT_MS. */
   noteHandedOver(): void {
     this.#finishedMs = this.#deps.clock.monotonicMs();
   }

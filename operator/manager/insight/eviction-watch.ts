@@ -16,8 +16,8 @@ import type { Timeline } from "./timeline.ts";
 
 const QUIET_MS = 60 * 60_000;
 /**
- * If many tables start to evict within `withinMs`, only the first `count` get separate events.
- * This happens after a manager's election, because the new manager sees all evicting tables at once.
+ * If many tables start to evict keys within `withinMs`, the first `count` get their own events, and the rest share one.
+ * Such a burst follows a manager's election, because every table that evicts is new to that manager.
  */
 const BURST = { withinMs: 60_000, count: 8 };
 

@@ -1,7 +1,7 @@
 /**
  * Tracks whether each node is up, and records an event when it goes down or comes back. This is for display only.
- * A node is down as soon as most of its peers have lost contact with it, which is before its heartbeats time out.
- * It is shown as busy instead if the liveness probe finds it blocked.
+ * A node is shown as down as soon as most of its peers have lost contact with it, without waiting for the heartbeat timeout.
+ * It is shown as busy instead if the liveness probe finds its event loop blocked.
  */
 
 import type { LiveNode } from "../../../node/meta/api/insight-api.ts";
@@ -15,8 +15,8 @@ import type { Timeline } from "./timeline.ts";
 /** How long a node that has just become ready may lack peer links before it counts as down. */
 const LINKING_MS = 5000;
 /**
- * A gap this long between two checks suggests that the manager itself has stalled.
- * It then gets CATCH_UP_MS to read queued heartbeats before silent nodes count as down.
+ * If this much time has passed since the last check of the nodes, the manager itself has probably stalled.
+ * Heartbeats may then be waiting unread, so a silent node counts as down only after another CATCH_UP_MS.
  */
 const STALL_MS = 1500;
 const CATCH_UP_MS = 400;

@@ -84,7 +84,10 @@ export class QuestionRelay {
     this.#nextId = Math.floor(clock.wallMs()) * 1000;
   }
 
-  /** Whether any question was asked recently. Read on every heartbeat, and drops expired questions as a side effect. */
+  /**
+   * Whether nodes should poll for monitoring questions, because one was asked within the last WATCH_MS.
+   * It is read for every heartbeat. As a side effect, it drops older questions.
+   */
   get isWatched(): boolean {
     for (const [name, { askedMs }] of this.#topics) {
       if (this.#clock.monotonicMs() - askedMs < WATCH_MS) break;

@@ -134,8 +134,8 @@ function describeChanges(alike: readonly Change[]): EventStep[] {
 }
 
 /**
- * Reconstructs a table's warning about an uneven range from the events that earlier managers stored.
- * If an event's list of tables was truncated, the event is treated as possibly about this table.
+ * Finds out from the time line whether an earlier manager left a warning about an uneven range active for this table.
+ * An event about many tables names only some of them. Such an event may include this table, so the result is then `inherited`.
  */
 function recall(events: readonly ClusterEvent[], { table, createdMs }: TableRecord, kind: UnevenKind): Unevenness {
   let mayHaveEnded = false;

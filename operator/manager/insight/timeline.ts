@@ -14,7 +14,10 @@ import { EventLog, type EventStep } from "./core/event-log.ts";
 import { findStateEvents } from "./core/state-events.ts";
 import { type EventStoreDeps, readEvents, writePage } from "./event-store.ts";
 
-/** How long a write is delayed to batch changes. `other` applies to updates of an existing event, and to retries. */
+/**
+ * How long the time line waits before it is saved, so that one write covers several changes.
+ * `newEvent` applies after an event was added. `other` applies after an event was updated, or after a save failed.
+ */
 const SAVE_DELAY_MS = { newEvent: 500, other: 5000 };
 /** How many new events can be buffered while the stored events are still being read. */
 const MAX_EARLY_STEPS = 4096;

@@ -80,7 +80,10 @@ async function askUntilReplaced(options: PrepareMemberOptions, deps: PrepareMemb
   }
 }
 
-/** Writes the termination report and throws, so that the container exits. Does nothing if the last report had the same error code. */
+/**
+ * Tells the operator why this etcd member cannot start: writes the termination message, and throws so that the container exits.
+ * If this error code was already reported, it just returns, and the caller keeps retrying.
+ */
 function report(error: unknown, options: PrepareMemberOptions, volumeId: string): void {
   const answered = error instanceof OperatingError && isAnswer(error.code) ? error.code : undefined;
   const code = answered ?? "VolumeLost";
@@ -94,8 +97,8 @@ function report(error: unknown, options: PrepareMemberOptions, volumeId: string)
 }
 
 /**
- * Whether the error code is the leading manager's answer to the request to replace this etcd member.
- * Other codes only reflect which managers were reachable, and change too often to report.
+ * Whether the error code is a decision of the leading manager about replacing this etcd member.
+ * Other codes only say that no leading manager was reached. They change too often to be worth reporting each time.
  */
 function isAnswer(code: string): boolean {
   return ["MemberRefused", "MemberPending", "NotSupported"].includes(code);

@@ -2,7 +2,7 @@
 
 import type { NodeId } from "../../../node/meta/ids.ts";
 
-/** A node measures its files every 30 s, so a size that it reports is not older than this. */
+/** The maximum age of the disk usage in a node's heartbeat. A node measures its files every 30 s. */
 const MEASURED_WITHIN_MS = 40_000;
 /** A safety factor on the size on disk. Slots compress differently, and a new copy is not compacted yet. */
 const MARGIN = 1.2;

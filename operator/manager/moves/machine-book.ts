@@ -1,7 +1,7 @@
 /**
- * Keeps in memory the machine that each node last reported.
- * Managers of 0.2.0 do not know this field and would erase it, so it is stored in the metadata only from MACHINES_LEVEL on.
- * Every heartbeat repeats the machine, so it is known at lower levels too.
+ * Remembers which machine each node runs on, as reported in every heartbeat.
+ * From feature level MACHINES_LEVEL on, the machine is also stored in the node's metadata record.
+ * Below that level it is kept in memory only, because managers of 0.2.0 would erase the field.
  */
 
 import { MACHINES_LEVEL } from "../../../node/meta/api/machines-api.ts";

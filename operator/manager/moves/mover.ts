@@ -63,7 +63,10 @@ export class Mover {
   readonly #relocation = new RelocationPause();
   readonly #pinnedMs = new Map<string, number>();
   #unfitMs = new Map<NodeId, number>();
-  /** The current mismatch between the running nodes and `spec.nodes`, and when it began. */
+  /**
+   * Times how long the running nodes have differed from `spec.nodes`.
+   * `key` identifies the difference, and `sinceMs` is its start.
+   */
   #unsettled = { key: "", sinceMs: 0 };
 
   constructor(deps: MoverDeps) {
@@ -212,8 +215,8 @@ export class Mover {
     const left = pending + missingShare;
     const { wish, total: before = 0 } = state.settings.moves ?? {};
     const total = running + pending === 0 ? undefined : Math.max(before, running + pending);
-    // A new node without replicas means that the cluster is not balanced yet.
-    // The plan does not show this, because no move to the node is planned until its peers have connected to it.
+    // Do not report the cluster as balanced while a new, empty node is joining.
+    // The plan can be empty then, because moves to that node are planned only after its peers have connected to it.
     const isJoining = ({ id }: TopologyNode) =>
       view.isAlive(id) && !view.isUp(id) && holdingsOf(state, id).length === 0;
     const isBalanced = running + plan.moves.length === 0 && !usableNodes(state).some(isJoining);

@@ -12,8 +12,8 @@ import type { PlannedMove } from "./core/table-balance.ts";
 /** Optional moves are paused while pods are being rescheduled. The pause ends when no node has stopped or started for this long. */
 export const QUIET_MS = 60_000;
 /**
- * The longer quiet period that applies instead of QUIET_MS while a node is down.
- * Attaching the node's volume to another machine can take minutes.
+ * While a node is down, optional moves stay paused for this long after the last node stop or start, instead of QUIET_MS.
+ * The node's pod may just be rescheduling, and attaching its volume to another machine can take minutes.
  */
 export const QUIET_WITH_NODE_DOWN_MS = 5 * 60_000;
 /**

@@ -1,6 +1,7 @@
 /**
  * Advances running moves through their stages, or rolls them back (docs/decisions/0032-moves.md).
- * Losing the in-memory state only delays a step, so a new manager can start without it.
+ * The stages follow from the metadata, so a new leading manager continues the moves.
+ * It lacks only the observations kept here in memory, which delays the next stage a little.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -187,7 +188,7 @@ export class RunningMoves {
     const areAlive = [leaderNodeOf(slot), nodeOf(slot, slot.move?.to)].every((node) => node && view.isAlive(node));
     const learner = slot.replicas.find(({ id, isLearner }) => isLearner && id === slot.move?.to);
     if (isStalled && areAlive) {
-      // Include the last copy failure, because a leader's backoff after a failed copy can itself cause the stall.
+      // Name the last copy error in the message. The move may have stalled only because the leader is backing off after it.
       const reason = learner && this.#deps.progress.lastFailureOf(learner);
       return `no progress for five minutes; ${reason ? `the last copy failed: ${reason}` : "check the link between the nodes"}`;
     }

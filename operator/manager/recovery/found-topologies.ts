@@ -137,8 +137,8 @@ export class FoundTopologies {
     if (found.clusterId !== clusterId) {
       return fault("WrongCluster", `this is cluster ${clusterId}, the topology is of ${found.clusterId}`);
     }
-    // Adopt no topology until all members have reported. If two nodes have the same name, the manager must know which of them is
-    // running.
+    // Merge no topology until all members have reported. The topology and the metadata may have different nodes under one name,
+    // and the merge must know which of the two is running.
     if (isSettling()) return fault("ManagerSettling", "this manager was just elected and waits for all members");
     let tooLarge = false;
     const before = executor.state;

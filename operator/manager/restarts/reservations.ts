@@ -1,11 +1,12 @@
 /**
  * Tracks the nodes that are reserved for a restart batch and have not restarted yet.
- * Reserving a node evicts its leaders, which excludes the node from later batches, hand-overs and moves.
- * If the node does not restart in time, for example because the operator has died, this class undoes the eviction.
- * It never undoes an eviction that a user or the node itself has requested.
+ * Reserving a node evicts its leaders. That also keeps it out of later batches, hand-overs and moves.
  *
- * Evictions are stored, but reservations are in memory only. So after a change of the leading manager, the eviction lasts until
- * the node restarts or a user undoes it.
+ * A reservation expires if the node does not restart in time, for example because the operator has died.
+ * The node may then lead again, unless a user or the node itself has also asked for the eviction.
+ *
+ * Reservations are kept in memory only, so a new leading manager cannot expire them.
+ * The node's leaders then stay evicted until it restarts, or until a user undoes the eviction.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";

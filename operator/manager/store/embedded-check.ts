@@ -8,7 +8,7 @@ import { findDamagedLog } from "../../../node/base/level-files/record-log.ts";
 import { readTable } from "../../../node/base/level-files/table-blocks.ts";
 import type { Logger } from "../../../node/base/log.ts";
 
-/** An hourly check is cheap, because the metadata is only a few megabytes. */
+/** How often the store's files are checked for damage. A check is cheap, because the metadata is only a few megabytes. */
 const CHECK_EVERY_MS = 3600 * 1000;
 const PART_BYTES = 256 * 1024;
 
@@ -21,7 +21,10 @@ export async function refuseDamagedMetadata(directory: string): Promise<void> {
   if (damaged !== undefined) throw damageError(directory, damaged);
 }
 
-/** Logs an error at each check that finds damage. A running manager is not affected, because it has all metadata in memory. */
+/**
+ * Checks the store's files periodically, and logs an error if one is damaged.
+ * The manager keeps running, because it has all metadata in memory. It could not start again, though.
+ */
 export function watchMetadataFiles(directory: string, clock: Clock, logger: Pick<Logger, "error">): RepeatingTimer {
   return every(clock, CHECK_EVERY_MS, async () => {
     const damaged = await findDamagedTable(directory);

@@ -10,7 +10,7 @@ import { channelFactory } from "./etcd-channel.ts";
 import type { EtcdCredentials } from "./etcd-credentials.ts";
 import { createLogin } from "./etcd-login.ts";
 
-/** The limit is high because one gRPC message can hold the values of a whole metadata listing. */
+/** The size limit of a gRPC reply from etcd. It is high, because one reply can hold a whole listing of the metadata. */
 const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
 /** How long a member is avoided after it failed to answer. */
 const AVOID_MS = 10_000;
@@ -34,8 +34,8 @@ export function connectEtcd(target: EtcdTarget, clock: Clock): Etcd3 {
   const client: Etcd3 = new Etcd3({
     hosts: [...endpoints],
     grpcOptions: {
-      // We create the channels and log in ourselves: etcd3 uses the same credentials and options for all endpoints, and ignores
-      // the options when it logs in.
+      // Replace the gRPC channels and the login of the etcd3 package with our own.
+      // The package cannot vary credentials or options by endpoint, and its login ignores the gRPC options.
       channelFactoryOverride: channelFactory(tls, usesProxy),
       interceptors: user ? [createLogin(authenticate, isMemberUnreachable)] : [],
       "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
@@ -60,9 +60,9 @@ function policyOf(execute: Policy["execute"]): Policy {
 }
 
 /**
- * Creates the `etcd3` library's call policy for each etcd member. The policies avoid unreachable members, and never retry.
- * If a member failed recently, its policy throws before sending anything, so that the library picks another member.
- * If all members failed recently, the member with the oldest failure is used.
+ * Makes the `etcd3` library avoid etcd members that recently failed to answer. Returns a call policy for each member.
+ * The policy of such a member throws before it sends anything, which makes the library pick another member.
+ * If all members failed recently, the one with the oldest failure is used. The policies never retry a call.
  */
 function preferReachable(endpoints: readonly string[], clock: Clock): (endpoint: string) => Policy {
   const failedAtMs = new Map<string, number>();

@@ -74,7 +74,8 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
   }
   const openGaps = next.gaps === current.gaps ? next.gaps : gapsMeanwhile(current, next);
   if (openGaps !== current.gaps) {
-    // Store the ranges of skipped epochs and table ids. If epochs were skipped, this transaction gets the first epoch after them.
+    // Store `gaps`, the skipped epochs and table ids. Also jump over the skipped epochs, so that this transaction gets
+    // `next.epoch`.
     yield {
       writes: [put(keys.gaps, encodeRecord("gaps", openGaps))],
       isVisible: true,

@@ -19,7 +19,10 @@ import type { MetadataKeys } from "./keys.ts";
 import type { MetadataEntry, MetadataWrite } from "./metadata-store.ts";
 
 const APPENDS_FROM_LEVEL = 2;
-/** The most changes appended to one assignment. A single transaction must be able to delete them all. */
+/**
+ * The most deltas that are stored on top of a table's full slot assignment. After that, the assignment is rewritten.
+ * The rewrite deletes all deltas, which must fit into one transaction.
+ */
 const MAX_CHANGES = 100;
 /**
  * From this many slots on, a change to a table's slot assignment is stored as a delta, instead of rewriting the assignment.
@@ -34,7 +37,10 @@ export interface Appended {
 }
 
 export interface StoredState extends ClusterState {
-  /** An entry for each table whose assignment has appended changes. Absent if no table has any. */
+  /**
+   * For each table, how many deltas are stored on top of its full slot assignment.
+   * Tables without deltas have no entry, and the map is absent if it would be empty.
+   */
   readonly appended?: ReadonlyMap<TableId, Appended> | undefined;
 }
 

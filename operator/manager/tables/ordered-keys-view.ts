@@ -1,4 +1,4 @@
-/** Groups the nodes' last reports on ordered indexes by table. The result is meant for a single API request. */
+/** Looks up the nodes' last reports on their ordered indexes. The view caches them, so create a new one for each API request. */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { OrderedKeysReport } from "../../../node/meta/reports/ordered-keys-report.ts";

@@ -6,8 +6,8 @@ import { type ClusterState, memberIds } from "../core/cluster-state.ts";
 import type { LeaderSession } from "../leader-session.ts";
 
 /**
- * Returns a function that looks up a table's highest share of the command thread's time on any node.
- * If no node lists the table, the share is 0% when all live nodes have reported their shares, and undefined otherwise.
+ * Returns a function that gives a table's share of the command thread's time, on the node where that share is highest.
+ * For a table that no node lists, it gives 0% once all live nodes have reported, and undefined before that.
  */
 export function indexThreadShares(
   { heartbeats, observed }: Pick<LeaderSession, "heartbeats" | "observed">,

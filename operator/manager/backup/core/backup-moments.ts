@@ -32,8 +32,8 @@ const TABLE_BYTES = 160;
 export type LogEnds = ReadonlyMap<TableId, ReadonlyMap<number, SlotPosition & { readonly nowMs: number }>>;
 
 /**
- * Whether the manager has yet to record the log positions that make up the backup's `moment`.
- * The archiver must then wait instead of choosing a time itself.
+ * Whether the named backup still waits for the manager to record its `moment`, the log position of every slot.
+ * Meanwhile, the archiver must not choose a time for the backup by itself.
  */
 export function lacksMoment({ settings }: ClusterState, { moment, timeMs }: StoredBackup): boolean {
   return settings.featureLevel >= BACKUP_POSITIONS_LEVEL && moment === undefined && timeMs === undefined;

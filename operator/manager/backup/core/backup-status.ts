@@ -28,8 +28,8 @@ export const FIRST_REPORT_MS = 5 * 60 * 1000;
 /** A table's backup counts as lagging when its newest restorable moment is this old. */
 export const BEHIND_MS = IDLE_SEAL_MS + 90_000;
 /**
- * The grace period for the backup after a suspended cluster resumes, when the pods start in any order.
- * It applies twice: first until the archiver reports to the new manager, and then until the archiver has caught up.
+ * When a suspended cluster resumes, its pods start in any order, so the backup is not reported as failing at once.
+ * The archiver gets this long to report to the new manager, and then this long again to catch up.
  */
 export const RESUME_MS = 120_000;
 /**
@@ -132,7 +132,8 @@ function mergeTables(state: ClusterState, { live, former, nowMs }: BackupView): 
   return archived
     .toSorted((a, b) => a.id - b.id)
     .map(({ id, name }) => {
-      // If the current archiver has found the archive damaged, do not fall back to the windows of the previous archiver.
+      // A new archiver reports no windows at first, so show those of the previous archiver meanwhile.
+      // Do not do so if the new archiver has found the archive damaged, because those windows may no longer be restorable.
       const isKnown = current.get(id)?.windows.length || current.get(id)?.problem?.reason === ARCHIVE_DAMAGED;
       const { windows = [], lastBaseCopyMs } = (isKnown ? current : earlier).get(id) ?? {};
       const damage = current.get(id)?.damage ?? earlier.get(id)?.damage;
@@ -250,7 +251,7 @@ function listRemarks(state: ClusterState, tables: readonly TableBackup[], { live
 
 /**
  * Returns the time span to which all tables can be restored: the overlap of their newest windows.
- * The span may begin before a new table's window does, because that table had no data to restore before it was created.
+ * A table that was created during that span, and archived from its start, does not shorten it. It had no data to restore earlier.
  */
 function findCommonWindow(
   state: ClusterState,

@@ -101,7 +101,7 @@ export function addBackup(state: ClusterState, request: BackupRequest, nowMs: nu
   return withBackups(state, [...others, { ...request, isHeld: false, state: "pending", requestedMs: nowMs }]);
 }
 
-/** Makes `held` the complete list of held backups. */
+/** Replaces the list of backups that PikaBackups hold with `held`. New entries start as pending. Other backups are kept. */
 export function holdBackups(state: ClusterState, held: readonly HeldBackup[], nowMs: number): ClusterState {
   const records = new Map(listBackups(state).flatMap((one) => (one.isHeld ? [] : [[one.id, one] as const])));
   for (const request of held) {
@@ -144,9 +144,8 @@ export function settleBackups(
     const { problem: _problem, moment: _moment, ...request } = one;
     if (reported?.state === "ready" && one.state !== "ready") {
       const { timeMs, sizeBytes } = reported;
-      // The archiver may report a different backup time than the manager stored.
-      // That happens if the archive already had the backup, or if a 0.3.0 archiver chose the time.
-      // In that case drop `recordedMs` and `omittedTables`, which are valid only for the stored time.
+      // `recordedMs` and `omittedTables` belong to the backup time that the manager stored. Drop them if the archiver reports
+      // another time. That happens if the archive already had the backup, or if an archiver of 0.3.0 chose the time itself.
       const { recordedMs: _recordedMs, omittedTables: _omittedTables, ...unrecorded } = request;
       return {
         ...(timeMs === one.timeMs ? request : unrecorded),

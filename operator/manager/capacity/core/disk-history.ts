@@ -14,7 +14,10 @@ const DAY_MS = DAY_SECONDS * 1000;
  * This keeps a short burst of writes from predicting a full disk.
  */
 const REACH = 30;
-/** Once a disk has been observed for this long, the forecast from its longest period may look up to `MAX_REACH_MS` ahead. */
+/**
+ * After a disk has been observed for this long, its long-term trend is trusted.
+ * The forecast from that trend may then look up to `MAX_REACH_MS` ahead, instead of being limited by `REACH`.
+ */
 const SETTLED_MS = 6 * 3_600_000;
 const MAX_REACH_MS = 365 * DAY_MS;
 /**
@@ -23,8 +26,8 @@ const MAX_REACH_MS = 365 * DAY_MS;
  */
 const COMPACTION_MS = 3_600_000;
 /**
- * The most disk bytes that one byte of table data can take: in the log, in SST files, and in the other replicas that `pika up`
- * keeps on the same disk.
+ * The most that disk usage is assumed to grow for each byte of new table data.
+ * The byte is stored in the log and in SST files. Under `pika up`, other replicas on the same disk store it too.
  */
 const MAX_AMPLIFICATION = 16;
 /**

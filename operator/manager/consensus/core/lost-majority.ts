@@ -31,10 +31,10 @@ export function cannotElect(slot: SlotAssignment, observed: Observations): boole
 }
 
 /**
- * In each slot that cannot elect a leader, makes the surviving replicas the only voters.
- * Other replicas become learners or are removed.
+ * Gives a new majority to each slot that cannot elect a leader, by making its surviving replicas the only voters.
+ * Replicas on retired nodes are removed, and the rest become learners.
  * @param request.slots must include either all slots of a `Together` table or none.
- * @param request.to the first candidate for leader. A slot is skipped if this node is not among its survivors.
+ * @param request.to the node that should lead. A slot that has no surviving replica on this node is left unchanged.
  */
 export function replaceMajorities(
   state: ClusterState,

@@ -73,9 +73,8 @@ function step(state: ClusterState, record: TableRecord, context: ModeContext): S
   const isBlocked = findModeBlocker(state, record, observed) !== undefined;
   if (consensus === undefined) return isBlocked ? undefined : join(slots, view);
   const { markEpoch = Number.POSITIVE_INFINITY, markMs = view.nowMs } = ages.get(table) ?? {};
-  // The table enters its next consensus phase only after every voter has stored the current phase on disk.
-  // Without this check, a node that cannot write its topology would make the table cycle: enter `leaving`, time out, return to
-  // `on`.
+  // Whether every voter has stored the table's current `consensus` phase on disk. The next phase must wait for that.
+  // Otherwise a node that cannot write its topology would make the table loop: `on`, `leaving`, a timeout, and `on` again.
   const isMarkKept = slots.every((slot) => votersOf(slot).every((voter) => gate.hasKept(voter, markEpoch)));
   if (consensus === "on") {
     const isSettled = slots.every((slot, index) => gate.isSettled({ table, index, slot }));

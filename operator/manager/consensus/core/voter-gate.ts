@@ -25,8 +25,8 @@ import { isUnknownEpoch } from "../../recovery/core/adopt-topology.ts";
 import { isCurrent, isMajority, listMarkedTables, TERM_LEAP } from "./majorities.ts";
 
 /**
- * Records when a table's consensus phase last changed (`markEpoch`, `markMs`), and when its voters last changed.
- * A newly elected manager assumes that both changed in the current epoch.
+ * When a table's `consensus` phase last changed (`markEpoch`, `markMs`), and when its voters last changed (`voterEpochs`).
+ * This is not stored. A newly elected manager plays safe, and assumes that both have only just changed.
  */
 export interface TableAges {
   readonly slots: readonly SlotAssignment[];
@@ -81,8 +81,8 @@ export class VoterGate {
   }
 
   /**
-   * Whether the next epoch may contain this assignment of the slot. It is compared with the committed assignment, not with the
-   * output of earlier planners.
+   * Whether the planned assignment `slot` obeys the rules for changing voters, so that it may be committed in the next epoch.
+   * It is compared with the committed assignment, so the changes of all planners in this pass count together.
    */
   allows({ table, index, slot }: PlacedSlot): boolean {
     const before = this.#committed.assignments.get(table)?.[index];

@@ -70,8 +70,8 @@ export function findCompleteFollowers(
 /**
  * Returns a function that checks whether a slot's leader can be retired without data loss.
  * - In a `Spread` table, at least one follower must have every acknowledged write.
- * - In a `Together` table, all followers must. The successor is chosen by log position alone, which could otherwise pick a
- *   follower with a partial transaction.
+ * - In a `Together` table, every follower must have them. The successor is chosen by log position alone,
+ *   so an incomplete follower could win, and it might have only part of a transaction.
  */
 export function judgeCover(state: ClusterState, witnesses: Witnesses): (placed: PlacedSlot) => boolean {
   return (placed) => {

@@ -109,8 +109,8 @@ function listUnelected(state: ClusterState, replacement: Replacement, view: Fail
 }
 
 /**
- * Whether a failover of the node would unblock a slot's first election.
- * When a table is switched to consistent, that election needs the vote of the slot's former leader.
+ * A table that is being made consistent cannot hold its first election without the vote of each slot's former leader.
+ * Returns whether some slot is waiting for this node's vote, and a failover could replace the node so that the election proceeds.
  */
 export function canReplaceFormerLeader(state: ClusterState, replacement: Replacement, view: LossView): boolean {
   const slots = listUnelected(state, replacement, view);

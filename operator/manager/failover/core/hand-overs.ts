@@ -30,7 +30,10 @@ import type { FailoverView } from "./failover.ts";
 import type { NodeReports } from "./leases.ts";
 import { isUnresponsive } from "./witnesses.ts";
 
-/** How long a newly started node needs to find out whether its clock is wrong. */
+/**
+ * A node takes over slots from an unfit leader only after it has been ready for this long.
+ * It needs that time to find out whether its own clock is wrong.
+ */
 const JUDGED_MS = 2000;
 
 /** Which nodes and replicas may be handed a slot now. */
@@ -145,8 +148,8 @@ export function relieveUnfit(
 }
 
 /**
- * Whether the slot could elect a new leader: a majority of its voters must be able to write a vote to disk.
- * If not, the leader must not step down, because it can at least still serve reads.
+ * Whether the slot could elect a new leader, which needs a majority of voters that can write their vote to disk.
+ * If it could not, an unfit leader must keep the slot, so that reads at least continue. Always true for an asynchronous slot.
  */
 function canElect(slot: SlotAssignment, observed: Observations): boolean {
   const canVote = (voter: Replica) =>

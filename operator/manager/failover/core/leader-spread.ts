@@ -63,7 +63,8 @@ export function spreadLeaders(state: ClusterState, limits: SpreadLimits, view: F
     }
     if (spanOf(counts, nodes) < 2 && spanOf(totals, nodes) < 2) continue;
     const taken = new Set<number>();
-    // Prefer each slot's first replica, which was its original leader. That keeps the ranges of CLUSTER SLOTS contiguous.
+    // The first pass only hands slots back to their first replica, which was their original leader. The second pass allows any
+    // follower. Original leaders have adjacent slots, so this keeps the ranges in CLUSTER SLOTS contiguous.
     for (const isFirstOnly of [true, false]) {
       for (const [index, slot] of slots.entries()) {
         const from = slot.replicas[slot.leader];
@@ -91,8 +92,9 @@ export function spreadLeaders(state: ClusterState, limits: SpreadLimits, view: F
 }
 
 /**
- * Plans the hand-overs of a `Together` table whose slots are on the same nodes.
- * It gathers scattered leaders on one node, or hands the whole table to a node that leads far fewer slots.
+ * Plans the hand-overs of a `Together` table. It does nothing unless all slots have their replicas on the same nodes.
+ * - If several nodes lead the table's slots, one node gets them all.
+ * - If one node leads them all, the table may go to another node that leads far fewer slots.
  */
 function leadTogether(
   {

@@ -25,7 +25,7 @@ import { findSlots, leaderNodeOf, slotsLedBy } from "../../core/slot-changes.ts"
 export interface NodeReports extends Observations {
   readonly nowMs: number;
   reportOf(node: NodeId): NodeReport | undefined;
-  /** The latest time until which the node may hold a lease vote from this manager or an earlier manager. */
+  /** Returns the time by which all lease votes that this manager or earlier managers gave to the node have expired. */
   grantedUntilMs(node: NodeId): number;
 }
 
@@ -124,7 +124,10 @@ export interface Fencing {
   readonly isVouched: boolean;
 }
 
-/** Whether a node that is retired, or whose lease was revoked, can no longer hold a lease. */
+/**
+ * Whether the node's lease has certainly expired, so that another node may take over its slots.
+ * Only for a node that is retired, or whose lease was revoked.
+ */
 export function isFenced(state: ClusterState, fencing: Fencing, reports: NodeReports): boolean {
   const { node } = fencing;
   const hasRunOut = (other: NodeId) => promiseOf(state, { node, by: other }, reports) <= reports.nowMs;
@@ -154,8 +157,8 @@ export function promiseOf(
   reports: NodeReports,
 ): number {
   const report = reports.reportOf(about.by);
-  // Trust the report only if its sender has stored the epoch of this lease revocation.
-  // An older report may refer to an earlier revocation.
+  // Use the voter's promise only if the voter has stored the topology that revoked the node's lease this time.
+  // Otherwise the promise may be left over from an earlier revocation.
   const isCurrent = (report?.keptEpoch ?? 0) >= (state.settings.leases?.bars[about.node]?.epoch ?? 0);
   return (isCurrent ? report?.promises.get(about.node) : undefined) ?? Number.POSITIVE_INFINITY;
 }

@@ -47,8 +47,8 @@ export interface LossView extends CompletenessView {
   /** Whether most nodes have lost contact with the node. */
   isAbsent(node: NodeId): boolean;
   /**
-   * Returns the time since which liveness probes have found the node's process gone.
-   * Undefined if the last probe found the process or timed out.
+   * If the last liveness probe found the node's process gone, returns when the probes first found that.
+   * Returns undefined if the last probe found the process, or timed out.
    */
   goneSinceMs(node: NodeId): number | undefined;
   historyOf(replica: Replica): ReplicaHistory | undefined;
@@ -74,8 +74,8 @@ export class LossWindow {
     const { leases } = state.settings;
     const detectionMs = leases?.detectionMs ?? 0;
     const reportedMs = view.reportOf(node)?.lastHeardMs ?? Number.NEGATIVE_INFINITY;
-    // The leader counts as running only if its last heartbeat is younger than `detectionMs`, less a margin.
-    // The margin is needed because peers check only periodically, and may report a dead node slightly early.
+    // Whether the leader is still running, and merely cut off from its peers. Its last heartbeat must be clearly more recent than
+    // `detectionMs` ago. The margin is needed because peers check only periodically, and may report a dead node slightly early.
     const isRunning =
       view.isAlive(node) &&
       view.nowMs - reportedMs < detectionMs - 2 * RENEW_MS &&
@@ -83,8 +83,8 @@ export class LossWindow {
     const servedMs = isRunning && isBarred(leases, node) ? Math.min(reportedMs, view.grantedUntilMs(node)) : reportedMs;
     const peers = memberIds(state).filter((other) => other !== node && view.isAlive(other));
     const hearings = [servedMs, ...peers.map((peer) => heardByMs(node, peer, view))].filter(Number.isFinite);
-    // The time at which the leader stopped counts as known only if at least two observers had heard from it.
-    // A single observer may have been cut off while the leader kept serving.
+    // `hearings` has the times at which the manager and each peer last heard the leader. The latest is taken as the time at which
+    // the leader stopped. That needs at least two of them, because a single observer may itself have been cut off.
     const isEndKnown = hearings.length > 1;
     const endMs = isEndKnown ? Math.max(...hearings) : view.nowMs;
     this.#node = node;

@@ -76,7 +76,7 @@ export function acceptLoss(
   return { ok: true, state: { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } } };
 }
 
-/** Whether the slot lacks a majority although every member that holds it is alive. */
+/** Whether the slot has lost its majority for good. No voter can come back, because each of its nodes is retired or already up. */
 function isOutvoted(state: ClusterState, slot: SlotAssignment, observed: Observations): boolean {
   const isAccounted = ({ node }: Replica) => isRetired(state, node) || observed.isAlive(node);
   return lacksMajority(slot, observed) && slot.replicas.every(isAccounted);

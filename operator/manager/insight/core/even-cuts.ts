@@ -114,8 +114,8 @@ function* chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number
     const start = starts.at(-1) as number;
     const fair = (before(atoms.length) - before(start)) / rangesLeft;
     const distanceOf = (at: number): number => Math.abs(before(at) - before(start) - fair);
-    // `atoms` are the runs of keys that cannot be split. A range boundary must leave at least one of them for each remaining
-    // range.
+    // Whether the next range may start at `atoms[at]`. No range may be empty, so the current range and each later one must get at
+    // least one atom (a run of keys that cannot be split).
     const isAllowed = (at: number): boolean => at > start && at <= atoms.length - rangesLeft + 1;
     const nearest = (places: readonly number[]): number | undefined =>
       places.filter(isAllowed).sort((a, b) => distanceOf(a) - distanceOf(b))[0];
@@ -132,9 +132,8 @@ function* chooseStarts(atoms: readonly Atom[], sums: Float64Array, count: number
 }
 
 /**
- * Lists the groups of keys, such as `user:42:*`, that a range boundary before `atoms[at]` would split.
- * The largest group comes first.
- * Each group is returned as its start and end index in `atoms`.
+ * Lists the key prefixes, such as `user:` and `user:42:`, whose keys would be split if a range began at `atoms[at]`.
+ * Each prefix is returned as the start and end index of its keys in `atoms`. The shortest prefix comes first.
  */
 function listGroupsCut(atoms: readonly Atom[], at: number): [first: number, end: number][] {
   const { firstKey } = atoms[at] as Atom;

@@ -51,8 +51,8 @@ export interface EventStep {
 /** A recent event into which further occurrences may still be merged. */
 interface OpenEvent {
   /**
-   * The id of the event into which further occurrences are merged. Undefined during the first `separate.count` occurrences, which
-   * each get their own event.
+   * The id of the event into which repeats are merged.
+   * It is undefined at first if `EventStep.separate` asks for the first few repeats to be listed as separate events.
    */
   readonly id: number | undefined;
   readonly stepCount: number;
@@ -118,9 +118,10 @@ export class EventLog {
   }
 
   /**
-   * Allocates the next event id. Events are stored in a ring of fixed-size pages, and the id determines the page.
-   * Before a page is reused, its old events are deleted, except those that `findProtected` returns.
-   * One id is skipped for each kept event, so that the page does not overflow.
+   * Allocates the next event id, and makes room for the event.
+   * Events are stored in a ring of pages with PAGE_EVENTS ids each. When the ids wrap around to a used page, its events are
+   * deleted.
+   * Protected events (`findProtected`) stay on the page. One id is skipped for each of them, so that the page does not overflow.
    */
   #takeId(): number {
     while (this.#nextId % PAGE_EVENTS === 0) {

@@ -12,7 +12,7 @@ import { roundFigure } from "./traffic.ts";
 const ENOUGH_KEYS = 100;
 /** The proposal warns about a range that exceeds its fair share by this factor. */
 const UNEVEN_RATIO = 1.5;
-/** If the sample has fewer keys per range than this, the warning about uneven ranges gives too few keys as the cause. */
+/** If the proposed ranges are uneven and the sample has fewer keys per range than this, the warning blames the lack of keys. */
 const FEW_KEYS = 4;
 const INSEPARABLE = `no split key can separate keys that differ only after ${MAX_SPLIT_KEY_BYTES} bytes, after bytes that are not UTF-8, or by their database`;
 

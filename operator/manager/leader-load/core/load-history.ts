@@ -79,8 +79,8 @@ export class LoadHistory {
   }
 
   /**
-   * Returns the mean load of a slot or `Together` table over the last five minutes, ignoring the time before it first had load.
-   * Unlike `samplesOf`, this is usable from the first reading.
+   * Returns the mean load of a slot or `Together` table over the last five minutes, or since its load began if that is shorter.
+   * A new load therefore counts in full at once, whereas `samplesOf` pads the time before it with zeros.
    */
   recentPercentOf(key: string): number {
     const entry = this.#entries.get(key);

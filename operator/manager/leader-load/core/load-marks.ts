@@ -21,8 +21,8 @@ const MINUTE_MS = 60_000;
 const FIRST_HOLD_MS = 30 * MINUTE_MS;
 const MAX_HOLD_MS = 16 * 60 * MINUTE_MS;
 /**
- * The cooldown before the next load-based hand-over of a slot or table.
- * It applies if the last one failed, or if the leader has changed since.
+ * The shorter cooldown after a load-based hand-over that is not in effect, because it failed or the leader has changed again.
+ * After this time, the slot or table may be handed over for load again.
  */
 const RETRY_MS = 10 * MINUTE_MS;
 /**

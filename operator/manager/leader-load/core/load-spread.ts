@@ -231,8 +231,9 @@ function unitOf(state: ClusterState, table: TableId, slot: number): UnitId {
 }
 
 /**
- * Whether the node, slot or `Together` table whose load is tracked still exists.
- * After a table switches between `Together` and `Spread`, its old entries count as gone.
+ * Whether `subject`, the node, slot or table whose load is tracked, still exists.
+ * Load is tracked by slot in a `Spread` table, and as a whole in a `Together` table.
+ * So when a table switches between the two, its former subjects no longer exist.
  */
 function exists(state: ClusterState, subject: Subject): boolean {
   if (!("table" in subject)) return (state.nodes.get(subject.node)?.node.state ?? "retired") !== "retired";

@@ -34,7 +34,7 @@ function countSlots(moves: readonly PlannedMove[]): number {
   return moves.reduce((sum, { slotCount }) => sum + slotCount, 0);
 }
 
-/** Returns the names of the nodes that must give up replicas to satisfy the desired state. */
+/** Returns the names of the source nodes of the mandatory `moves`. They keep their replicas while these moves are held back. */
 function keptBy(state: ClusterState, moves: readonly PlannedMove[]): string[] {
   const kept = new Set(moves.filter(({ isNeeded }) => isNeeded).map(({ from }) => from));
   return [...kept].flatMap((node) => state.nodes.get(node)?.node.name ?? []);

@@ -25,8 +25,8 @@ export function holdingsOf(state: ClusterState, node: NodeId): TableHolding[] {
 }
 
 /**
- * Returns the node's slots of asynchronous tables that have no complete copy on another live member. A copy is complete if it is
- * in sync, or has reached the last log position that the node reported.
+ * Returns the slots of asynchronous tables that could lose writes if this node's data were discarded.
+ * A slot is safe if another live node has a replica that is in sync, or that has reached this node's last reported log position.
  * The second test is needed because no follower is in sync while its leader is down.
  */
 export function findUnsafeSlots(state: ClusterState, node: NodeId, observed: Observations): PlacedSlot[] {

@@ -55,8 +55,10 @@ const HEAVY_FROM = 1.5;
  */
 const HEAVY_SLACK = 0.25;
 /**
- * The balancing tolerance for a range whose weight is determined by its size rather than its command rate.
- * It is lower than HEAVY_SLACK, because it applies to all of the range's bytes, and because size fluctuates less than load.
+ * The imbalance that is tolerated for a large slot of a Range table, as a fraction of the extra weight that its size gives it.
+ * It is below HEAVY_SLACK, the usual tolerance, for two reasons:
+ * - Size fluctuates less than command rate.
+ * - A range is weighted by its whole size, and not by how far it exceeds the table's mean.
  */
 const RANGE_BYTES_SLACK = 0.05;
 
@@ -155,9 +157,9 @@ export class TableLayout {
   }
 
   /**
-   * Whether this is a Range table whose ranges move individually.
-   * Ranges vary widely, so they are weighted by their absolute size and load.
-   * Slots of a Hash table are weighted relative to the table's mean.
+   * Whether this is a Range table whose slots can move one by one, unlike those of a `Together` table.
+   * Ranges differ widely in size and load, so `weightOf` uses their absolute figures.
+   * For a Hash table, it compares each slot with the table's mean.
    */
   get hasRanges(): boolean {
     return this.record.table.firstKeys !== undefined && this.unitCount > 1;

@@ -57,8 +57,8 @@ export function chooseStarts(
   const seen = new Set<string>();
   for (const [place, move] of moves.entries()) {
     if (starts.length === MAX_STARTS || (room <= 0 && !move.isNeeded)) break;
-    // A move with `isForTotals` helps only if all earlier moves of the plan happen, so stop if one of them was skipped.
-    // Otherwise later plans could move this replica back and forth while the skipped move waits.
+    // A move with `isForTotals` evens out the nodes' total load, and assumes that all earlier moves of the plan happen.
+    // So stop if one of those was skipped. Otherwise later plans could move this replica back and forth.
     if (move.isForTotals && starts.length < place) break;
     const share = move.to === undefined ? 0 : shareOf(move.bytes, move.slotCount);
     const key = `${move.table}/${move.slot}`;
@@ -102,8 +102,8 @@ function isLinking(node: NodeId, view: FailoverView): boolean {
 }
 
 /**
- * Whether the node is retired, or is being replaced automatically. A move stops waiting for such a node after a timeout, so the
- * user need not act.
+ * Whether the cluster no longer expects the node back, because it is retired or is being replaced automatically.
+ * Moves wait for such a node only until a timeout, so the user need not act.
  */
 function isGivenUp(state: ClusterState, node: NodeId): boolean {
   const record = state.nodes.get(node);

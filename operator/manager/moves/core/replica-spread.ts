@@ -54,8 +54,9 @@ export function describeSpread(state: ClusterState): ReplicaSpread | undefined {
 }
 
 /**
- * Returns the machine or zone that holds more than half of the cluster's `nodeCount` nodes, or undefined if none does.
- * A place that holds every node registered so far is not reported.
+ * Returns the machine or zone that has more than half of the cluster's `nodeCount` nodes.
+ * Returns undefined if there is none, or if all registered nodes are in the same one.
+ * @param places the machine or zone of each registered node.
  */
 function findMajority(places: readonly (string | undefined)[], nodeCount: number): string | undefined {
   const groups = Map.groupBy(places, (place) => place);

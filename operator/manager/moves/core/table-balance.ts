@@ -1,8 +1,10 @@
 /**
  * Plans the moves of one table, on the planner's working copy of the placement. Pure.
- * Each balancing move improves the balance of the table or of the whole cluster.
- * It never worsens the table's balance, and never raises a `colocationCost` (locations.ts).
- * So planning terminates, and a balanced cluster is left alone.
+ *
+ * Every move for balance follows these rules, so planning terminates, and a balanced cluster is left alone:
+ * - It improves the balance of this table, or of the whole cluster.
+ * - It never worsens the balance of this table.
+ * - It never spreads a slot's replicas worse over machines and zones (`colocationCost` in locations.ts).
  */
 
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
@@ -62,7 +64,7 @@ interface Transfer {
 
 /**
  * For each node, a circular linked list of its replicas, as indexes into `TableLayout.cells`.
- * A search resumes where the previous search stopped.
+ * The lists let each search for a replica to move resume where the previous search stopped.
  */
 interface Rings {
   /** For each node, the replica that was visited last, as an index into `TableLayout.cells`, or −1. */
@@ -326,9 +328,9 @@ export class TableBalance {
   }
 
   /**
-   * Finds the next replica that may move from node `most.from` to node `to`.
-   * In a Range table, it picks the replica that best evens out the two nodes: its weight is closest to half their load
-   * difference.
+   * Picks a replica to move from node `most.from` to node `to`, within the limits in `most`. Returns its index in `cells`.
+   * In a Hash table, the first suitable replica is taken.
+   * In a Range table, it is the one that best evens out the two nodes, with a weight closest to half their load difference.
    */
   #findCell({ last, next }: Rings, to: number, most: Limits): number | undefined {
     const layout = this.#layout;

@@ -46,8 +46,8 @@ interface LoadUnit extends ReliefBlocker {
   readonly kind: ReliefBlockerKind;
   readonly weight: number;
   /**
-   * Whether this load is tied to its node, so that adding nodes cannot move it.
-   * `findBlocker` assumes that a node keeps all its tied loads, plus its largest movable load.
+   * Whether this load would stay on its node however many nodes were added.
+   * `findBlocker` assumes that after a scale-out, a node keeps all such loads and the largest of its other loads.
    */
   readonly isTied: boolean;
 }
@@ -120,7 +120,11 @@ function findDiskBlocker(held: readonly Holding[]): ReliefBlocker | undefined {
   return findBlocker(units, sumOf(held.map(({ bytes }) => bytes.sum)));
 }
 
-/** Reports a busy thread's load, and any reason why adding nodes would not lower it. Undefined if no table uses the thread's time. */
+/**
+ * Judges whether scaling out would help a node whose command thread is busy.
+ * Returns the thread's load, and a `threadBlocker` if more nodes would not lower it.
+ * Returns undefined if none of the node's tables causes the load.
+ */
 function judgeThread(
   held: readonly Holding[],
   report: ThreadReport,

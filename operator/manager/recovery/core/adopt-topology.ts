@@ -186,7 +186,8 @@ function freeIds(state: ClusterState, found: Topology): ClusterState {
     freed.push([id, id]);
   }
   if (freed.length === 0) return state;
-  // Record the freed ids as never issued. `adoptTable` then treats the node's tables with these ids as new instead of deleted.
+  // Add the freed ids to `gaps`, the ids that this metadata never issued.
+  // Otherwise `adoptTable` would take the node's tables with these ids for deleted tables, and skip them.
   const gaps = { ...state.gaps, tables: [...state.gaps.tables, ...freed] };
   return { ...state, tables, gaps, counters: { ...state.counters, nextTableId } };
 }
@@ -226,7 +227,8 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
 }
 
 /**
- * Checks whether `declared`, a table that was declared before the nodes reported, is the table `found` in a node's topology.
+ * After a loss of metadata, a table can be declared again before the nodes report that they still have it.
+ * This checks whether the new record `declared` describes `found`, the table of that name in a node's topology.
  * Returns the record to use if so, and otherwise undefined.
  */
 function matchDeclared(declared: TableRecord, found: TopologyTable): TableRecord | undefined {
@@ -301,9 +303,9 @@ function mergeTable(
   { table, finding }: { readonly table: TopologyTable; readonly finding: Finding },
 ): ClusterState {
   const { found, input } = finding;
-  // Discard the confirmation that all nodes enforce `readOnly`. After the metadata backup, the table may have taken writes or
-  // changed its replicas.
-  // A confirmation that is still pending is outdated too. Copying `table` makes ReadOnlyWatch see a change and restart it.
+  // A read-only table must be confirmed as read-only again, because it may have taken writes or changed its replicas since the
+  // metadata backup. So clear `readOnlyConfirmed`.
+  // Also copy `table`: the new object makes ReadOnlyWatch restart a confirmation that is in progress.
   const own = stored.table.readOnly ? { ...stored, table: { ...stored.table }, readOnlyConfirmed: undefined } : stored;
   const changedEpoch = Math.max(stored.credentialsEpoch ?? 0, stored.readOnlyConfirmed?.epoch ?? 0);
   const isDeclared = input.wasDeclared(own.table.name) || changedEpoch > found.epoch;
@@ -387,8 +389,8 @@ function newerSlot(ours: SlotAssignment | undefined, theirs: SlotAssignment, kno
 }
 
 /**
- * Gives the slot a term above both `term` and its replicas' terms. Replicas raise their terms while no manager is running, and
- * refuse to lead in an older term.
+ * Gives the slot a new term that is higher than `term`, and higher than any term that its replicas report.
+ * The replicas may have raised their terms while no manager was running. They would refuse to lead in an older term.
  */
 function inNewTerm(slot: SlotAssignment, term: number, positionOf: Known["positionOf"]): SlotAssignment {
   return { ...slot, term: Math.max(term, ...slot.replicas.map(({ id }) => positionOf(id)?.term ?? 0)) + 1 };
@@ -410,8 +412,8 @@ function isKept(ours: SlotAssignment, theirs: SlotAssignment, { positionOf, isMe
   // If no replica in the restored metadata (`ours`) has reported any data, prefer the node's topology (`theirs`).
   // Dropping empty replicas loses nothing, and the replicas of `theirs` may still turn out to have data.
   if (ourMost.index === 0 && theirs.replicas.some(({ node }) => isMember(node))) return false;
-  // Prefer the node's topology if it has a newer replica that has not reported its log position yet.
-  // The slot was moved to that replica after the metadata backup.
+  // A replica id above all of `ours` means that the slot was moved after the metadata backup.
+  // If that replica has not reported its log position yet, it may have the newest data. So prefer the node's topology.
   if (theirs.replicas.some(({ id, node }) => id > newestReplica(ours) && isMember(node) && !positionOf(id)))
     return false;
   const isSame = !isAhead(ourMost, theirMost) && !isAhead(theirMost, ourMost);

@@ -58,8 +58,8 @@ function withStale(state: ClusterState, ids: readonly DeclarationId[]): ClusterS
 }
 
 /**
- * Returns a function that lists the declarations that block a table's moves, because a metadata restore may have made them stale.
- * These can be the cluster's spec, the table's spec, and any node's drain.
+ * Returns a function that lists the possibly outdated settings that block a table's moves after a metadata restore.
+ * Each is the cluster's spec, the table's spec, or a node's drain.
  */
 export function findStale(state: ClusterState): (table: TableId) => readonly DeclarationId[] {
   const stale = new Set(state.settings.moves?.stale);

@@ -8,7 +8,7 @@ import { isUnresponsive } from "../../failover/core/witnesses.ts";
 export interface Outage {
   /** The members that are not serving. They need not be down: some may be starting, or be cut off from the manager only. */
   readonly missing: readonly NodeRecord[];
-  /** The missing members that are known to be down. */
+  /** The nodes in `missing` that are really down, rather than starting or cut off from the manager only. */
   readonly down: ReadonlySet<NodeId>;
   /**
    * The members in `missing` that the cluster still relies on. A fully drained node is left out, because its absence would

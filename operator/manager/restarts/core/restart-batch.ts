@@ -88,10 +88,10 @@ function countNeededToStay(voterCount: number): number {
 }
 
 /**
- * Orders the candidates for a restart batch:
+ * Sorts the nodes that could restart together with `first`, best candidate first:
  * 1. Nodes whose leaders are already evicted, so that a repeated request gets the same batch.
- * 2. Nodes on the same machine or in the same zone as `first`. They rarely share slots, so many can restart together.
- * 3. All other nodes. One of these, if chosen earlier, could exclude all of group 2 by sharing slots with them.
+ * 2. Nodes on the machine or in the zone of `first`. They rarely share slots with each other, so many can restart together.
+ * 3. All other nodes. They come last because each may share slots with all nodes of group 2, and would keep those out.
  */
 function orderCandidates(state: ClusterState, { first, candidates }: BatchRequest): NodeId[] {
   const placeOf = (id: NodeId) => {

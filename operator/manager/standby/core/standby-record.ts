@@ -56,9 +56,9 @@ export function withFoundStandby(record: TableRecord, found: TopologyTable): Tab
 }
 
 /**
- * Checks whether `declared` and `found` are the same standby, whether promoted or not.
- * `declared` was declared before the nodes reported, and `found` is the table of that name in a node's topology.
- * If they match, returns `declared` with the layout of `found`. Otherwise returns undefined.
+ * Recognizes a standby that was declared again after a loss of metadata, before the nodes had reported that it exists.
+ * `declared` is the new record, and `found` is the table of the same name in a node's topology. It may have been promoted.
+ * If they are the same table, returns `declared` with the layout of `found`. Otherwise returns undefined.
  */
 export function matchFoundStandby(declared: TableRecord, found: TopologyTable): TableRecord | undefined {
   const { standby, hashSeed, slots, firstKeys } = declared.table;

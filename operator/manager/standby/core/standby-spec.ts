@@ -108,7 +108,8 @@ function findChangeFault(
       "is a standby, and replicaOf can be removed only after its promotion: set replicaOf.promote, or delete the table",
     );
   }
-  // A standby that was rebuilt from the nodes has lost its `replicaOf`, so the field may be set again.
+  // Refuse to add `replicaOf` to an ordinary table. Allow it for a standby, or a promoted standby, whose stored spec lacks the
+  // field. That happens when the metadata was rebuilt from the nodes, which do not know `replicaOf`.
   if (stored === undefined && standby === undefined && !(isPromoted && wanted.promote))
     return refuse(
       "replicaOf",

@@ -116,7 +116,10 @@ function findOtherSource({ table, standby }: TableRecord, source: StandbySource)
   return { reason: "SourceChanged", message };
 }
 
-/** Stores the record and updates `isArchived`, so that archiving starts in the same epoch as the promotion. */
+/**
+ * Puts the table's record into the state, and recomputes `isArchived`.
+ * Standbys are not archived, so this makes archiving start in the same epoch as a promotion.
+ */
 function withRecord(state: ClusterState, record: TableRecord): ClusterState {
   return markTables({ ...state, tables: withEntry(state.tables, record.table.id, record) });
 }

@@ -83,8 +83,9 @@ export class ReadOnlyWatch {
   }
 
   /**
-   * Returns the tracking state of the table's `readOnly` setting. Any change to the table resets that state, because `readOnly`
-   * may have been switched off and on again.
+   * Returns the entry that tracks the nodes' progress in applying the table's `readOnly`, or undefined if there is nothing to
+   * track.
+   * Any change to the table starts a new entry, because `readOnly` may have been switched off and on again.
    */
   #watch({ epoch }: ClusterState, { table }: TableRecord): Watched | undefined {
     const known = this.#watched.get(table.id);

@@ -35,8 +35,8 @@ export const MAX_DECLARED_BYTES = 256 * 1024;
  */
 export const MAX_CLUSTER_BYTES = 1024 * 1024;
 /**
- * How many relayed changes a table remembers, to detect retries. A node has one change in flight for each table, and retries it
- * for a few seconds.
+ * How many ACL SETUSER and DELUSER requests a table remembers, so that a retry is not applied twice.
+ * A short list is enough: each node has one request in flight for a table, and retries it for only a few seconds.
  */
 export const REMEMBERED_CHANGES = 64;
 
