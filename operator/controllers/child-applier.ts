@@ -61,7 +61,8 @@ export async function applyInOrder(
     const isNewSet = resource === STATEFUL_SETS && store.byKey(keyOf(object)) === undefined;
     if (isNewSet && !(await ownerExists())) return { written, blocker: OWNER_GONE };
     try {
-      // An outdated `resourceVersion` is not an error: the child is reconciled again as soon as the cache sees its change.
+      // If `resourceVersion` is outdated, `apply` writes nothing. That needs no blocker, because the object's change triggers
+      // another reconcile.
       const result = await writer.apply(object, { owner, resource, store, signal, resourceVersion, inherited });
       if (result.kind === "Applied") written.push(what);
       else if (result.kind === "FieldConflict") blocker ??= retry("FieldConflict", result.message, CONFLICT_RETRY_MS);

@@ -17,7 +17,10 @@ import type { ManagerPort } from "./manager-port.ts";
 
 export type ManagerPoll = Omit<LeadingManager, "kind">;
 
-/** The caller of a poll. `cluster` is the PikaCluster's `namespace/name`, and `object` identifies the caller, including its kind. */
+/**
+ * Identifies who asks for a poll. `cluster` is the PikaCluster's `namespace/name`.
+ * `object` names the resource that is being reconciled, including its kind, such as `PikaTable orders`.
+ */
 export interface Caller {
   readonly cluster: string;
   readonly object: string;

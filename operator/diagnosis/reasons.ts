@@ -9,8 +9,8 @@ export interface ReasonRow {
   /** The default severity. A rule may override it. */
   readonly severity: Severity;
   /**
-   * What the finding is about. The text of a "table" finding does not name its tables.
-   * Their names are prefixed when it appears among the cluster's findings.
+   * What the finding is about. For "table", the finding's text omits the tables' names.
+   * They are put in front of the text when the finding is listed for the whole cluster.
    */
   readonly about: "cluster" | "node" | "table";
   /** The type of the status condition that this finding affects. */

@@ -26,8 +26,8 @@ import {
 } from "./pods.ts";
 
 /**
- * The archiver's preStop sleep is longer than a node's. When a namespace is deleted, its pods are deleted a few seconds apart,
- * and the archiver must still be running when the nodes get SIGTERM.
+ * The archiver's shutdown timing. The archiver must still be running when the nodes get SIGTERM.
+ * Its preStop sleep is therefore 5 s longer than a node's, because deleting a namespace deletes the pods a few seconds apart.
  */
 const ORDERLY_STOP = { graceSeconds: 60, preStopSeconds: LEAVING_SECONDS + 5 };
 

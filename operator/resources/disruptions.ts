@@ -6,8 +6,8 @@ import type { PodPlace, UserTemplate } from "./pods.ts";
 const DISRUPTIONS_SINCE = "0.4.0";
 
 /**
- * Whether the cluster's version gets the disruption settings. Older versions keep their pod templates, so that an operator
- * upgrade restarts no pod.
+ * Whether archiver, restore and replicator pods get the settings for surviving evictions and machine failures.
+ * Only clusters from version 0.4.0 on do, so that upgrading the operator restarts no pod of an older cluster.
  */
 export function handlesDisruptions({ version }: PodPlace): boolean {
   return version !== undefined && runsAtLeast({ version }, DISRUPTIONS_SINCE);

@@ -188,7 +188,8 @@ const HTTP_PORTS: Readonly<Record<Role | Peer, number>> = {
 };
 
 function ingressOf(blueprint: ClusterBlueprint, role: Role | Peer): IngressRule[] {
-  // The tunnel leads to every port of a pod. Opening it with the HTTP port would therefore void `networkPolicy.clients`.
+  // Istio's ambient mode needs its tunnel port in each rule, except in the rule that opens the HTTP port to everybody.
+  // The tunnel reaches every port of a pod, so opening it to everybody would bypass `networkPolicy.clients`.
   const tunnel = followsPlatformRules(blueprint) ? allow(MESH_TUNNEL_PORT).ports : [];
   const rules = trafficRulesOf(blueprint, role).map((rule) => ({ ...rule, ports: [...rule.ports, ...tunnel] }));
   return [...rules, allow(HTTP_PORTS[role])];

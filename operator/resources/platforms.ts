@@ -28,7 +28,7 @@ export function withEvictableVolumes<T extends { readonly annotations: Fields }>
   volumes: readonly Fields[],
 ): T {
   const names = volumes.filter(({ emptyDir }) => emptyDir !== undefined).map(({ name }) => name);
-  // The autoscaler splits the list at commas, and does not trim spaces.
+  // Join the names without spaces, because the cluster autoscaler splits the list at commas and does not trim it.
   return { ...metadata, annotations: { [EVICTABLE_VOLUMES]: names.join(","), ...metadata.annotations } };
 }
 

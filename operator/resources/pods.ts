@@ -128,8 +128,8 @@ export function restrictedPod(
 }
 
 /**
- * The preStop sleep of a node's pod, which gives Kubernetes' proxies time to learn that it is terminating.
- * Until then they send it new connections, which a stopping node would refuse.
+ * The preStop sleep of a node's pod, which gives Kubernetes' proxies time to learn that the pod is terminating.
+ * Until they do, they still route new connections to the pod, and a node that was already stopping would refuse them.
  */
 export const LEAVING_SECONDS = 5;
 

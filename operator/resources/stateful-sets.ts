@@ -75,8 +75,8 @@ export interface SetChoice {
   /** Whether a pod is being restarted for an update. Pods that are created meanwhile get the newest revision. */
   readonly isRestarting?: boolean;
   /**
-   * The value of the `RESTARTS_SINCE` annotation: the timestamp of an old `kubectl rollout restart` that must be ignored.
-   * That restart was requested before the operator supported the command. Absent if there is no such request.
+   * The value for the `RESTARTS_SINCE` annotation. A StatefulSet may carry the timestamp of a `kubectl rollout restart` from
+   * before the operator supported that command. It is recorded here, so that the old request restarts no pod now.
    */
   readonly restartsSince?: string;
   /** Whether this set's zone has yet to get its share of the nodes. */

@@ -69,6 +69,6 @@ export function scratchVolume(
     ...dropAbsent({ storageClassName }),
     resources: { requests: { storage: size } },
   };
-  // This claim must not have the cluster label, because the operator finds the data claims by that label.
+  // Do not give the scratch claim the cluster label. The operator would mistake it for one of the cluster's data claims.
   return { name: "scratch", ephemeral: { volumeClaimTemplate: { spec } } };
 }

@@ -30,7 +30,7 @@ export interface ClusterContext extends StepContext, Pick<ClusterDeps, "metrics"
 
 /** The context after `observeAndPlan`. Later steps fill in the optional fields. */
 export interface PlannedCluster extends ClusterContext, PlanInput {
-  /** The PikaCluster as it was planned: refused parts of its spec have their last accepted values. */
+  /** The PikaCluster on which the plan is based. In its spec, each refused edit is replaced by the last accepted value. */
   readonly cluster: LiveCluster;
   readonly claims: ClaimFacts & { readonly refused: Set<string> };
   plan: ClusterPlan;

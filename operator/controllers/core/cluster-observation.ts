@@ -135,7 +135,7 @@ export interface ClusterObservation {
    * represents it here until it is recreated (claim-templates.ts).
    */
   readonly sets: readonly StatefulSet[];
-  /** Pods and volumes with the cluster's label, without the pods of Jobs and Deployments. */
+  /** The pods and claims that have the cluster's label. The pods of Jobs and Deployments are not included. */
   readonly pods: readonly Pod[];
   readonly claims: readonly Claim[];
   /** The Job that tries a new StorageClass for etcd, and its pods. */

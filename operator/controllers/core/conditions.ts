@@ -104,7 +104,8 @@ const SPEC_REFUSALS = ["InvalidSpec", "NotSupported", "UnsupportedVersion"];
 
 /**
  * Whether the resource is starting for the first time, or is resuming from a suspension.
- * The first start ends when the resource becomes ready or stalls. A stall caused by a refused spec does not end it.
+ * The first start ends when the resource becomes `Ready` or `Stalled`.
+ * A cluster that has never run because its spec was refused still counts as starting.
  */
 function isBeginning({ before, isUnstarted }: Pick<ProgressInput, "before" | "isUnstarted">): boolean {
   const ready = before?.find(({ type }) => type === "Ready");
@@ -126,8 +127,9 @@ function isOverdue(input: ProgressInput): boolean {
   const { before, blocker, generation, nowMs, deadlineMs, progressedMs } = input;
   if (!hasDeadline(blocker?.reason)) return false;
   const stalled = before?.find(({ type }) => type === "Stalled");
-  // Restart the deadline once a permanent failure is resolved, which shows as a change of the reason.
-  // If the reason is unchanged, the operator is only retrying a request that the managers refused, so the resource stays stalled.
+  // If the resource was stalled by a permanent failure and the reason has now changed, that failure is fixed.
+  // Start a new deadline.
+  // If the reason is the same, the operator is only retrying a request that the managers refused, so the resource stays stalled.
   if (stalled && isFinal(stalled.reason) && stalled.reason !== blocker?.reason) return false;
   if (stalled) return stalled.observedGeneration === generation && progressedMs < timeOf(stalled);
   const sinceMs = waitingSinceMs(input);

@@ -26,7 +26,7 @@ interface MemoryNeed {
 const NEEDS: Readonly<Record<LimitedComponent, MemoryNeed>> = {
   node: { field: "nodes", subject: "a node", fatalMiB: 95, advisedMiB: 192 },
   manager: { field: "manager", subject: "a manager", fatalMiB: 39, advisedMiB: 128 },
-  // The limit also applies to the pod's init container, which these figures are for.
+  // These figures are the needs of the etcd pod's init container, which gets the same memory limit as etcd.
   etcd: { field: "etcd.managed", subject: "an etcd pod", fatalMiB: 32, advisedMiB: 128 },
   archiver: { field: "backup", subject: "the archiver", fatalMiB: 64, advisedMiB: 256 },
   restore: { field: "restore", subject: "a restore", fatalMiB: 64, advisedMiB: 512 },

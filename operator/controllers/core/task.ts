@@ -63,8 +63,8 @@ export function retry(reason: AnyReason, message: string, afterMs: number = POLL
 }
 
 /**
- * The reason while waiting for the feature level to rise. This wait has no progress deadline, because the level rises ten minutes
- * after an upgrade, just as the default deadline would expire.
+ * The `Ready` reason while a spec field waits for the feature level to rise. No progress deadline applies.
+ * The level rises ten minutes after an upgrade, so the default deadline of ten minutes would mark a normal wait as `Stalled`.
  */
 export const WAITING_FOR_LEVEL = "WaitingForFeatureLevel";
 

@@ -65,7 +65,7 @@ export class MachineZoneReader {
     if (manager.kind === "Unavailable" || (manager.status.maxFeatureLevel ?? 1) < MACHINES_LEVEL) return undefined;
     const nowMs = this.#deps.clock.monotonicMs();
     for (const [name, { untilMs }] of this.#readings) if (untilMs <= nowMs) this.#readings.delete(name);
-    // A node whose pod is being replaced still counts as being on its old machine.
+    // Include the machines that the nodes last reported, so that a node keeps its zone while it has no scheduled pod.
     const reported = manager.nodes.filter(({ state }) => state !== "retired").map(({ machine }) => machine);
     const scheduled = podsOf(observation, "node").map(({ spec }) => spec?.nodeName);
     const names = [...new Set([...reported, ...scheduled])].filter((name) => name !== undefined).sort();

@@ -1,7 +1,7 @@
 /**
  * Carries out the actions of a volume replacement.
- * Invariant: before a claim is deleted or its pod is evicted, the API server and the leading manager confirm the preconditions,
- * bypassing all caches. If one no longer holds, nothing happens, and the next reconcile plans again.
+ * Invariant: just before a claim is deleted or its pod is evicted, the preconditions are checked again with the API server and
+ * the leading manager, bypassing all caches. If a check fails, the action is skipped, and the next reconcile plans again.
  */
 
 import { controllerUidOf, type KubeObject, type Resource } from "../../kube/core/api-object.ts";
@@ -84,7 +84,10 @@ async function deleteSpareClaim({ member, claim }: Action<"deleteSpareClaim">, c
   recordEvent(call, { type: "Normal", reason: "VolumeDeleted", action: "Replace", message });
 }
 
-/** Whether the member's node is drained, or all other etcd members are ready. */
+/**
+ * Checks, without using a cache, whether the member can lose its volume now.
+ * A node must be drained. For an etcd member, all other members must be ready.
+ */
 async function isDispensable({ name, node }: Member, role: VolumeRole, call: ActionCall): Promise<boolean> {
   if (role === "node") return node !== undefined && isDrained(await call.port.node(node.id));
   const others = podsOf(call.observation, "etcd").filter(({ metadata }) => metadata.name !== name);

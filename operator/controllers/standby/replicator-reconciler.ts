@@ -2,10 +2,9 @@
  * Runs the replicator Deployment for a PikaTable with `spec.replicaOf`.
  * The replicator stops when the table is promoted or its cluster is suspended.
  *
- * If the archive's Secrets or volume claim are missing:
- * - A running replicator is left unchanged.
- * - A new replicator is started only to promote a filled standby. It runs without them, because they may have been lost together
- *   with the source.
+ * If the archive's Secrets or volume claim are missing, a running replicator is left unchanged, and normally no new one starts.
+ * The exception is the promotion of a standby that has data. Its replicator starts without the Secrets and the claim, because
+ * those may have been lost together with the source cluster.
  */
 
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -39,8 +38,8 @@ const FIELD = "spec.replicaOf";
 const NO_MACHINE_CREDENTIALS = { name: "AWS_EC2_METADATA_DISABLED", value: "true" };
 
 /**
- * Runs or deletes the replicator. Returns `plan` with the replicator's fault, and with a blocker during the first fill or a
- * promotion.
+ * Applies or deletes a standby's replicator Deployment. Returns `plan` with `replicatorFault` filled in.
+ * While the standby makes its initial copy or is being promoted, the returned plan also has a blocker that shows the progress.
  */
 export async function ensureReplicator(
   observation: TableObservation,
@@ -49,7 +48,8 @@ export async function ensureReplicator(
 ): Promise<TablePlan> {
   const replicatorFault = await new ReplicatorReconciler(observation, deps).ensure(plan.known).catch(describeFailure);
   const wait = awaitStandby(observation, { ...plan, replicatorFault });
-  // Report the standby's progress rather than `ReplicasBehind`, because followers occasionally lag while slots are copied.
+  // Followers often lag briefly while a standby's slots are copied. So `Ready` shows the standby's progress instead of
+  // `ReplicasBehind`.
   const isMinor = plan.blocker === undefined || plan.blocker.reason === "ReplicasBehind";
   return { ...plan, replicatorFault, ...(wait && isMinor && { blocker: wait }) };
 }

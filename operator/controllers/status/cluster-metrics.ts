@@ -13,7 +13,7 @@ export class ClusterMetrics {
     });
   }
 
-  /** @param notAfterMs ms since 1970. */
+  /** Exports when the first of the cluster's internal certificates expires. `notAfterMs` is in ms since 1970. */
   setCertificateExpiry(key: string, notAfterMs: number): void {
     this.#expiry.set(labelsOf(key), notAfterMs / 1000);
   }

@@ -16,7 +16,10 @@ const RECENT_MS = 60_000;
 
 export class PauseReporter {
   readonly #events: Pick<EventRecorder, "record">;
-  /** When the last known pause of each node ended, by node id. Undefined before the first report. */
+  /**
+   * Maps a node's id to the time at which its slots were last served again after a pause.
+   * Undefined until `report` is first called.
+   */
   #seen: ReadonlyMap<string, number> | undefined;
 
   constructor(events: Pick<EventRecorder, "record">) {

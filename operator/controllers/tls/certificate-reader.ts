@@ -51,15 +51,15 @@ function fingerprintOf({ fingerprint256 }: X509Certificate): string {
 
 interface ReadSecret {
   /**
-   * The CA's Secret at the time when `facts` were parsed. `facts` depend on that Secret, because it may hold the only copy of the
-   * issuing CA.
+   * The version of the CA's Secret with which `facts` were computed. If that Secret changes, the role's Secret is parsed again,
+   * because the certificate's issuer may be found only in the CA's Secret.
    */
   readonly beside: Secret | undefined;
   readonly facts: CaFacts | RoleFacts;
 }
 
 export class CertificateReader {
-  /** The parse results. A Secret object is a safe key, because the caches create a new object for each version. */
+  /** Caches the parse result of each Secret object. A changed Secret arrives as a new object, and so is parsed again. */
   readonly #known = new WeakMap<Secret, ReadSecret>();
 
   /**

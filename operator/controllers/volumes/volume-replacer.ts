@@ -1,6 +1,9 @@
 /**
- * Gives a pod a new volume when the old one was lost with its machine.
- * It retains the volume, deletes the claim, and evicts the pending pod, so that the StatefulSet recreates both pod and claim.
+ * Gives a pod a new volume when the old one was lost with its machine:
+ * 1. With `onScaleIn: Retain`, the old PersistentVolume's reclaim policy is set to `Retain`.
+ * 2. The claim is deleted.
+ * 3. The pending pod is evicted, so that the StatefulSet recreates both pod and claim.
+ *
  * Each step is derived from the observed state, so another operator can take over at any point.
  * Invariant: just before a claim is deleted, every precondition is confirmed with the API server and the leading manager,
  * bypassing all caches.

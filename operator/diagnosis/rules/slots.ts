@@ -11,7 +11,7 @@ interface SlotFault {
   readonly reason: Reason;
   readonly count: (slots: SlotCounts) => number;
   readonly verb: readonly [singular: string, plural: string];
-  /** The rest of a sentence that begins like `3 of 64 slots`. */
+  /** The finding's text after its subject. The subject is a count such as `3 of 64 slots`. */
   readonly text: string;
   /** Builds the remedy text. `comeBack` is the advice to bring back the nodes that are down, or "" if no node is down. */
   readonly remedy: (comeBack: string, tables: readonly string[]) => string;

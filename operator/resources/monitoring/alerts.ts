@@ -190,7 +190,8 @@ function backupAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaBackupStale",
-      // The timestamp is 0 while nothing is known to be restorable, so this also covers a backup that never starts.
+      // This also fires for a backup that never starts, because the `restorable_until` timestamp is 0 until something can be
+      // restored.
       expr: `time() - ${manager("backup_restorable_until_timestamp_seconds")} > 900 and ${manager("backup_is_enabled")} > ${manager("backup_is_healthy")}`,
       for: "45m",
       severity: "critical",
@@ -306,7 +307,10 @@ function tableAlerts(select: Select): Alert[] {
   ];
 }
 
-/** These alerts take the maximum over nodes, because every node reports the figures of the whole table. */
+/**
+ * Builds the alerts on table quotas. They use `max` over the nodes, not `sum`, because every node reports the whole table's
+ * figures.
+ */
 function quotaAlerts(select: Select): Alert[] {
   const table = (name: string) => select(`pika_table_${name}`);
   return [
@@ -345,7 +349,7 @@ function servingAlerts(select: Select): Alert[] {
   return [
     {
       name: "PikaNodeNotReady",
-      // Covers nodes that can be scraped. PikaNodesMissing covers the others.
+      // This fires only for nodes that Prometheus can scrape. A node that is down fires PikaNodesMissing instead.
       expr: `${node("ready")} == 0`,
       for: "10m",
       severity: "warning",

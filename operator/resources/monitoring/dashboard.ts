@@ -96,7 +96,10 @@ function variablesOf(cluster: ClusterName | undefined): Json[] {
   ];
 }
 
-/** Fills each row from left to right. A collapsed row holds its panels, and Grafana runs their queries only when it opens. */
+/**
+ * Positions the panels on Grafana's grid, from left to right within each row.
+ * The panels of a collapsed row are nested inside the row object, and Grafana runs their queries only when the row is opened.
+ */
 function layOut(rows: readonly Row[], uid: string): Json[] {
   let id = 0;
   let top = 0;

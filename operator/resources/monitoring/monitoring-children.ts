@@ -15,7 +15,10 @@ export interface MonitoringChild {
   readonly field: "serviceMonitor" | "prometheusRule" | "dashboard";
   readonly resource: Resource;
   readonly name: string;
-  /** The field of `status.monitoring` that records the object's name. Absent for kinds that the operator watches. */
+  /**
+   * The field of `status.monitoring` that stores the object's name, so that the operator can find and delete the object later.
+   * Absent for kinds that the operator watches, because it finds those in its cache.
+   */
   readonly statusField?: keyof MonitoringStatus;
   /** Builds the object. Undefined if the spec does not enable it. */
   readonly build: (() => ChildIntent) | undefined;

@@ -36,8 +36,8 @@ export function ruleGroupOf(cluster: ClusterName | undefined, runbookBaseUrl: st
     ? selectWith(`namespace="${cluster.namespace}"`, `pika_io_cluster="${cluster.name}"`)
     : selectWith();
   const up = (service: string) => select("up", ...(cluster ? [] : ['pika_io_cluster!=""']), service);
-  // Matches the ServiceMonitor's duplicate of a target that a PodMonitor also scrapes.
-  // Only a ServiceMonitor sets the label `service`.
+  // If both a PodMonitor and a ServiceMonitor scrape a pod, its alerts would fire twice. `secondScrapes` matches the
+  // ServiceMonitor's series of such pods, so that they can be excluded. Only a ServiceMonitor sets the label `service`.
   const secondScrapes = `on (job, instance) (${up('service!=""')} and on (instance) ${up('service=""')})`;
   const alerts = [...clusterAlerts(select), ...nodeAlerts(select).map((alert) => unless(alert, secondScrapes))];
   const toRule = (alert: Alert) => ruleOf(alert, runbookBaseUrl);

@@ -28,7 +28,10 @@ export interface ArchiverFacts {
   readonly pods: readonly Pod[];
 }
 
-/** The end of the restorable window advances constantly. To save writes, the status follows it only in steps of this size. */
+/**
+ * The latest restorable time advances constantly. To save status writes, `status.backup` is updated only once it has moved this
+ * far.
+ */
 const WINDOW_STEP_MS = 60_000;
 
 export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatus, "backup"> {

@@ -96,8 +96,8 @@ export function judgeRestore(reported: RestoreStatus | undefined, { job, pods }:
 }
 
 /**
- * Returns a blocker if a restore pod is on a dead machine. Earlier pods are ignored once the `current` pod has started or shows
- * an error.
+ * Returns a blocker if a pod of the restore is on a dead machine.
+ * While the newest pod, `current`, is missing or merely Pending, the earlier pods are checked too.
  */
 function findLostPod(current: Pod | undefined, pods: readonly Pod[], nowMs: number): Blocker | undefined {
   const isReplaced =
@@ -114,8 +114,9 @@ function findDisruption({ status }: Pod): { readonly message?: string | undefine
 }
 
 /**
- * Reports a pod that was evicted for exceeding its own storage limit, because its replacement will hit the same limit.
- * Such an eviction is recognized by the lack of a DisruptionTarget condition, which the kubelet sets for other evictions.
+ * Returns an error message if the last restore pod was evicted for exceeding its own storage limit.
+ * Unlike other evictions, this is a failure, because the next pod will hit the same limit.
+ * The kubelet marks the other evictions with the `DisruptionTarget` condition.
  */
 function findOverflow(pods: readonly Pod[]): string | undefined {
   const pod = pods.findLast(hasEnded);

@@ -25,8 +25,8 @@ function lostMembers(observation: ClusterObservation): LostMember[] {
 }
 
 /**
- * An init container that runs this long is waiting for its member to be replaced.
- * On a volume with data, it exits in a second or two.
+ * If an etcd pod's init container runs this long, it is assumed to have an empty volume, and to be waiting for the managers to
+ * replace its etcd member. With data on the volume, it exits in a second or two.
  */
 const ASKING_MS = 30_000;
 
@@ -37,9 +37,9 @@ function whyLost(pod: Pod, nowMs: number): string | undefined {
   const ended = state?.terminated ?? lastState?.terminated;
   const report = decodeReport(ended?.message ?? "");
   if (report) return report.message;
-  // There is no termination message, so infer a lost volume from an init container that has restarted and keeps running.
-  // The init container writes its message only once, and the message can be lost. A kill or a reboot overwrites it.
-  // The kubelet can also garbage-collect the terminated container before the next one has started.
+  // The init container reports a lost volume only once, in its termination message, and then restarts and waits.
+  // That message can vanish: a kill or a reboot overwrites it, or the kubelet garbage-collects the terminated container.
+  // So even without the message, assume a lost volume if the init container has failed and has then run for `ASKING_MS`.
   const hasFailed = restartCount > 0 && ended?.exitCode !== 0;
   const isAsking = hasFailed && nowMs - Date.parse(state?.running?.startedAt ?? "") >= ASKING_MS;
   return isAsking ? `the log of its container ${MEMBER_CONTAINER} says what it waits for` : undefined;

@@ -49,8 +49,9 @@ function valuesOf({ live }: Pick<ClusterObservation, "live">, place: NodePlace):
 }
 
 /**
- * Returns the error in `spec.service.announce`, if any. Templates are checked for at least two nodes, so that a later scale-out
- * cannot make them invalid.
+ * Returns the error in `spec.service.announce`, if any.
+ * Its address templates are tried for at least two nodes per zone, so that a template that works only for one node is refused
+ * now, and not at a later scale-out.
  */
 export function findSpecFault(observation: Pick<ClusterObservation, "live" | "spec">): string | undefined {
   const { live, spec } = observation;

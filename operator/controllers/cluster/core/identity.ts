@@ -72,8 +72,8 @@ function findMisfit(observation: ClusterObservation): string | undefined {
 const MAKE_AGAIN = "delete this PikaCluster (its volumes are kept) and create it again with";
 
 /**
- * Returns an error if the volumes come from an etcd with a different member count than the spec's.
- * Such an etcd would still need a quorum of its original members.
+ * Returns an error if the existing etcd volumes were created for another member count than the spec's.
+ * etcd stores its member list on those volumes, so it would still wait for a quorum of the original members.
  */
 function findOtherSize(members: readonly Claim[], size: string): string | undefined {
   const other = members.find(({ metadata }) => (metadata.annotations?.[MEMBERS] ?? size) !== size);

@@ -13,7 +13,11 @@ import { hasSince } from "./release.ts";
 
 export const REBUILD_ALLOWED = "MetadataRebuildAllowed";
 
-/** Builds the `MetadataRebuildAllowed` condition. Returns undefined if the annotation is not set. */
+/**
+ * Builds the `MetadataRebuildAllowed` condition, which says whether the user's `pika.io/rebuild-metadata` annotation takes
+ * effect.
+ * Returns undefined if the PikaCluster lacks that annotation.
+ */
 export function judgeRebuild(observation: ClusterObservation, settings: OperatorSettings): Condition | undefined {
   const { metadata, status } = observation.live;
   const given = metadata.annotations?.[REBUILD_METADATA];

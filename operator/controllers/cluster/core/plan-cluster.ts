@@ -187,9 +187,9 @@ export function planCluster(input: PlanInput): ClusterPlan {
 }
 
 /**
- * Whether a child object is still applied while the spec is invalid or does not match the existing volumes.
- * Of the planned children, only disruption budgets are, because they must track the health of the slots.
- * Certificates have their own plan.
+ * Whether this object must be kept up to date even while the spec is invalid or does not match the existing volumes.
+ * That is true only for PodDisruptionBudgets, because they must follow the health of the slots.
+ * Certificates are maintained then too, but by a separate plan.
  */
 function isUpkeep({ resource }: PlannedChild): boolean {
   return resource === DISRUPTION_BUDGETS;
@@ -239,8 +239,8 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
   const { live, spec, userSecrets } = observation;
   const { version, images } = releaseOf(observation, settings);
   const etcdTls = userSecrets.get(spec.etcd?.external?.tlsSecretRef?.name ?? "");
-  // Keep etcd's current quota while one of its volumes is smaller than the spec's size.
-  // Do not lower the quota to fit that volume, because the data may already exceed the lower quota.
+  // etcd's storage quota normally follows the volume size in the spec. While a volume is still smaller, keep the current quota.
+  // Deriving it from that small volume could put the quota below the size of the existing data.
   const [etcd] = hasSmallEtcdVolume(observation, clusterId) ? setsOf(observation, "etcd") : [];
   return {
     namespace: live.metadata.namespace ?? "",

@@ -53,8 +53,8 @@ export function findVersionFault({ live, spec }: Observed, { programVersion }: O
   if (version === "" || version === live.status?.version) return undefined;
   const level = Number(live.status?.featureLevel ?? 1);
   const oldest = releaseOfLevel(level);
-  // Refuse a version that is too old for the cluster's feature level.
-  // If this operator does not know the level, every version up to the operator's own is too old.
+  // Refuse a version that is older than `oldest`, the first release that supports the cluster's feature level.
+  // If `oldest` is undefined, the level is newer than this operator. Then even the operator's own version is too old.
   if (level > 1 && (oldest === undefined ? !isNewer(version, programVersion) : isNewer(oldest, version))) {
     return `spec.version: ${version} cannot run a cluster at feature level ${live.status?.featureLevel}, and the level cannot be lowered: remove this field`;
   }
@@ -65,7 +65,7 @@ export function findVersionFault({ live, spec }: Observed, { programVersion }: O
   );
 }
 
-/** The image of a version: the operator's own repository with that tag. */
+/** Returns the image for a Pika version: the repository of the operator's default image, with the version as its tag. */
 function imageOfVersion(settings: OperatorSettings, version: string): string {
   if (version === settings.programVersion) return settings.image;
   const [name = ""] = settings.image.split("@");

@@ -29,7 +29,7 @@ const WITH_SERVICE = ["tls", "auth"];
 const SCHEDULE = "backup.schedule";
 const NESTED_PARTS = [SCHEDULE, "service.announce"];
 
-/** The part of the spec that contains `path`, such as `tls` or `nodes.config`. */
+/** Returns the part of the spec that is reverted as a whole if the field at `path` is invalid, such as `tls` or `nodes.config`. */
 export function partOf(path: readonly PropertyKey[]): string {
   const nested = path.slice(0, 2).map(String).join(".");
   return path[0] === "nodes" || NESTED_PARTS.includes(nested) ? nested : String(path[0] ?? "");

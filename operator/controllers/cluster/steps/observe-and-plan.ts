@@ -15,7 +15,10 @@ import { findSecretFault, SECRET_FIELDS } from "../core/validate-cluster.ts";
 const PASSWORD_SIZE_BYTES = 16;
 const SECRET_SIZE_BYTES = 32;
 
-/** Makes the context a `PlannedCluster`. Stops the reconcile if the spec or a cache cannot be read. */
+/**
+ * Reads the cluster's current state, plans its changes, and adds both to the context for the later steps.
+ * Stops the reconcile if the spec cannot be parsed, or if RBAC forbids listing pods, claims or StatefulSets.
+ */
 export async function observeAndPlan(context: ClusterContext): Promise<StepResult> {
   const { runtime, settings, memory, signal } = context;
   const settled = settleSpec(context.live, settings);

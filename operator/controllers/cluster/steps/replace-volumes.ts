@@ -5,7 +5,10 @@ import { carryOut } from "../../replacement/replacement-actions.ts";
 import type { StepResult } from "../../step-runner.ts";
 import { connectForWrites, type PlannedCluster } from "../context.ts";
 
-/** The reasons of ordinary waits for a disruption budget or an epoch. The plan's own message describes those better. */
+/**
+ * Blocker reasons that mean a short, normal wait: for the disruption budget (`Updating`), or for the retry of a drain request
+ * (`ScalingIn`). They are not reported, so that `Ready` keeps showing the progress of the volume replacement.
+ */
 const BRIEF_WAITS: readonly string[] = ["Updating", "ScalingIn"];
 
 export async function replaceVolumes(context: PlannedCluster): Promise<StepResult> {

@@ -1,6 +1,7 @@
 /**
- * Labels the pods that need no restart with their StatefulSet's newest revision, so that Kubernetes completes the rollout.
- * The cluster works without this step, so a refusal or a failed request is only an event and never affects `Ready`.
+ * Gives the pods that need no restart the label of their StatefulSet's newest revision.
+ * Kubernetes then considers the rollout complete.
+ * The cluster works without this step. So if a request is refused or fails, that causes an event, but never affects `Ready`.
  */
 
 import { messageOf, OperatingError } from "../../../../node/base/errors.ts";

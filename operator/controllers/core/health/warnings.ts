@@ -33,8 +33,9 @@ export function warningsOfCluster(observation: ClusterObservation, health: Healt
 }
 
 /**
- * Whether `DiskSpaceLow` must keep its previous value, because a node that it lists is restarting and cannot report its disk.
- * Returns false if a disk has newly become full, so that this is reported at once.
+ * Whether the condition `DiskSpaceLow` must keep its previous value. That is so while a node that it lists is down or unready:
+ * the node cannot report its disk, so the warning would wrongly clear.
+ * The exception is a disk that has just become full, which is reported at once.
  */
 function isDiskUnknown({ live, manager }: ClusterObservation, health: Health): boolean {
   const reported = live.status?.reported?.filter(({ condition }) => condition === DISK_SPACE_LOW) ?? [];
@@ -80,7 +81,7 @@ function reportWarnings(health: Health, previous: ReportedStatus | undefined, un
   );
 }
 
-/** The notices for a condition's findings. Findings of severity `info` get no event. */
+/** Converts a condition's findings to notices, from which Warning events are recorded. Findings of severity `info` are skipped. */
 export function listNotices(condition: string, findings: Health): Notice[] {
   return findings
     .filter(({ severity }) => severity !== "info")

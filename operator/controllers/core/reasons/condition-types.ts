@@ -8,7 +8,10 @@ export type ResourceKind = "PikaCluster" | "PikaTable";
 export interface ConditionRow {
   readonly on: ResourceKind | "both";
   readonly meaning: string;
-  /** Set for a condition that only shows findings. It is True while there are any, and absent otherwise. */
+  /**
+   * Marks a condition whose only purpose is to show findings. Such a condition is True while it has findings, and absent
+   * otherwise.
+   */
   readonly isOfFindings?: true;
   /** The meaning of each reason. */
   readonly reasons: Readonly<Record<string, string>>;

@@ -154,8 +154,8 @@ function missingPods(observation: ClusterObservation, role: Role): Diagnosis | u
 export function isRefused(observation: ClusterObservation, set: StatefulSet): boolean {
   const { live, nowMs } = observation;
   const find = (wanted: string) => live.status?.conditions?.find(({ type }) => type === wanted);
-  // Estimate how long the pod has been missing from the time when the cluster became unready.
-  // A spec edit must not restart this timer, because that would delay an edit that fixes the refusal.
+  // Assume that the pod has been missing since `Ready` last changed. Unlike the time of `Reconciling`, that time is not reset by
+  // a spec edit. So an edit that makes Kubernetes admit the pod is rolled out without another wait.
   const isWaiting = find("Reconciling") !== undefined || find("Stalled") !== undefined;
   const sinceMs = isWaiting ? Date.parse(find("Ready")?.lastTransitionTime ?? "") : Number.NaN;
   return nowMs - sinceMs >= MISSING_MS && isShort(observation, set);

@@ -16,14 +16,12 @@ const DNS_CACHE_MS = 60_000;
 const MAX_LINK_WAIT_MS = 5 * 60_000;
 
 /**
- * Whether the disruption budget may allow a node's eviction. All slots must be in sync, and every node must be ready and
- * reachable by the other nodes.
- *
- * Being in sync does not imply being reachable. A new pod dials its leaders, so it can sync before DNS resolves its own name.
- * It cannot take over slots until the other nodes reach it.
- *
- * An unready pod already uses up the budget. Returning false for it as well ensures that the budget is 0 at the moment when the
- * pod becomes ready.
+ * Whether the disruption budget may allow a node's eviction. All of these must hold:
+ * - All slots are in sync.
+ * - The other nodes can reach every node, which it needs to take over slots.
+ *   Being in sync does not prove this: a new pod dials its leaders itself, so it can sync before DNS resolves its own name.
+ * - Every node pod is ready. Kubernetes checks this too, but would allow an eviction as soon as the pod is ready again, before
+ *   the operator has checked the two points above.
  */
 export function mayLoseNode(observation: ClusterObservation): boolean {
   return areSlotsInSync(observation) && podsOf(observation, "node").every((pod) => isReached(observation, pod));

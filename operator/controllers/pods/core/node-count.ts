@@ -1,10 +1,10 @@
 /**
  * Computes a cluster's desired node count: `spec.nodes.replicas` plus the nodes added automatically within `maxReplicas`. Pure.
+ * The count includes nodes whose pods are still pending.
  *
- * The count includes nodes whose pods are still pending. It has to be stored: counting the pods would be wrong, because a cluster
- * has extra pods while its zones change.
- * Both the managers and the status store it, and a lost copy is restored from the other.
- * So the count survives a suspension, a restore of the metadata and a recreated PikaCluster.
+ * The count cannot be derived from the pods, because a cluster has extra pods while its zones change.
+ * So both the managers and the status store it, and a lost copy is restored from the other.
+ * It thus survives a suspension, a restore of the metadata and a recreated PikaCluster.
  */
 
 import type { ClusterObservation, LiveCluster } from "../../core/cluster-observation.ts";

@@ -38,7 +38,10 @@ export interface NodeStep {
   readonly owner?: string;
 }
 
-/** The extra node of a volume replacement. Once it is no longer kept, it is the first surplus node to be removed. */
+/**
+ * The zone and ordinal of the temporary spare node of a volume replacement.
+ * Once `isKept` is false, the spare is removed, before any other surplus node.
+ */
 export interface SparePlace extends NodePlace {
   readonly isKept: boolean;
 }
@@ -65,7 +68,7 @@ export const DRAIN_OWNER = "operator";
  * It differs from `DRAIN_OWNER`, so that the scale-in planning in this file does not cancel such drains.
  */
 export const VOLUME_DRAIN_OWNER = "operator-volumes";
-/** The most tables that one message names. */
+/** The maximum number of tables that the message about a blocked scale-in lists by name. */
 const MAX_TABLES = 3;
 
 /**
@@ -121,7 +124,8 @@ export function planSpread(observation: ClusterObservation, spare?: SparePlace):
   const replaced = hasMoves ? countUnlisted(current, zones) : 0;
   const wantedCount = wantedNodeCount(observation);
   const grown = new Map(growWithoutSpare(observation, spare));
-  // The spare keeps its place until it is drained.
+  // `grown` does not count the spare node of a volume replacement. Keep each zone at least at its current size, so that the spare
+  // is not removed before it is drained.
   for (const [zone, count] of current) grown.set(zone, Math.max(count, grown.get(zone) ?? 0));
   const { spread, lacking, unfilled } = planZoneFill(observation, grown);
   // Give an added zone its share of the nodes only while a manager leads.
@@ -267,8 +271,8 @@ function countRestarting(observation: ClusterObservation, spread: NodeSpread): n
 }
 
 /**
- * Plans to drain and retire the nodes whose ordinal is beyond their StatefulSet's size.
- * Also cancels the drain of a node that is no longer to be removed.
+ * Plans the drain and retirement of nodes that the managers still list, although their StatefulSet no longer includes their pod.
+ * Also cancels the operator's drain of a node that is no longer to be removed.
  */
 function planGone(
   observation: ClusterObservation,

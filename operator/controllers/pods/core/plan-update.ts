@@ -51,8 +51,8 @@ export interface UpdatePlan {
 
 /**
  * Plans the next step of the rolling update.
- * @param restartBlocker why the next pod must not restart. If set, the pod's StatefulSet is not switched to the newest revision.
- * Otherwise any pod that was recreated during a long wait would be updated out of turn.
+ * @param restartBlocker why the next pod must not restart now. While it is set, that pod's StatefulSet stays on its old revision.
+ * That way, a pod that happens to be recreated during the wait is not updated ahead of its turn.
  */
 export function planUpdate(
   observation: ClusterObservation,
@@ -114,7 +114,10 @@ export function outdatedPods(observation: ClusterObservation, role: Role, hash: 
     .toSorted((a, b) => ordinalOf(a) - ordinalOf(b) || (setNameOf(a) < setNameOf(b) ? -1 : 1));
 }
 
-/** Whether a pod has the current input hash, and was created after the last requested restart. */
+/**
+ * Whether the pod needs no restart: it was built from the current settings (`hash`), and after the last `kubectl rollout
+ * restart`.
+ */
 export function isCurrent(
   observation: ClusterObservation,
   pod: Pod,

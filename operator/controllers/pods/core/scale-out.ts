@@ -1,10 +1,12 @@
 /**
- * Decides when to add nodes within `spec.nodes.maxReplicas` (docs/operations/automatic.md). Pure.
- * A scale-out step writes the new node count and the measurements to the status. The next reconcile creates the pods.
+ * Decides when to add nodes automatically, up to `spec.nodes.maxReplicas` (docs/operations/automatic.md). Pure.
+ * A scale-out writes the new node count, and the measurements that justify it, to the status.
+ * The next reconcile creates the pods.
  * Invariants:
- * - A step needs a balanced cluster and a fresh report from every node.
- * - A step adds at most one node per zone, and never lowers the count.
- * - A refused volume expansion causes a step only if this reconcile saw the refusal. The cause of an earlier refusal may be gone.
+ * - A scale-out needs a balanced cluster and a fresh report from every node.
+ * - A scale-out adds at most one node per zone, and never lowers the count.
+ * - A refused volume expansion justifies a scale-out only if it was refused in this reconcile.
+ *   After an older refusal, the expansion may have become possible.
  */
 
 import { listSome } from "../../../../node/base/text/list-some.ts";
@@ -41,7 +43,10 @@ const NO_FACTS: ClaimFacts = { refused: new Set(), unchangedMs: new Map() };
 const RECLAIM_MINUTES = { ok: 30, low: 10, full: 2 };
 /** If a node's data make up less than this share of the used space on its disk, moving replicas off the node gains nothing. */
 const LEAST_DATA_SHARE = 1 / 4;
-/** A disk forecast counts only once this share of the usable space is used, so that a short burst does not add nodes permanently. */
+/**
+ * A forecast that a disk will fill up causes a scale-out only once this share of the usable space is used.
+ * Otherwise a short burst of writes to a nearly empty disk could add nodes permanently.
+ */
 const FORECAST_FROM_SHARE = 1 / 2;
 
 export interface ScaleOut extends Report {
@@ -54,9 +59,9 @@ interface Need {
   readonly node: NodeReply;
   readonly reason: "DisksFilling" | "ThreadsBusy";
   readonly figures: string;
-  /** Why adding nodes would not help this node, or not yet. */
+  /** Why no nodes are added to relieve this node: more nodes would not help, or it is too early to tell. */
   readonly blocker: Why | undefined;
-  /** The node's volume may still be able to grow. A later reconcile will find out. */
+  /** True if it is not known yet whether the node's volume can be expanded instead of adding nodes. A later reconcile finds out. */
   readonly isUnconfirmed?: boolean;
 }
 
@@ -101,8 +106,8 @@ export function planScaleOut(
   const nextCount = Math.min(fullCount, spec.nodes.maxReplicas);
   const grown = growSpread(plan.spread, zones, nextCount);
   const getsNode = ({ node }: Need) => (grown.get(node.zone) ?? 0) > (plan.spread.get(node.zone) ?? 0);
-  // If a table has a replica in every zone, its replicas can move only within their zones.
-  // A new node then helps only the nodes in its own zone.
+  // If a table has a replica in every zone, its replicas cannot move between zones, so a new node relieves only its own zone.
+  // The scale-out is then blocked if `maxReplicas` leaves no new node for the zone of an overloaded node.
   const isBoundToZones = manager.tables.some(({ replicas, spec }) => replicas >= zones.length || spec.placement?.zones);
   if (nextCount <= nodeCount || (nextCount < fullCount && isBoundToZones && !helped.every(getsNode))) {
     const remedy = `raise spec.nodes.maxReplicas to ${fullCount} or more`;
@@ -117,9 +122,9 @@ export function planScaleOut(
 }
 
 /**
- * Returns the scale-out conditions while the cluster is still changing. These are normally the previous conditions.
- * If a disk is full, the user must see why no node is added. Unless a previous condition explains that, this returns
- * `ScaleOutBlocked` with the reason `NotSettled`.
+ * Returns the scale-out conditions while no node may be added, because the cluster is still changing.
+ * Normally the previous conditions are kept. But if a disk is full, the user must see why no node is added.
+ * If no previous condition says why, the result is `ScaleOutBlocked` with the reason `NotSettled`.
  */
 function reportWait(
   observation: ClusterObservation,

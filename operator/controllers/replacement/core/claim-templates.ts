@@ -80,8 +80,9 @@ export function guardSavedSets(observation: ClusterObservation, children: readon
 }
 
 /**
- * Whether the set has finished adopting its pods. The garbage collector orphans only the pods that it knows as the set's, and
- * deletes the others (https://github.com/kubernetes/kubernetes/issues/131284).
+ * Whether the StatefulSet has finished adopting its pods, so that it can be deleted while they keep running.
+ * If it is deleted earlier, the garbage collector may not know all its pods yet.
+ * It then deletes those pods instead of orphaning them (https://github.com/kubernetes/kubernetes/issues/131284).
  */
 function hasAdoptedPods({ pods, nowMs }: ClusterObservation, { metadata, status }: StatefulSet): boolean {
   const own = pods.filter((pod) => pod.metadata.name?.replace(/-\d+$/, "") === metadata.name);

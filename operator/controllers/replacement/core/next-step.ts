@@ -98,7 +98,8 @@ function planEviction(input: StepInput): Decision | undefined {
   const { role, current: member } = input;
   const pod = member?.pod;
   if (!member || !pod || !isClaimGone(member.claim) || pod.metadata.deletionTimestamp !== undefined) return undefined;
-  // A person may have cancelled the drain since the claim was deleted.
+  // Make sure that the node is still drained before evicting its pod, because the eviction destroys the old volume.
+  // A user may have cancelled the drain since the claim was deleted.
   const drain = role === "node" && (member.claim || pod.status?.phase !== "Pending") && planDrain(input, member);
   return drain || { ...replacing(member), action: { kind: "evictPod", role, member, pod } };
 }
@@ -121,17 +122,24 @@ function isDue({ role, outdated, spare }: StepInput, { name, zone }: Member): bo
   return hasCover && outdated.some((member) => member.name === name);
 }
 
-/** Cancels a drain that is no longer needed. The node on a new volume inherits the drain of its predecessor. */
+/**
+ * Cancels a drain that the volume replacement started and no longer needs.
+ * This is also needed after a successful replacement, because the new node inherits the drain from the node that it replaces.
+ */
 function planUndrain(input: StepInput): Decision | undefined {
   const member = input.members.find((one) => isDrainedForVolume(one) && !isDue(input, one));
   if (!member?.node || input.current) return undefined;
-  // A node must get no replicas while its claim is being deleted, even if the status has lost the record of that.
+  // Keep the node drained if its claim is being deleted, because new replicas would be lost with the volume.
+  // The status no longer names this member as being replaced, so record it again.
   if (isClaimGone(member.claim)) return recordMember(member);
   const step = { kind: "undrain", node: member.node, owner: VOLUME_DRAIN_OWNER } as const;
   return { ...working(`${member.name} takes replicas again`), action: { kind: "stepNode", step } };
 }
 
-/** Whether the member waits for a claim from an earlier template, whose class may not exist. */
+/**
+ * Whether the member's pod is Pending on an unbound claim that was created from an earlier claim template.
+ * Such a claim may never bind, for example if its StorageClass does not exist.
+ */
 function hasStaleClaim({ observation, target, outdated }: StepInput, { name, claim, pod }: Member): boolean {
   if (!claim || isClaimGone(claim) || mayHoldData(claim) || pod?.status?.phase !== "Pending") return false;
   const { annotations } = claim.metadata;
@@ -146,12 +154,16 @@ function planUnboundClaim(input: StepInput): Decision | undefined {
 
 function awaitNewVolume({ observation, role, current }: StepInput): Decision | undefined {
   if (!current?.isDeleted) return undefined;
-  // The StatefulSet creates no pod while the old claim is terminating, which is no fault.
+  // Skip the diagnosis while the old claim is terminating. The pod is missing then only because the StatefulSet waits for that
+  // claim.
   const why = current.claim?.metadata.deletionTimestamp ? undefined : diagnosePods(observation, role);
   return why ? working(`${replacing(current).result.message}: ${why.message}`) : replacing(current);
 }
 
-/** Prefers a member whose replacement has begun, and then one whose claim a person has deleted. */
+/**
+ * Chooses the member whose volume is replaced next. A member whose replacement has already begun comes first.
+ * Next comes a member whose claim a user has deleted manually.
+ */
 function chooseMember(input: StepInput): Member | undefined {
   const due = input.outdated.filter((member) => isDue(input, member));
   return input.current ?? due.find(isDrainedForVolume) ?? due.find(({ claim }) => isClaimGone(claim)) ?? due[0];

@@ -1,7 +1,11 @@
 /**
- * Plans `storage.replaceWith` for nodes and etcd together, and reports its progress. Pure.
- * etcd's trial comes first, then the nodes, then etcd's members. So an edit of both roles deletes no volume until both classes
- * have worked, and can be reverted as a whole until then.
+ * Plans the volume replacement (`storage.replaceWith`) for nodes and etcd together, and reports its progress. Pure.
+ * The order is:
+ * 1. A trial Job tests etcd's new StorageClass.
+ * 2. The nodes' volumes are replaced. A spare node first tests their new StorageClass.
+ * 3. etcd's volumes are replaced.
+ *
+ * So if one edit changes both classes, no volume is deleted until both have worked. Until then, the whole edit can be reverted.
  */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
@@ -76,7 +80,10 @@ export function planReplacement(
   };
 }
 
-/** Claims that were never bound are left to unbound-claims.ts. */
+/**
+ * Whether a replacement of the role's volumes is in progress, or should start.
+ * None starts if the role's claims were never bound, because unbound-claims.ts simply recreates those.
+ */
 function hasWork(survey: Survey): boolean {
   const { observation, role, record, isRequested, outdated, members } = survey;
   if (record !== undefined || members.some(isDrainedForVolume)) return true;
@@ -106,7 +113,10 @@ function countRemaining({ outdated, current }: Survey): number {
   return outdated.filter(({ name }) => name !== current?.name).length + (current ? 1 : 0);
 }
 
-/** The progress over all roles that have a request, such as `2/6`. Undefined if no role has one. */
+/**
+ * Returns how many volumes are replaced out of the total, such as `2/6`, summed over the roles that have `replaceWith`.
+ * Returns undefined if no role has it.
+ */
 function countReplaced(surveys: readonly Survey[]): string | undefined {
   const requested = surveys.filter(({ isRequested }) => isRequested);
   const total = requested.reduce((sum, { members }) => sum + members.length, 0);

@@ -1,4 +1,4 @@
-/** The checks that must pass before a replacement deletes a StatefulSet, drains a node or deletes a claim. Pure. */
+/** The checks that must pass before a volume replacement deletes a StatefulSet, drains a node or deletes a claim. Pure. */
 
 import { formatSize, parseSize } from "../../../../node/base/text/sizes.ts";
 import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
@@ -22,7 +22,10 @@ const MIB = 1024 ** 2;
 /** The default watermark of a node that fills its volume is the larger of this and `WATERMARK_SHARE` of the volume. */
 const LEAST_WATERMARK_BYTES = 512 * MIB;
 
-/** Why the request cannot be carried out as it stands. The CRD refuses the same edits of etcd, but it may be outdated. */
+/**
+ * Returns the reason why `replaceWith` cannot be carried out, such as data that do not fit the new size, or undefined.
+ * The checks for etcd repeat validation rules of the CRD, because the installed CRD may be too old to have them.
+ */
 export function findRefusal(survey: Survey): Decision | undefined {
   const { observation, role, members, outdated, target, accepted } = survey;
   if (outdated.length === 0) return undefined;
@@ -63,7 +66,10 @@ export function needsTrial({ role, outdated, record, target }: Survey): boolean 
   return role === "etcd" && outdated.length > 0 && record?.provenFor !== keyOfShape(target);
 }
 
-/** Waits until the pod of the trial Job has started, which it does only with a mounted volume. */
+/**
+ * Blocks the replacement of etcd's volumes until the trial Job's pod has started.
+ * That proves that the new StorageClass works, because the pod cannot start before its volume is mounted.
+ */
 export function awaitTrial(survey: Survey, wanted: ChildIntent): Decision | undefined {
   if (!needsTrial(survey)) return undefined;
   const { observation, target } = survey;

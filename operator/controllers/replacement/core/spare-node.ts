@@ -56,7 +56,8 @@ export function planNewSpare({ observation }: Survey, zone: string): Decision {
   const { name, claim, pod, node } = memberOf(observation, podNameOf(observation, place), zone);
   if (!isSteady(observation, spread) || pod || node) return working("waiting until nodes have been added or removed");
   if (claim?.metadata.deletionTimestamp) return working(`waiting until the claim ${claim.metadata.name} is deleted`);
-  // The spare's claim is deleted at the end, which must not happen to one that `onScaleIn` has retained.
+  // Do not let the spare node reuse an existing claim. `onScaleIn` has retained that claim from a removed node, but the spare's
+  // claim is deleted when the replacement ends.
   if (claim) {
     const remedy = `delete it with \`kubectl delete pvc ${claim.metadata.name}\``;
     return blocked(`the spare node ${name} needs a new volume, but a removed node's claim has that name: ${remedy}`);
@@ -64,7 +65,10 @@ export function planNewSpare({ observation }: Survey, zone: string): Decision {
   return { ...working(`adding the spare node ${name}`), record: { spare: name } };
 }
 
-/** Waits until the spare has joined on a bound volume, and names what keeps it from doing so. */
+/**
+ * Blocks the replacement until the spare node has joined the cluster and its claim is bound.
+ * If its pod cannot start, the blocker says why.
+ */
 export function awaitSpare({ observation }: Survey, spare: Spare): Decision | undefined {
   if (isUp(spare, "node") && spare.claim?.status?.phase === "Bound") return undefined;
   const why = diagnosePods(observation, "node");
@@ -72,7 +76,10 @@ export function awaitSpare({ observation }: Survey, spare: Spare): Decision | un
   return { result: retry(why.reason, `the spare node ${spare.name} has not joined: ${why.message}`) };
 }
 
-/** Deletes the claim of a spare that has left the cluster, whatever `onScaleIn` says, and then forgets the spare. */
+/**
+ * Cleans up after the temporary spare node has left the cluster. First deletes its claim, regardless of `onScaleIn`.
+ * Then removes its name from the status.
+ */
 export function planSpareEnd({ observation }: Survey, spare: Spare | undefined): Decision | undefined {
   if (spare === undefined || spare.isKept) return undefined;
   const progress = working(`removing the spare node ${spare.name}`);

@@ -22,18 +22,21 @@ export interface Member {
   readonly zone: string;
   readonly pod: Pod | undefined;
   readonly claim: Claim | undefined;
-  /** Undefined for an etcd member. */
+  /** The managers' record of the pod's Pika node. Undefined for an etcd member, and for a node that has not registered. */
   readonly node: NodeReply | undefined;
 }
 
 export interface Survey {
   readonly observation: ClusterObservation;
   readonly role: VolumeRole;
-  /** Whether `replaceWith` is in force. */
+  /** Whether the spec has a valid `storage.replaceWith` for this role. */
   readonly isRequested: boolean;
-  /** The class and size to which the edit can be reverted. */
+  /**
+   * The StorageClass and size that apply without `replaceWith`, and to which the user can revert the spec.
+   * They are the old values until a member has a bound volume of the new class and size.
+   */
   readonly accepted: VolumeShape;
-  /** The class and size of new claims: the requested ones, or else the accepted ones. */
+  /** The StorageClass and size for new claims. They come from `replaceWith` if it is set, and otherwise from `accepted`. */
   readonly target: VolumeShape;
   /** The record as the API server has stored it. */
   readonly record: ReplacementRecord | undefined;

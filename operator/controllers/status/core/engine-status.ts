@@ -38,9 +38,9 @@ export function findEngineWait({ spec, manager }: ClusterObservation): Blocker |
 }
 
 /**
- * Returns when a node was last converting its data to another storage engine, in ms since 1970, or 0.
- * A table's progress deadline counts from this time, because the table lacks that node's replicas during the conversion.
- * The time comes from the cluster's `Reconciling` condition, whose `lastTransitionTime` is reset when a conversion ends.
+ * Returns when the last storage engine conversion of a node ended, in ms since 1970: `nowMs` during one, and 0 if there was none.
+ * A converting node's replicas are down, which can keep tables unready. So their progress deadline counts only from this time.
+ * The time is the `lastTransitionTime` of the cluster's `Reconciling` condition, which is reset when a conversion ends.
  */
 export function lastConvertedMs(cluster: LiveCluster | undefined, nowMs: number): number {
   const conditions = cluster?.status?.conditions ?? [];

@@ -79,7 +79,7 @@ export function eventsOfTable(
     ...eventsOfDynamicUsers(before, after),
     ...eventsOfEviction(before, after),
   ];
-  // Skip the `Ready` event for a refused field, which has already had an event from `FieldsRefused`.
+  // If `Ready` has the same reason as the condition `FieldsRefused`, skip its event. That condition has already caused one.
   return withProgress(
     events,
     eventsOfProgress(before, after).filter(({ reason }) => reason !== find(after, FIELDS_REFUSED)?.reason),

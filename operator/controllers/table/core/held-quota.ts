@@ -1,6 +1,6 @@
 /**
- * Handles a PikaTable's quota change that the user has yet to confirm.
- * Plans the blocker for the status and the request to the managers. Pure.
+ * Holds back a quota change that would evict most of a table, until the user confirms it. Pure.
+ * Builds the blocker for the PikaTable's status, and the request that lets the managers display the pending change.
  */
 
 import type { PutTableRequest, TableReply } from "../../../../node/meta/api/manager-api.ts";

@@ -1,4 +1,4 @@
-/** What a PikaTable's status says about its ordered index. The index has no effect on Ready. Pure. */
+/** Builds a PikaTable's status fields and condition for its ordered index. The index does not affect `Ready`. Pure. */
 
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { describeIndexWait } from "../../../../node/meta/reports/ordered-keys-report.ts";

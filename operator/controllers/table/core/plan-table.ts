@@ -329,8 +329,8 @@ function awaitReadOnly({ readOnly, restore }: TableReply): Blocker | undefined {
 
 /**
  * Returns a blocker until the table is ready and all nodes have its credentials.
- * This is a fallback for problems that produce no finding. That can happen if the managers' replies are from different moments,
- * or if a node with old credentials is down.
+ * Normally a finding reports these problems, and this check is only a fallback. The finding can be missing if the state changed
+ * between two requests of one poll, or if the node with old credentials is down.
  */
 function judgeCounts({ isReady, slots, behind = [], spec }: TableReply): Blocker | undefined {
   if (!isReady)

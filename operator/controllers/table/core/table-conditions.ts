@@ -30,7 +30,8 @@ export function reportUsers({ live, spec }: TableObservation, { users }: TablePl
       "the table has users but no password, so anybody can log in as the table with all rights: set spec.passwordSecretRef";
     conditions.push(makeCondition(ACCESS_AT_RISK, true, { reason: "NoTablePassword", message }));
   }
-  // Include the generation, so that a field that is still refused after an edit gets a new event.
+  // A new entry in `subjects` causes a new Warning event. Include the generation, so that the user is warned again if the field
+  // is still refused after an edit.
   const subjects = faults.map(({ field }) => `${field} of generation ${live.metadata.generation}`);
   const notices = conditions
     .filter(({ type }) => type === FIELDS_REFUSED)
@@ -65,8 +66,8 @@ function findEvictionStart(
   previous: string | undefined,
   nowMs: number,
 ): string | undefined {
-  // Managers before 0.4.0 send neither `findings` nor `evictionStartMs`, only a count of evicted keys.
-  // For them, use the time at which that count is first seen above zero.
+  // Managers before 0.4.0 do not report when a table began to evict keys. They are recognized by the missing `findings` field.
+  // For them, use the time at which the operator first sees `evictedKeys` above zero.
   const isFirstAtOlder = findings === undefined && previous === undefined && (quota?.evictedKeys ?? 0) > 0;
   const startMs = isFirstAtOlder ? nowMs : quota?.evictionStartMs;
   return startMs === undefined ? previous : `${new Date(startMs).toISOString().slice(0, 19)}Z`;

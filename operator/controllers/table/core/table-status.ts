@@ -1,4 +1,4 @@
-/** The status of a PikaTable. Pure. */
+/** Builds the status of a PikaTable from its observed state and its plan. Pure. */
 
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
@@ -145,7 +145,8 @@ export function tableProgressOf(observation: TableObservation, { blocker, known 
     failures: ["EtcdUnavailable"],
   };
   if (blocker?.reason !== "Conflict") return progress;
-  // Reset `progressedMs`, which would extend the deadline. Progress elsewhere in the cluster cannot resolve a `Conflict`.
+  // A `Conflict` (two PikaTables declare the same table) gets a short, fixed deadline.
+  // Clear `progressedMs`, so that unrelated progress in the cluster does not extend that deadline.
   return { ...progress, deadlineMs: Math.min(progress.deadlineMs, CONFLICT_DEADLINE_MS), progressedMs: 0 };
 }
 

@@ -35,8 +35,8 @@ export async function publishPlan(context: PlannedTable, plan: TablePlan): Promi
 async function writePlanned(context: PlannedTable): Promise<void> {
   const { live, observation, runtime, poller, outcome } = context;
   const plan = { ...context.plan, blocker: outcome.blocker ?? context.plan.blocker };
-  // Skip the status write if the spec should have been sent to the managers but was not.
-  // The status then stays as `sendSpec` left it.
+  // `sendSpec` first marks the status as in progress, and then sends the spec to the managers.
+  // If it stopped before sending, do not write the status again here.
   if (!plan.desired || context.isSent) outcome.requeue(await publishPlan(context, plan));
   // Report a quota that awaits confirmation to the managers too, for `kubectl pika status` and the console.
   // A refusal is ignored, because the next reconcile repeats the report.

@@ -107,8 +107,8 @@ export function planClientCertificate(observation: ClusterObservation): PlannedC
 }
 
 /**
- * The operator's copy of the certificate, if it can be deleted: the spec names no certificate, and no pod or template mounts the
- * copy.
+ * Returns the Secret with the operator's copy of the client TLS certificate, if that Secret is no longer needed.
+ * That is so once the spec names no certificate, and no pod or pod template mounts the Secret.
  */
 export function findUnusedCopy(observation: ClusterObservation): Secret | undefined {
   const isMounted = nodeShapesOf(observation).some(hasCertificate);
@@ -117,7 +117,7 @@ export function findUnusedCopy(observation: ClusterObservation): Secret | undefi
 
 type PodShape = { readonly metadata?: { readonly annotations?: object | undefined } } | undefined;
 
-/** The nodes' pods, and the templates from which more can be made. */
+/** Returns the node pods, and the pod templates of the nodes' StatefulSets. */
 function nodeShapesOf(observation: ClusterObservation): PodShape[] {
   return [...podsOf(observation, "node"), ...setsOf(observation, "node").map(({ spec }) => spec?.template)];
 }
@@ -156,7 +156,9 @@ export function clientsStatusOf(observation: ClusterObservation): ClientsStatus 
     manager.kind === "Leads" &&
     manager.cluster.spec?.nodeConfig?.tlsMode === spec.tls.mode.toLowerCase() &&
     (manager.status.behind?.config.length ?? 0) === 0;
-  // A new cluster need not wait for the managers, because its nodes serve TLS from the start.
+  // Report the spec's TLS mode once all pods mount the certificate, and the managers confirm that the nodes have applied the
+  // mode.
+  // A new cluster needs no such confirmation, because its nodes serve TLS from the start.
   const isServed = podsOf(observation, "node").every(hasCertificate) && (isSent || before === undefined);
   const mode = isServed || spec.tls.mode === "Disabled" ? spec.tls.mode : (before?.mode ?? "Disabled");
   const { host, validity } = certificate;

@@ -1,4 +1,4 @@
-/** Whether a node needs more disk space, judged only from a fresh report. Pure. */
+/** Decides whether a node needs more disk space. Only a recent disk report from the node is trusted. Pure. */
 
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";

@@ -86,7 +86,8 @@ function isLasting(observation: ClusterObservation, claim: Claim, spread: NodeSp
 function planGrowth(observation: ClusterObservation, claims: readonly Claim[]): ClaimChange[] {
   const changes: ClaimChange[] = [];
   const retries: ClaimChange[] = [];
-  // A new claim that grew to the size of those that await their replacement would undo a shrink.
+  // A new claim normally grows to the size of its `peers`. Leave out the claims that are about to be replaced, because matching
+  // their old size would undo a requested shrink.
   const peers = claims.filter((claim) => !isToBeReplaced(observation, claim));
   for (const claim of claims) {
     if (findDueMark(observation, claim)) continue;

@@ -1,6 +1,7 @@
 /**
- * Reads `storage.replaceWith`, and decides which claims it asks to replace. Pure.
- * A claim that satisfies the request is marked before it may grow, so that the same request never replaces it later.
+ * Reads `storage.replaceWith`, and decides which claims must be replaced. Pure.
+ * A node's claim that is larger than requested is replaced. So a claim that matches gets the `SATISFIES` annotation before it may
+ * be expanded automatically. Otherwise the expansion would get it replaced again.
  */
 
 import type { VolumeState } from "../../../api/v1alpha1/cluster/volume-changes.ts";
@@ -20,11 +21,15 @@ export function keyOfShape({ storageClassName = "*", size }: VolumeShape): strin
   return `${storageClassName}/${toBytes(size)}`;
 }
 
-/** The role's `replaceWith`, if it repeats the class and the size beside it. Any other value permits nothing. */
+/**
+ * Returns the role's `storage.replaceWith`, the user's confirmation that volumes may be replaced.
+ * It is valid only if it repeats `storage.storageClassName` and `storage.size`. Otherwise this returns undefined.
+ */
 export function findRequest(observation: ClusterObservation, role: VolumeRole): VolumeShape | undefined {
   const { replaceWith, ...storage } = storageOf(observation, role);
   if (replaceWith === undefined || keyOfShape(replaceWith) !== keyOfShape(storage)) return undefined;
-  // The operator may not read StorageClasses, so it could not tell which claims have the default class.
+  // Ignore a request to change from a named StorageClass to the default class.
+  // The operator has no permission to read StorageClasses, so it could not tell which claims already have the default class.
   const hadClass = storedStateOf(observation, role)?.storageClassName !== undefined;
   return hadClass && replaceWith.storageClassName === undefined ? undefined : replaceWith;
 }
@@ -58,7 +63,11 @@ export function isToBeReplaced(observation: ClusterObservation, claim: Claim): b
   return differsFromRequest(observation, claim) && historyOf(observation, roleOfClaim(claim)).finishedFor === undefined;
 }
 
-/** Leaves out the peers that predate the replacement for which a node's claim was created, even if its request is gone. */
+/**
+ * Returns the `peers` whose size a new `claim` should grow to match.
+ * If a volume replacement created the claim, the peers from before that replacement are left out, because growing to their size
+ * would undo a shrink. This holds even after `replaceWith` was removed.
+ */
 export function withoutOldPeers(
   observation: ClusterObservation,
   claim: Claim,

@@ -154,8 +154,8 @@ function isOutdated(observation: ClusterObservation, { metadata, spec }: Claim, 
 }
 
 /**
- * Computes `status.volumes`, which the CRD's validation rules read to decide whether a class or size may change.
- * @param isPlanned false if the spec is not applied. The state of a replacement then stays as it is stored.
+ * Computes `status.volumes`. The CRD's validation rules read it to decide whether the StorageClass or size may be edited.
+ * @param isPlanned false if this reconcile could not apply the spec. The stored status of a volume replacement is then kept.
  */
 export function volumesStatusOf(observation: ClusterObservation, isPlanned = true): VolumesStatus {
   const describe = (role: VolumeRole): VolumeState => {

@@ -31,7 +31,7 @@ const GIB = 1024 ** 3;
 const STEP_FACTOR = 1.5;
 /** From this size on, a new size is rounded up to whole GiB, the unit of most providers' volumes. */
 const WHOLE_GIB_FROM = 4 * GIB;
-/** An expansion goes straight to `maxSize` if it would otherwise end within this factor of `maxSize`. */
+/** Avoids a tiny last expansion. If the next size times this factor exceeds `maxSize`, the volume grows straight to `maxSize`. */
 const LEAST_FACTOR = 1.1;
 /**
  * A file system counts as resized once its size is at least this share of its volume's size.
@@ -74,11 +74,11 @@ export interface ClaimFacts {
 }
 
 /**
- * Whether expanding its volume will give a node the space that it needs.
- * - `grows`: an automatic expansion is in flight and on time, or will start when it is due.
- * - `pending`: an expansion is late, or was requested manually. It may still complete.
- * - `unconfirmed`: an expansion is due and may be refused, but this reconcile has seen no refusal.
- * - `stuck`: the volume does not grow.
+ * Whether a node that needs disk space will get it from an expansion of its volume.
+ * - `grows`: yes. An automatic expansion is in flight and on time, or will start when it is due.
+ * - `pending`: perhaps. An expansion is in flight, but it is late or was requested manually.
+ * - `unconfirmed`: not known yet. An expansion is due, and a later reconcile will see whether the API server refuses it.
+ * - `stuck`: no.
  */
 export type GrowthOutlook = "grows" | "pending" | "unconfirmed" | "stuck";
 

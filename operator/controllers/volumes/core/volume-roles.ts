@@ -44,7 +44,10 @@ export function requestedBytes(claim: Pick<Claim, "spec"> | undefined): number {
   return size === undefined ? Number.NaN : toBytes(size);
 }
 
-/** Even a pending claim may hold data if it names a volume or a data source, because it is then being restored. */
+/**
+ * Whether the claim may hold data. Only a Pending claim is known to be empty.
+ * Even that may hold data if it names a PersistentVolume or a data source, because it is then being restored.
+ */
 export function mayHoldData({ spec, status }: Claim): boolean {
   const hasSource = Boolean(spec?.volumeName) || spec?.dataSource !== undefined || spec?.dataSourceRef !== undefined;
   return hasSource || status?.phase !== "Pending";
