@@ -120,7 +120,8 @@ export class ChildWriter {
       const options = { fieldManager, isForced: false, ...optionsOf(call) };
       store.put(await this.#client.apply(resource, { ...object, metadata: named }, options));
     } catch (error) {
-      // On a conflict, the object already exists with other values for these fields. The caller reads it next.
+      // Ignore a 409. It means that the object already exists, with other values for these fields.
+      // The caller reads the object next in any case.
       if (statusOf(error) !== 409) throw error;
     }
   }

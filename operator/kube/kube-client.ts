@@ -22,7 +22,7 @@ export interface ApplyOptions extends CallOptions {
 }
 
 export interface DeleteOptions extends CallOptions {
-  /** A precondition, so that a recreated object of the same name is not deleted. */
+  /** The object is deleted only if it has this UID. That protects a newer object with the same name. */
   readonly uid: string;
   /** If set, the object is deleted only if it still has this resourceVersion. */
   readonly resourceVersion?: string;

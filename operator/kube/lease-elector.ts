@@ -1,6 +1,7 @@
 /**
- * Leader election among operators, with a Kubernetes Lease. Invariants:
- * - `isFresh` is true only for `renewDeadlineMs` after the last successful renewal was *sent*, by the monotonic clock.
+ * Elects a leader among the operator's processes, with a Kubernetes Lease. Invariants:
+ * - A renewal lets the leader act (`isFresh`) for `renewDeadlineMs`.
+ *   That time counts from when the request was *sent*, on the monotonic clock.
  * - Other candidates wait longer than `renewDeadlineMs` before they take the Lease.
  * - Every update has the last observed resourceVersion as its precondition.
  * - The elector never stops retrying.

@@ -87,8 +87,8 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
   }
 
   /**
-   * The API server's error message while listing or watching the resource is forbidden, and otherwise undefined.
-   * While it is set, the cache may be stale or incomplete. A caller must then read by name (ObjectReader), or report the state as
+   * Set to the API server's error message while the operator may not list or watch this resource type.
+   * The cache may then be stale or incomplete. Callers must fetch each object through `ObjectReader`, or report its state as
    * unknown.
    */
   get forbidden(): string | undefined {

@@ -1,4 +1,7 @@
-/** Access to one PikaCluster's objects and pod ports through the API server. The contents of Secrets stay in memory. */
+/**
+ * Reads the Kubernetes objects of one PikaCluster, and forwards ports to its pods.
+ * The contents of Secrets are never written to disk.
+ */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";

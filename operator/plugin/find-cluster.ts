@@ -13,8 +13,8 @@ interface KubeconfigView {
 }
 
 /**
- * Finds the PikaCluster, and pins the context and the namespace of `kubectl`.
- * A console runs for hours, and must not follow a later `kubectl config use-context` to another cluster.
+ * Finds the PikaCluster, and makes all later kubectl calls pass its context and namespace explicitly.
+ * `kubectl pika console` can run for hours, and must not switch clusters if the user runs `kubectl config use-context` meanwhile.
  * @throws OperatingError `NoCluster` or `WhichCluster`, or kubectl's error.
  */
 export async function findCluster(kubectl: Kubectl, name: string | undefined): Promise<ClusterObject> {

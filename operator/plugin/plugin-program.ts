@@ -151,8 +151,8 @@ function addBackup(program: Command, finder: KubernetesFinder, deps: PluginDeps)
 }
 
 function createTableEnd(finder: KubernetesFinder): TableEnd {
-  // Cache the cluster, because a verb may open two tables. A second `find` would leak the first one's connections, since the
-  // finder closes only its latest result.
+  // Look up the cluster only once, even if the verb opens two tables, as `compare` can.
+  // The finder closes only the last cluster that it returned, so a second lookup would leak the connections of the first.
   let cluster: ReturnType<KubernetesFinder["find"]> | undefined;
   return {
     help: "a table of the cluster, or TABLE/N for its database N",

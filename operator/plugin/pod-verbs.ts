@@ -21,7 +21,10 @@ interface PodRun {
   readonly onLine: (line: string) => string;
 }
 
-/** Returns the exit code of `pika` and what it wrote to standard error. @throws OperatingError if it could not be run. */
+/**
+ * Runs `pika` in the pod with `kubectl exec`, and prints its output. Returns its exit code and its standard error.
+ * @throws OperatingError if it could not be run.
+ */
 async function runInPod(link: ClusterLink, pod: Pod, { args, onLine, stdio }: PodRun & { readonly stdio: Stdio }) {
   const { name } = pod.metadata;
   const running = link.kubectl.start(["exec", `pod/${name}`, `--container=${roleOf(pod)}`, "--", "pika", ...args]);

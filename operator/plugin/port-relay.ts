@@ -133,9 +133,9 @@ export class PortRelay {
       upstream.unpipe(client).resume().end().unref();
       if (isAnswered) forward.answeredCount--;
       if (isAnswered || forward.answeredCount > 0 || this.#forward !== current) return;
-      // This connection closed without a reply, and no other open connection has had one.
-      // The pod's machine may be down, which kubectl does not notice.
-      // So kill the port-forward. The next connection starts a new one.
+      // The port-forward looks dead: neither this connection nor any other open one has received data through it.
+      // That happens if the pod's machine is down, which kubectl does not notice.
+      // Kill the port-forward, so that the next connection starts a new one.
       this.#failedPod = forward.pod;
       this.#forward = undefined;
       forward.process.kill();

@@ -47,7 +47,10 @@ function isMessage(reply: Reply): reply is readonly Reply[] {
 export class Connection {
   /** Why the connection failed, if it has. This is an OperatingError `Interrupted` if a new connection may succeed. */
   failure: unknown;
-  /** Must be set before SUBSCRIBE is sent. The subscriber's `maxMessageBytes` then limits all replies. */
+  /**
+   * The receiver of pub/sub messages. Set it before sending SUBSCRIBE.
+   * From then on, its `maxMessageBytes` is the size limit for every reply on this connection.
+   */
   subscriber: Subscriber | undefined;
   /** Called once, when the socket is closed. */
   onClose: ((failure: unknown) => void) | undefined;
@@ -156,8 +159,8 @@ export class Connection {
   }
 
   /**
-   * Times out a silent server. It counts timer ticks instead of elapsed time, so that a pause of this process does not look like
-   * silence.
+   * Runs once a second, and closes the connection if a reply is overdue.
+   * It counts its own calls instead of reading the clock. So if this process is suspended, that time is not blamed on the server.
    */
   #watch(): void {
     this.#silentSeconds = this.#waiting.length === 0 ? 0 : this.#silentSeconds + 1;

@@ -1,9 +1,9 @@
 /**
- * A Redis client that routes each command directly to its key's leader, which avoids forwarding.
- * It reads the table's leaders and clock in advance.
+ * A Redis client that sends each command directly to the leader of its key's slot, so that the nodes need not forward it.
+ * Before sending, it reads the slots' leaders and the server's time.
  * If a leader is unreachable, for example behind a port forward, its commands go to the address in the URL instead.
  *
- * Commands are sent through a `Lane`, a set of connections for one caller. WAIT and WATCH need such unshared connections.
+ * Each caller sends through its own set of connections, a `Lane`, because WAIT and WATCH do not work on shared ones.
  * A lane does not follow redirects. On MOVED, the attempt fails with `Interrupted`, and the next attempt rereads the leaders.
  */
 
@@ -27,11 +27,14 @@ export const REPLY_BYTES = 2 * 1024 * 1024 * 1024;
 const WAIT_MS = 2000;
 /** After a WAIT has timed out, later writes skip WAIT for this long, because the table seems to have no followers. */
 const NO_WAIT_MS = 60_000;
-/** The leaders are read again after this time, because they can change without causing an error. */
+/**
+ * How often the slots' leaders are read again. Errors are not enough as a trigger, because a former leader silently forwards
+ * commands to the new one.
+ */
 const SURVEY_MS = 15_000;
 /**
- * After a failed connection attempt, the node is avoided for this many times as long as the attempt took.
- * A failure after 1 s means a pause of 20 s.
+ * After a connection attempt fails, the node is skipped for the attempt's duration multiplied by this factor.
+ * For example, an attempt that failed after 1 s causes a pause of 20 s.
  */
 const UNREACHABLE_FACTOR = 20;
 
@@ -315,9 +318,9 @@ export class Lane {
 }
 
 /**
- * Returns the string that identifies a node in maps: its address and its node id.
- * The address from the user's URL has no id, so it never matches a specific node.
- * That is intended, because it may be a load balancer.
+ * Returns a node's map key, made of its address and its node id.
+ * The address in the user's URL has no node id, and so always gets a key of its own.
+ * It may be a load balancer, and must not be treated as any particular node.
  */
 function nameOf({ host, port, id = "" }: ClusterNode): string {
   return `${host}:${port} ${id}`;

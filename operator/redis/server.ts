@@ -142,7 +142,10 @@ export class Server {
     return openLink(this.address, node, this.clock);
   }
 
-  /** Handles a failed connection: forgets the slot owners, and switches `entry` to the next node if `node` was the entry node. */
+  /**
+   * Called when the connection to `node` has failed. Clears the slot map that was learned from MOVED replies.
+   * If `node` was the default node for commands (`entry`), the next known node takes that role.
+   */
   protected leave(node: HostAndPort): void {
     this.interruptionCount++;
     this.#slotOwners.clear();
@@ -255,7 +258,7 @@ export function stringsOf(reply: Reply | undefined): readonly Buffer[] {
   throw new OperatingError("Refused", "unexpected reply: not an array of strings");
 }
 
-/** A reply that alternates names and values, as a map. */
+/** Converts a reply of the form [name, value, name, value, …] to a map. */
 export function fieldsOf(reply: Reply): ReadonlyMap<string, Reply | undefined> {
   const items = itemsOf(reply);
   const fields = new Map<string, Reply | undefined>();

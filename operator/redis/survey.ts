@@ -108,9 +108,8 @@ async function learnTable(
 }
 
 /**
- * Returns the name of the command that lists the server's nodes, which is normally CLUSTER.
- * A Standalone table refuses CLUSTER, so it needs PKCLUSTER. The client uses that table's node list to switch nodes after a
- * failure.
+ * Returns the command with which to list the server's nodes: CLUSTER, or PKCLUSTER for a Standalone table, which refuses CLUSTER.
+ * A Standalone table can still have several nodes, and the client needs their addresses to reconnect after a failure.
  */
 export function clusterCommandOf({ product, info }: Pick<ServerFacts, "product" | "info">): string {
   return product === "Pika cluster" && info.get("redis_mode") === "standalone" ? "PKCLUSTER" : "CLUSTER";
@@ -136,7 +135,10 @@ export function isPikaBefore4(facts: ServerFacts): boolean {
   return facts.product === "Pika" && !isAtLeast(facts, 4);
 }
 
-/** Whether the server is Pika 4.0, which truncates a key after its last zero byte. */
+/**
+ * Whether the server is version 4.0 of the original Pika. If a key name contains zero bytes, that version drops everything after
+ * the last one.
+ */
 export function cutsKeysAtZero(facts: ServerFacts): boolean {
   return facts.product === "Pika" && isAtLeast(facts, 4) && !isAtLeast(facts, 4, 1);
 }
@@ -189,7 +191,7 @@ export async function countKeys(server: Server, facts: ServerFacts): Promise<num
   return counts.reduce<number>((sum, count) => sum + Number(count ?? 0), 0);
 }
 
-/** The databases that have keys, with their counts. A count is 0 where it is not known. */
+/** Returns a map from the number of each non-empty database to its key count. A count of 0 means that the count is unknown. */
 export async function findDatabases(server: Server, facts: ServerFacts): Promise<ReadonlyMap<number, number>> {
   if (facts.product === "Pika") return await probeDatabases(server, MAX_PIKA_DATABASES);
   if (facts.product === "Kvrocks") return await probeDatabases(server, await countKvrocksDatabases(server));
@@ -223,9 +225,8 @@ async function countTableDatabases(server: Server): Promise<ReadonlyMap<number, 
 }
 
 /**
- * Returns the exact number of keys without an expiry in the selected database, or undefined if the server reports no usable
- * count.
- * Keys with an expiry are left out, because their count is only approximate.
+ * Counts the keys in the selected database that have no TTL. Returns undefined if the server gives no exact count.
+ * Keys with a TTL are left out, because servers count them only approximately.
  */
 export async function countLastingKeys(server: Server, facts: ServerFacts): Promise<number | undefined> {
   if (hasStaleCounts(facts)) return undefined;

@@ -30,7 +30,12 @@ export interface LogChange {
 
 const REPLY_BYTES = 64 * 1024 * 1024;
 
-/** Runs PIKA LOGS. Returns undefined for another product, a cluster below feature level 6, or a user without permission. */
+/**
+ * Reads a table's log positions with PIKA LOGS. Returns undefined in these cases:
+ * - The server is not a Pika cluster, or is below feature level 6.
+ * - The user may not run the command.
+ * - The table is a standby.
+ */
 export async function readLogs(server: Server, { product }: ServerFacts): Promise<LogReading | undefined> {
   if (product !== "Pika cluster") return undefined;
   const [info, slots] = await Promise.all([

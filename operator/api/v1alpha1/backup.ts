@@ -38,7 +38,7 @@ export const EXPIRIES_SINCE = "0.4.0";
  * - `pika backup verify` accepts the flags for connecting to the managers.
  */
 export const ARCHIVE_CHECKS_SINCE = "0.4.0";
-/** The keys of the Secret in `credentialsSecretRef`, which are also the variables that the AWS SDK reads. */
+/** The keys that the Secret in `credentialsSecretRef` must have. They have the same names as the AWS SDK's environment variables. */
 export const CREDENTIAL_KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] as const;
 export const OPTIONAL_CREDENTIAL_KEYS = ["AWS_SESSION_TOKEN"] as const;
 
@@ -307,8 +307,9 @@ export function archiveOfRestore(restore: RestoreSpec, backup: BackupSpec | unde
 type PodSettings = { readonly podTemplate?: z.infer<typeof podTemplate> | undefined };
 
 /**
- * Returns the proxy variables for a cluster's archiver, restores and replicators. They come from the pod template of
- * `spec.backup`. Without `spec.backup` they come from the nodes' template, because a PikaTable cannot set variables itself.
+ * Returns the proxy variables, such as HTTPS_PROXY, for the pods that access an archive: the archiver, restores and replicators.
+ * They come from `spec.backup.podTemplate`. A cluster without `spec.backup` can still run restores and replicators, and a
+ * PikaTable cannot set variables. So the nodes' pod template is used then.
  */
 export function findProxyVariables(cluster: {
   readonly backup?: PodSettings | undefined;

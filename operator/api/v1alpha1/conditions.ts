@@ -1,6 +1,7 @@
 /**
- * The schema of `status.conditions`, which all resources share (Kubernetes API conventions, "Typical status
- * properties"): a list-map by type, each with the time of its last change.
+ * The schema of `status.conditions`, which all our resources share.
+ * There is one condition per type, each with the time of its last change.
+ * Source: Kubernetes API conventions, "Typical status properties".
  */
 
 import { z } from "zod";

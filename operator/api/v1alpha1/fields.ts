@@ -13,7 +13,7 @@ import { parseSize, SIZE_PATTERN, suggestSize, toWholeSize } from "../../../node
 export interface ValidationRule {
   readonly rule: string;
   readonly message: string;
-  /** A CEL expression that replaces `message`, for a message that includes a value. */
+  /** A CEL expression that computes the error message, so that the message can quote a value. It takes precedence over `message`. */
   readonly messageExpression?: string;
   /** The field that the validation error is reported for. */
   readonly fieldPath?: string;
@@ -72,12 +72,12 @@ const SIZE_RULE: ValidationRule = {
 };
 
 /**
- * A Kubernetes quantity of bytes: `10Gi`, `1.5Gi`, `500M`, `"1024"`.
- * Parsing converts a fraction to a smaller unit, so `1.5Gi` reaches the child objects as `1536Mi`.
+ * A size in bytes, written as a Kubernetes quantity: `10Gi`, `1.5Gi`, `500M`, `"1024"`.
+ * Parsing removes fractions, so `1.5Gi` becomes `1536Mi`.
  *
- * An unquoted integer such as 20 is invalid. It passes the CRD's type check on purpose, so that the CEL rule can refuse it and
- * ask for a unit.
- * The type check's message would ask for a string, and a user who then wrote "20" would get 20 bytes.
+ * An unquoted integer such as 20 is invalid. The CRD still declares the type int-or-string, so that the error comes from our CEL
+ * rule, which asks for a unit.
+ * With the type string, the API server would ask for a string. The user might then write "20", and get 20 bytes.
  */
 export const quantity = z
   .string({ error: describeSizeFault })

@@ -34,14 +34,14 @@ import {
   USER_RULES,
 } from "./table/rules.ts";
 
-/** 1, 2, 4 … 16384. */
+/** The allowed values of `spec.slots`: the powers of two from 1 to 16384. */
 const SLOT_COUNTS = Array.from({ length: 15 }, (_, power) => 2 ** power);
 
 const tableName = resourceName.refine((name) => name !== "admin", {
   message: "may not be 'admin': AUTH admin is the administrator",
 });
 
-/** Half of the maximum number of users of a table, which leaves room for users created by ACL SETUSER. */
+/** The maximum length of `spec.users`. It is half of a table's user limit, to leave room for users created by ACL SETUSER. */
 const MAX_DECLARED_USERS = 128;
 
 const connectionSecret = z
@@ -119,8 +119,8 @@ const quota = z
   .describe("Limits of the table. Needs feature level 3.");
 
 /**
- * The schema of `spec.splitKeys`. The limits in `.meta()` only go into the CRD.
- * Parsing uses the checks in `splitKeysSchema` instead, which give better messages and measure keys in bytes.
+ * The schema of `spec.splitKeys`. The limits in `.meta()` are enforced only by the API server, through the CRD.
+ * Our own code validates with `splitKeysSchema`, which gives better messages and measures keys in bytes.
  */
 const splitKeys = splitKeysSchema
   .meta({

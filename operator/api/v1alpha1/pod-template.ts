@@ -8,7 +8,10 @@ import { ATOMIC_LIST, boundedMap, listMap, nameRef } from "./fields.ts";
 
 /** A part of a Kubernetes PodSpec, passed through without validation. */
 const passedOn = z.record(z.string().max(253), z.unknown());
-/** A list keyed by `name`, so that each entry can have its own field manager. */
+/**
+ * The schema of a list whose entries are identified by `name`, such as `env`.
+ * Server-side apply then merges it entry by entry, so different tools can own different entries.
+ */
 const namedList = z
   .array(z.looseObject({ name: z.string().min(1).max(253) }))
   .max(64)

@@ -22,8 +22,8 @@ export interface GapSources {
 const POLL_MS = 500;
 
 /**
- * Waits up to `waitMs` for the archive to have all earlier writes. Returns undefined if it does, or else a description of the
- * gap.
+ * Waits up to `waitMs` until the archive has every write that the table had when this function was called.
+ * Returns undefined once it has them. On timeout, returns a message that says what is missing.
  */
 export async function findArchiveGap(
   sources: GapSources,
@@ -33,10 +33,9 @@ export async function findArchiveGap(
   const deadlineMs = clock.monotonicMs() + waitMs;
   let ends = await sources.readLogEnds();
   let archived = await sources.readArchivedEnd();
-  // `startMs` is for older versions, which report no log positions. With them, the loop waits until the archive extends past
-  // `startMs`.
-  // After a clock error, the archive may already end in the future. The maximum makes the loop wait for new data in that case
-  // too.
+  // Older clusters report no log positions (`ends` is undefined). For them, the archive counts as complete once it reaches past
+  // `startMs`, which is normally the current time.
+  // If a wrong clock has made the archive end in the future, use that end instead, so that the loop still waits for new data.
   const startMs = Math.max(clock.wallMs(), archived?.untilMs ?? 0);
   for (let isFirst = true; ; isFirst = false) {
     const gap = ends === undefined ? compareTimes(startMs, archived) : compareEnds(ends, archived);

@@ -39,8 +39,8 @@ export interface ArchivedEnd {
   /** The table's newest restorable moment. */
   readonly untilMs: number;
   /**
-   * The last archived log position of each slot. An entry is undefined if that slot's archived log does not connect to a base
-   * copy.
+   * The last archived log position of each slot. An entry is undefined if the archive lacks an unbroken log from one of that
+   * slot's base copies.
    */
   readonly positions: readonly (SlotPosition | undefined)[];
 }

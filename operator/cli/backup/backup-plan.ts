@@ -1,7 +1,9 @@
 /**
  * Converts `spec.backup`, `spec.restore`, `spec.replicaOf` and PikaBackups into the settings of a local cluster.
- * Secrets are looked up in the manifests, so no files are read. A missing Secret or Secret key is refused.
- * So is a restore or a named backup without an archive.
+ * It reads no files, because Secrets are looked up in the manifests.
+ * It refuses:
+ * - a reference to a missing Secret or Secret key,
+ * - a restore or a named backup for which no archive is configured.
  */
 
 import { createHash } from "node:crypto";
@@ -36,7 +38,7 @@ export interface LocalStore extends StoreSettings {
   readonly region: string;
   /** The CA certificates as PEM text. */
   readonly ca: string;
-  /** The changes to the environment that give the S3 client the manifests' credentials and proxy. */
+  /** The environment variables to set or unset, so that the S3 client uses the credentials and the proxy from the manifests. */
   readonly variables: Variables;
 }
 
@@ -205,8 +207,8 @@ const variableSource = z.union([
 ]);
 
 /**
- * Returns the proxy variables from the pod template, such as HTTPS_PROXY, as environment changes for a local process.
- * Each one overrides both the upper-case and the lower-case form in the user's environment.
+ * Returns the pod template's proxy variables, such as HTTPS_PROXY, for the environment of a local process.
+ * The lower-case form of each, such as https_proxy, is unset, so that a value from the user's shell cannot take precedence.
  */
 function resolveProxies({ spec }: PikaCluster, { secrets }: Manifest, report: Report): Variables {
   const variables: Record<string, string | undefined> = {};

@@ -95,8 +95,8 @@ export async function runCreateBackup(
 }
 
 /**
- * Cancels a backup request after the wait for the backup's point in time has timed out. Returns the error to throw.
- * If the request stayed, the backup would capture a later moment than the user expects.
+ * Cancels a backup for which the manager has not recorded a point in time before the timeout. Returns the error to throw.
+ * If the request stayed, it would later succeed, and back up a newer state than the user expects.
  */
 async function withdraw(source: NamedBackupSource, name: string, cause: string): Promise<OperatingError> {
   const fate = await source.deleteBackup(name).then(

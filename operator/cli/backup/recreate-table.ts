@@ -39,7 +39,7 @@ interface Recreation {
   readonly dataDir: string;
   readonly state: StateDirectory;
   readonly isDryRun: boolean;
-  /** The value of `--overwrite`. */
+  /** The value of `--overwrite`. The user sets it to the table's name to delete the table although a safety check objects. */
   readonly overwritten: string | undefined;
 }
 
@@ -77,7 +77,8 @@ export async function deleteForRestore(recreation: Recreation, deps: RecreateDep
     if (recreation.isDryRun) return;
     deps.signal.throwIfAborted();
     await manager.deleteTable(name, { owner: table.owner, generation: table.generation }).catch((error: unknown) => {
-      // The client retries a request whose reply was lost, so NotFound can mean that the first attempt succeeded.
+      // Treat NotFound as success. If the reply to the deletion was lost, the client has retried, and found the table already
+      // deleted.
       if (codeOf(error) !== "NotFound") throw error;
     });
     deps.output.line(

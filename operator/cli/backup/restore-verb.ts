@@ -37,8 +37,9 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly time: string;
   readonly backup: string;
   /**
-   * Whether `time` refers to the timestamps in the table's log, or to those of the archive's store.
-   * Needed only if they disagree because a clock was wrong.
+   * Which clock `time` refers to: "table" for the timestamps in the table's log, or "store" for those of the object store that
+   * holds the archive.
+   * It is needed only if the two disagree, because one of the clocks was wrong.
    */
   readonly clock?: "table" | "store" | undefined;
   /** How the restore treats the expiries of keys. Defaults to "keep". */

@@ -22,7 +22,10 @@ const MANAGER_START_MS = 10_000;
  * to start the store.
  */
 export const STORE_DEADLINE_MS = 600_000;
-/** The time allowed for a node to restart before a storage engine conversion, and again to catch up afterwards. */
+/**
+ * The timeout of each of the two steps around a storage engine conversion: the node's restart before it, and the node's catching
+ * up after it.
+ */
 const RESTART_MS = 600_000;
 /** The time that each table adds to the overall deadline, for storing it and placing its slots. */
 const TABLE_MS = 1000;

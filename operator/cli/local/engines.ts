@@ -1,9 +1,8 @@
 /**
- * Tracks the `--engine` flag of each node of a local cluster. A node converts its data when it starts with the flag for another
- * engine.
- * A running node's flag changes only when it is that node's turn to convert.
- * So a node that crashes and restarts does not convert out of turn.
- * RocksDB is the default for a new database, so its flag is passed only to a node that must convert.
+ * Tracks the `--engine` flag of each node of a local cluster. If a node starts with a flag that differs from the engine of its
+ * data, it converts the data.
+ * - A running node gets the new flag only just before its planned restart. Otherwise a crash would start its conversion early.
+ * - `--engine` is set to RocksDB only for a node that must convert, because new databases use RocksDB anyway.
  */
 
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";

@@ -121,9 +121,9 @@ export class LocalCluster {
       ...plan.placement,
       ...(plan.backup && { backup: { ...(plan.backup.tables && { tables: plan.backup.tables }), expectsHeld: true } }),
     };
-    // A new cluster has no stored spec, and without one `putOrDefer` would apply nothing if a field is deferred.
-    // So pass an empty spec.
-    // The other fields must be applied, or the feature level could never rise.
+    // For a new cluster, pass an empty spec as the stored one. With undefined, `putOrDefer` would send nothing at all if one
+    // field needs a higher feature level.
+    // That would be a deadlock, because the level rises only after the rest of the spec is applied.
     const deferred = await putOrDefer(wanted, stored.spec ?? ({} as typeof wanted), (spec) =>
       deadlines.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec })),
     );
@@ -261,9 +261,9 @@ export class LocalCluster {
   }
 
   /**
-   * Returns each unready node's reason for not being ready. Returns an empty list if the plan sets no storage engine.
-   * Extends `deadlines` while a node converts its data to another engine, even if `pika up` or an earlier plan began that
-   * conversion.
+   * Asks the nodes why they are not ready, and returns their answers.
+   * This is done only if the plan sets a storage engine, because a node may then be converting its data.
+   * Any conversion that it finds extends `deadlines`, including one that began before the current apply.
    */
   async #describeStarts(deadlines: ApplyDeadlines, plan: LocalPlan, { nodes }: StatusReply): Promise<string[]> {
     if (plan.engine === undefined) return [];

@@ -116,8 +116,8 @@ export interface LocalPlan {
   readonly backup?: LocalBackup;
   readonly tables: readonly LocalTable[];
   /**
-   * Empty if there is no admin password. Connections to the default table are then administrators, as in a Redis without a
-   * password.
+   * The administrator's password, or "" if there is none. Without one, every connection to the table `default` has administrator
+   * rights, as in a Redis without a password.
    */
   readonly adminPassword: string;
   readonly previousAdminPassword?: string;

@@ -10,7 +10,10 @@ import type { StateDirectory } from "./state-directory.ts";
 import type { ProcessSpec } from "./supervisor.ts";
 
 const MANAGER_GROUP = 0;
-/** The archiver stops after the nodes, so that it stores their last writes. */
+/**
+ * The archiver's place in the start and stop order. Lower groups stop later, so the archiver outlives the nodes and can store
+ * their last writes.
+ */
 export const ARCHIVER_GROUP = 1;
 const NODE_GROUP = 2;
 /**
@@ -30,8 +33,9 @@ export function specifyProcesses(
     readonly state: StateDirectory;
     readonly etcd: readonly string[];
     /**
-     * The cluster's id, if it has run before. Managers with an empty metadata store then rebuild it from the nodes.
-     * Without the id, they would create a new cluster and refuse the old nodes.
+     * The cluster's id, if the cluster has run before. A manager that finds its metadata store empty uses the id to rebuild the
+     * metadata from the nodes.
+     * Without the id, it would create a new cluster and refuse the old nodes.
      */
     readonly clusterId?: string | undefined;
   },

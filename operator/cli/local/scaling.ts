@@ -53,8 +53,9 @@ export async function reconcileDrains(plan: LocalPlan, deps: ScalingDeps): Promi
 }
 
 /**
- * Takes the next scale-in step. Returns true if there was nothing left to do.
- * Nodes are stopped and retired one at a time, because a node that is stopped but not retired leaves a lease vote missing.
+ * Takes the next step of removing the nodes that the plan no longer has. Returns true if there was nothing left to do.
+ * Nodes are stopped and retired one at a time. A stopped node counts as a lease voter until it is retired, so stopping several
+ * could leave the others without enough votes.
  * @throws the manager client's error. Retiring a node fails with `NodeAlive` until the manager has noticed that the node is down.
  */
 export async function shrink(plan: LocalPlan, deps: ScalingDeps): Promise<boolean> {

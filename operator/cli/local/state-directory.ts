@@ -64,7 +64,7 @@ const clusterRecord = z.object({
       }),
     )
     .optional(),
-  /** One line for each table whose new quota waits for a confirmation. */
+  /** One message for each table whose new quota could evict most of its data, and so waits for the user's confirmation. */
   heldQuotas: z.array(z.string()).optional(),
   /** The names of the PikaBackups in the manifests. */
   heldBackups: z.array(z.string()).optional(),
@@ -123,8 +123,8 @@ export class StateDirectory {
   }
 
   /**
-   * Derives the read-only token again, in case the secret was rotated.
-   * If the secret file is malformed, the old token stays and the cluster's processes report the error.
+   * Rewrites the read-only token's file if the cluster secret, from which the token is derived, has changed.
+   * If the secret's file is malformed, it silently keeps the old token. The nodes and managers report that error themselves.
    */
   updateReadOnlyToken(): void {
     let secret: string;

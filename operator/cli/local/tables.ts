@@ -116,9 +116,9 @@ export class LocalTables {
     const { known, holds } = await this.#readTables(tables);
     for (const [name, { held }] of holds) {
       const table = known.get(name);
-      // Generation 0 means that the table's spec comes from restored metadata.
-      // Skip such a table, because only `pika apply` may declare it again.
-      // Also skip a table while a new manager is still settling, because its generation is not reliable yet.
+      // Sending the manager's own spec back would declare it as the desired one. Skip the table where that is unsafe:
+      // - Its generation is 0, so the spec comes from restored metadata and may be old. Only `pika apply` may declare it again.
+      // - The manager has only just been elected (`isSettling`), so the generation is not reliable yet.
       if (!table?.generation || table.isSettling) continue;
       await manager.putTable(name, { ...intent, spec: table.spec, heldQuota: held });
     }

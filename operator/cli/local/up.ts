@@ -385,9 +385,9 @@ class UpRun {
       this.#deps.output.status(`${describeProgress(status)}${backup}${wait}`);
       if (this.#bound && this.#bound.featureLevel < status.featureLevel)
         this.#writeBindings(this.#bound.plan, status.featureLevel);
-      // Resend the list of held backups in case a new manager was elected.
-      // The archive is not pruned until the leading manager has that list.
-      // Errors are ignored here, because they show in the backup status.
+      // Make sure that the leading manager has the list of held backups, which a newly elected one lacks.
+      // Until it has the list, the retention deletes nothing from the archive.
+      // Ignore errors, because the backup status reports them.
       if (status.backup) await this.#backups.hold(this.#plan).catch(() => undefined);
       if (await this.#hasReleasedHold()) {
         this.#deps.output.line("a quota that waited would now evict at most half of its table: applying it");
@@ -410,7 +410,8 @@ class UpRun {
     const holds = this.#holds;
     if (holds.size === 0) return false;
     const current = await this.#cluster.recheckHolds(this.#plan, this.#generation);
-    // Ignore the result if newer manifests have replaced `#holds` during the await.
+    // Return true if a quota that was waiting for confirmation no longer needs to wait.
+    // If newer manifests were applied during the await, `holds` is out of date, so return false.
     return holds === this.#holds && holds.keys().some((name) => !current.has(name));
   }
 

@@ -26,9 +26,9 @@ interface PromoteOptions {
   readonly table: string;
   readonly promotion: Promotion;
   /**
-   * Whether the user chose a moment with --backup, --time or --latest.
-   * If not, the moment of an earlier promotion request is kept.
-   * This lets the user rerun `pika promote` just to wait, without changing a moment that was chosen to exclude a bad write.
+   * Whether the user chose the point in time of the promotion, with --backup, --time or --latest.
+   * If not, the choice of an earlier request is kept. That choice may deliberately exclude a bad write, and rerunning a plain
+   * `pika promote` to wait for the result must not undo it.
    */
   readonly hasMoment: boolean;
   /** The value of `--expiries`. If absent, the mode from an earlier promotion request for this table is kept. */

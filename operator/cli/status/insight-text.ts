@@ -1,4 +1,7 @@
-/** Formats data that the managers collect from the nodes: keys, and notes about nodes whose figures are missing. Pure. */
+/**
+ * Formatting helpers for the statistics that the managers collect from the nodes, such as hot keys.
+ * They quote key names, and say which nodes did not contribute. Pure.
+ */
 
 import type { MissingNode } from "../../../node/meta/api/insight-api.ts";
 

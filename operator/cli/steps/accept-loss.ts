@@ -1,6 +1,7 @@
 /**
- * `pika accept-loss`: if no node has a slot's data any more, recreates the slot empty.
- * If a slot of a consistent table has permanently lost the majority of its voters, replaces that majority.
+ * `pika accept-loss`: brings a table's slots back into service after a permanent loss of replicas.
+ * - A slot whose data no node has any more is recreated empty.
+ * - A slot of a consistent table that has lost most of its voters gets a new majority. Acknowledged writes may be lost.
  */
 
 import type { StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";

@@ -54,7 +54,7 @@ export function apiVersionOf(resource: Resource): string {
   return resource.group === "" ? resource.version : `${resource.group}/${resource.version}`;
 }
 
-/** `namespace/name`, the key of an object in caches and queues; the namespace is empty where there is none. */
+/** Returns the object's key in caches and queues: `namespace/name`, or `/name` for a cluster-scoped object. */
 export function keyOf(object: KubeObject): string {
   return objectKey(object.metadata.namespace, object.metadata.name ?? "");
 }

@@ -19,7 +19,7 @@ export type EventVerdict =
 const SERIES_MS = 30 * 60_000;
 /** A series is first updated after a minute, and the interval doubles after each update. */
 const FIRST_UPDATE_MS = 60_000;
-/** Each pair of object and reason may have a burst of this many new events, and after that one per `REFILL_MS`. */
+/** The rate limit for new Events with the same object and reason: a burst of this many, and then one per `REFILL_MS`. */
 export const BURST = 20;
 const REFILL_MS = 5 * 60_000;
 export const MAX_SERIES = 4096;
@@ -42,9 +42,9 @@ export class EventSeries {
   readonly #buckets = new Map<string, Bucket>();
 
   /**
-   * Decides whether an occurrence creates an Event, updates one, or is dropped.
-   * @param topic the rate limit that the event counts against.
-   * @param key the event's identity: occurrences with the same key form a series.
+   * Decides what to do when an event occurs: create an Event object, update an existing one, or write nothing.
+   * @param topic identifies the event's object and reason. New Events are rate-limited per topic.
+   * @param key identifies the event itself. Occurrences with the same key are counted in one Event object.
    */
   judge(topic: string, key: string, nowMs: number): EventVerdict {
     const series = this.#series.get(key);
@@ -67,7 +67,7 @@ export class EventSeries {
     return { kind: "create" };
   }
 
-  /** Records the name under which the series' Event was created. */
+  /** Records the name of the Event object that was created for `key`, so that later occurrences can update that object. */
   created(key: string, name: string): void {
     const series = this.#series.get(key);
     if (series) series.name = name;

@@ -64,7 +64,10 @@ const NOT_COMPARED = new Set(["apiVersion", "kind"]);
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Returns the path of the first field of the intent that differs in the live object, or undefined if all fields match. */
+/**
+ * Compares the desired fields of an object (`intent`) with the live object.
+ * Returns the path of the first field that differs, or undefined if all match.
+ */
 export function findDifference(intent: object, live: object): string | undefined {
   for (const [name, value] of Object.entries(intent)) {
     if (NOT_COMPARED.has(name)) continue;

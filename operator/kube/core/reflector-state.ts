@@ -33,8 +33,8 @@ export const HEALTHY_WATCH_MS = 60_000;
 /** A watch that lasts less than this counts as a failure, even if the server closed it cleanly. */
 const MIN_WATCH_MS = 1_000;
 /**
- * Once the last full list is this old, the reflector lists again when its watch next ends cleanly.
- * This limits how long a lost event leaves the cache wrong.
+ * The interval at which the reflector lists all objects again, to repair the cache in case a watch event was lost.
+ * A running watch is not interrupted for this: the list waits until the watch ends normally.
  */
 export const RELIST_MS = 30 * 60_000;
 /**
@@ -198,9 +198,9 @@ export class ReflectorState {
 }
 
 /**
- * Whether a request that failed with this HTTP status may succeed later.
- * That covers missing permissions, missing resources and overload.
- * 500 is excluded, because an API server with an old etcd always answers a streamed list with 500 ("the required storage feature
+ * Whether a streamed list that failed with this HTTP status is worth retrying. That is so for missing permissions, missing
+ * resources and overload. After any other status, the reflector switches to ordinary lists.
+ * 500 is not retried, because an API server with an old etcd answers every streamed list with it ("the required storage feature
  * RequestWatchProgress is disabled").
  */
 function isTransient(status: number): boolean {

@@ -61,8 +61,10 @@ function keepsTransitionTime(before: Condition, { type, status, reason, observed
 }
 
 /**
- * Whether two statuses are equivalent. An absent field equals null.
- * The order of conditions and the ids in quoted errors are ignored.
+ * Whether two statuses are equal, apart from these differences:
+ * - a field that is absent in one and null in the other,
+ * - the order of the conditions,
+ * - ids and times inside the API errors that conditions quote.
  */
 export function isSameStatus(a: ConditionedStatus | undefined, b: ConditionedStatus | undefined): boolean {
   return canonicalJson(comparable(a ?? {})) === canonicalJson(comparable(b ?? {}));

@@ -25,7 +25,10 @@ const MAX_WITNESS_BYTES = 1024;
 const REPLY_BYTES_A_FIELD = 1024;
 const WITNESSES_A_CALL = 1000;
 
-/** Attaches `expiries` to the field-value pairs, and drops the fields whose expiry satisfies `isGone`. */
+/**
+ * Returns a hash's field-value pairs with the fields' expiries attached. `expiries` has one entry per pair.
+ * A pair is left out if `isGone` returns true for its expiry.
+ */
 export function withExpiries(
   pairs: readonly Buffer[],
   expiries: readonly number[],
@@ -40,7 +43,10 @@ export function withoutExpired(piece: Elements, nowMs: number): Elements {
   return piece.expiries ? withExpiries(piece, piece.expiries, (timeMs) => timeMs !== 0 && timeMs <= nowMs) : piece;
 }
 
-/** Asks the source for the expiries of fields, because no command that lists fields shows them. */
+/**
+ * Reads the expiries of hash fields from the source. This takes an extra command, HPEXPIRETIME, because HSCAN and HGETALL do not
+ * return them.
+ */
 export class FieldExpiryReader {
   readonly #source: Server;
   /**

@@ -75,7 +75,7 @@ export interface KeyWriterDeps {
   readonly oversized?: OversizedPieces;
 }
 
-/** The limits of one MSET, chosen so that a node does not treat it as an expensive command. */
+/** The size limits of one MSET. A Pika cluster node would treat a larger one as a heavy command, and queue it in its backlog. */
 const MSET_ARGUMENTS = 800;
 const MSET_BYTES = 40 * 1024;
 /** The maximum key length that a table accepts (docs/reference/limits.md#commands). */

@@ -1,7 +1,8 @@
 /**
- * Detects values with a piece that is too large for the target.
- * A server rejects an oversized command by closing the connection or with an OOM error. Both look like temporary failures.
- * So a piece counts as too large only if it fails several times in a row, although small writes succeed between the attempts.
+ * Detects that a write keeps failing because its command is too large for the target.
+ * A server rejects such a command by closing the connection, or with an OOM error. Both also happen in a temporary outage.
+ * So a command counts as too large only after it has failed several times in a row, while small test writes in between have
+ * succeeded.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -60,8 +61,9 @@ export class OversizedPieces {
   }
 
   /**
-   * Serializes the retries of values that may be too large for the target.
-   * An oversized value can break a shared connection, which would make concurrent values look oversized too.
+   * Runs `work`, the retry of a value that may be too large for the target. Such retries run one at a time.
+   * A value that really is too large makes the server close the shared connection.
+   * Other retries in flight would then fail too, and be wrongly blamed.
    */
   tryAlone<Result>(work: () => Promise<Result>): Promise<Result> {
     return this.#tries.run(work);

@@ -64,7 +64,10 @@ interface Finish {
   /** The absolute expiry in ms since 1970. If set, it is sent to the target instead of the TTL in `leftMs`. */
   readonly atMs: number | undefined;
   readonly isReplacing: boolean;
-  /** Called just before the complete value can appear under its final key. */
+  /**
+   * Called once the value has been verified, just before it is published.
+   * Publishing renames the work key, or deletes the marker that says that the value is incomplete.
+   */
   readonly onNaming: () => void;
 }
 

@@ -15,7 +15,7 @@ import { isAtLeast, type ServerFacts } from "../survey.ts";
 import { lostPieces, type PieceWriter } from "./piece-writer.ts";
 import { quote } from "./progress.ts";
 
-/** Items in pages, so that a reader waits once for each page and not for each item. */
+/** A sequence of items that is delivered in pages. A reader then needs one `await` per page instead of one per item. */
 export type Pages<Item> = AsyncIterable<Iterable<Item>> | Iterable<Iterable<Item>>;
 
 export interface SourceStream {

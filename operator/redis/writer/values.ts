@@ -50,8 +50,10 @@ export interface TargetPlan {
   readonly canRestore: boolean;
   readonly canRename: boolean;
   /**
-   * If true, large values are built under their final key, without a work key.
-   * Set it only if no client can read the target, and if resuming the copy overwrites every partial key.
+   * If true, the pieces of a large value are written directly to its final key, without a work key.
+   * That is safe only if both of these hold:
+   * - No client can read the target, and so see a partial value.
+   * - A resumed copy overwrites every key that was left partial.
    */
   readonly isClosed?: boolean;
   /** Overrides the name of the temporary key in which a large value is built. By default, `workKeyOf` chooses the name. */

@@ -53,9 +53,9 @@ export function workKeyOf(key: Buffer, ranges: KeyRanges | undefined, salt = "")
 }
 
 /**
- * Returns a work key whose name starts with `key`. So an ACL pattern such as `user:*` that allows `key` also allows the work key.
- * In a Range table, both keys fall into the same range. The exception is a table with a split key that starts with `key` plus a
- * zero byte.
+ * Returns a work key whose name is `key`, a zero byte and a suffix. Sharing that prefix has two benefits:
+ * - An ACL pattern such as `user:*` that allows `key` also allows the work key.
+ * - In a Range table, the two keys are in the same range, unless a split key happens to lie between them.
  */
 export function workKeyBeside(key: Buffer, salt: string): Buffer {
   const slot = redisSlotOf(key, 0, key.length);

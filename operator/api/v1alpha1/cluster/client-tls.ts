@@ -5,7 +5,10 @@ import type { PikaCluster } from "../pika-cluster.ts";
 /** The first version whose nodes have `--tls-client-ca-file`. Earlier nodes fail to start with that flag. */
 export const CLIENT_CERTIFICATES_SINCE = "0.3.0";
 
-/** The file beside the nodes' certificate that holds the CAs of client certificates. */
+/**
+ * The name of the file with the CAs against which nodes verify client certificates.
+ * It is in the same directory as the nodes' own certificate.
+ */
 export const CLIENT_CA_FILE = "client-ca.crt";
 
 /** Whether the spec says where the nodes' certificate comes from. */

@@ -9,7 +9,7 @@ import { failoverOf } from "./failover.ts";
 import { describeHeldLevel, findHeldBelow, isKnownLevel } from "./held-level.ts";
 
 export interface LevelFault {
-  /** A field of `spec`. */
+  /** The name of the faulty field of the PikaCluster's `spec`, such as `failover`. */
   readonly field: string;
   /** What is wrong, and what to do. */
   readonly reason: string;

@@ -11,7 +11,7 @@ import { toWholeSize } from "../../../../node/base/text/sizes.ts";
 
 export type NodeConfig = Readonly<Record<string, string | number>>;
 
-/** The options that the operator or `pika up` sets. */
+/** The node options that users may not set in `spec.nodes.config`, because the operator or `pika up` controls them. */
 const OWN_OPTIONS: ReadonlySet<string> = new Set([
   "host",
   "port",

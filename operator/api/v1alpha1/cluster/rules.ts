@@ -70,7 +70,10 @@ export const TLS_RULES: readonly ValidationRule[] = [
   },
 ];
 
-/** CEL expressions about one role's storage, in which `self` is the whole PikaCluster. */
+/**
+ * Builds the CEL expressions for the rules on changing the storage of the nodes or of etcd.
+ * In these expressions, `self` is the whole PikaCluster.
+ */
 function storageTerms(role: "nodes" | "etcd") {
   const storage = role === "nodes" ? "self.spec.nodes.storage" : "self.spec.etcd.managed.storage";
   const exists = role === "nodes" ? `has(${storage})` : `${atRoot(MANAGED)} && has(${storage})`;
@@ -84,7 +87,8 @@ function storageTerms(role: "nodes" | "etcd") {
   const repeats = (one: string) => `${classOf(one)} == ${className} && quantity(${one}.size).compareTo(${size}) == 0`;
   const known = `oldSelf.status.volumes.${role}`;
   const isKnown = `has(oldSelf.status) && has(oldSelf.status.volumes) && has(${known})`;
-  // A `replaceWith` that an earlier edit has left behind confirms nothing.
+  // The user confirms a replacement of the volumes by repeating the new class and size in `replaceWith`, in the same edit.
+  // A matching `replaceWith` that the old spec already had does not count, because it may be a leftover.
   const isConfirmed = `${hasRequest} && ${repeats(request)} && !(${before(hasRequest)} && ${repeats(before(request))})`;
   return {
     isConfirmed,

@@ -10,7 +10,10 @@ import { monitoringStatus } from "./monitoring.ts";
 import { volumesStatus } from "./volume-changes.ts";
 
 export const MAX_ZONES = 16;
-/** Twice the maximum number of nodes, because old and new nodes coexist while zones are replaced. */
+/**
+ * The maximum length of a list of nodes in the status. It is twice the largest cluster size, because old and new nodes coexist
+ * while zones are replaced.
+ */
 const MAX_LISTED_NODES = 512;
 export const MAX_EXTERNAL_ADDRESSES = MAX_LISTED_NODES;
 export const MAX_ACCEPTED_SPEC_LENGTH = 256 * 1024;

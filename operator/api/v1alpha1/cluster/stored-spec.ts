@@ -17,9 +17,10 @@ interface StoredCluster {
 }
 
 /**
- * Parses a stored cluster spec, and tolerates an invalid `service.announce`. Releases up to 0.2.0 accepted any map in that field.
- * An invalid map is parsed as `{}`, which validation refuses later.
- * A parse error would instead block the whole spec, and so stop the renewal of certificates.
+ * Like `clusterSpec`, but an invalid `service.announce` does not make parsing fail.
+ * Such specs exist, because releases up to 0.2.0 accepted any map there.
+ * The invalid value is replaced by `{}`, and a later check reports the field.
+ * If parsing failed, the operator could not even renew the cluster's certificates.
  */
 export const storedClusterSpec = z.preprocess((spec) => {
   if (findStoredAnnounceFault(spec) === undefined) return spec;

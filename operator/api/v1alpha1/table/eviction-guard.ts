@@ -52,10 +52,10 @@ export function findQuotaHold({ wanted, table, nodes, confirmation }: QuotaChang
 }
 
 /**
- * Whether the manager has caught up with the topology that the nodes hold.
- * One live node is enough, because each node holds all of it.
- * Do not send a quota with an eviction policy until this is true. If the manager's metadata were restored, they may still lack
- * the table or have an old quota.
+ * Whether the leading manager has received the nodes' copy of the topology.
+ * One live node is enough, because each node has a full copy.
+ * Wait for this before sending a quota with an eviction policy. A manager whose metadata was restored may lack the table, or have
+ * an old quota, until then. The check for mass evictions would then be wrong.
  */
 export function hasHeardNodes({ isSettling, nodes }: StatusReply): boolean {
   return !isSettling && !(nodes.registered > 0 && nodes.alive === 0);

@@ -31,7 +31,7 @@ export interface FieldFault {
 export interface FeatureSources {
   readonly lookup: SecretLookup;
   readonly hashPassword: (password: string) => string;
-  /** The features that the managers have stored; absent for a new table. */
+  /** The table's current users, quota and similar settings, as the managers have stored them. Absent for a new table. */
   readonly stored?: TableFeatures | undefined;
 }
 

@@ -119,9 +119,9 @@ export function findStandbyFaults(spec: {
 }
 
 /**
- * Returns an error text if a new standby names itself as its source. The API server cannot check this.
- * The caller prefixes the text with `spec.replicaOf`.
- * @param own the table's name, and the id and archive of its cluster.
+ * Returns an error message if `replicaOf` points at the standby itself. The caller prefixes the message with `spec.replicaOf`.
+ * No CEL rule can check this, because it depends on the PikaCluster.
+ * @param own the standby's table name, and its cluster's id and archive.
  */
 export function findSelfReference(
   replicaOf: ReplicaOfSpec,
