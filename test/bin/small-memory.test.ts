@@ -11,7 +11,7 @@ const launched = {
   environment: { HOME: "/home", MALLOC_MMAP_THRESHOLD_: /MALLOC_MMAP_THRESHOLD_:-(\d+)/.exec(launcher)?.[1] },
 };
 
-test("with less than 512 MiB of memory, Pika starts with a smaller V8 semi-space and its own mmap threshold", () => {
+test("with less than 512 MiB of memory, Pika starts with a smaller V8 semi-space and a malloc mmap threshold of 32 KiB", () => {
   expect(settingsForSmallMemory(launched, 512 * MIB)).toBeUndefined();
   const small = settingsForSmallMemory(launched, 511 * MIB);
   expect(small).toEqual({

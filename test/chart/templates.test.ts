@@ -330,7 +330,7 @@ describe.runIf(hasHelm())("the chart", () => {
     ["cert-manager.io", "rbac.certManager"],
     ["monitoring.coreos.com", "rbac.monitoring"],
   ])(
-    "by default grants access to an optional API group only if the operator's scope is unrestricted: %s",
+    "omits the permissions for an optional API group by default if `watchNamespaces` or `rbac.secrets: named` is set: %s",
     (group, value) => {
       const mayManage = (values: Record<string, unknown>) =>
         render({ "crds.install": false, ...values }).includes(`apiGroups: [${group}]`);

@@ -145,7 +145,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
     return true;
   };
 
-  test("kubectl get by short names shows columns with values", async () => {
+  test("`kubectl get` accepts the resources' short names, and their printer columns have values", async () => {
     // What is stored is told when all nodes have told theirs, and each object's status is written by itself.
     await place.wait("the columns to have values", checkColumns);
   });
@@ -177,7 +177,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
     expect(await redis("get", "hello")).toBe("world");
   });
 
-  test.runIf(hasOwn)("the operator was never refused a request", async () => {
+  test.runIf(hasOwn)("none of the operator's API requests has failed with 403 Forbidden", async () => {
     expect(await counted("pika_operator_api_requests_total", `code="200"`)).toBeGreaterThan(0);
     expect(await counted("pika_operator_api_requests_total", `code="403"`)).toBe(0);
   });

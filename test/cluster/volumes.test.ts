@@ -92,7 +92,7 @@ describe.runIf(hasCluster("the replacement of volumes"))("replacing volumes", ()
     await stage?.stop();
   });
 
-  test("a class that does not exist is named, and reverting the edit leaves all pods and claims", async () => {
+  test("the status reports a nonexistent StorageClass, and all pods and PVCs are unchanged after the edit is reverted", async () => {
     const listUids = () => place.kubectl(["get", "pods,pvc", "-o", "jsonpath={.items[*].metadata.uid}"]);
     const before = await listUids();
     await edit({ nodes: replacing("nosuch", "512Mi") });
@@ -104,7 +104,9 @@ describe.runIf(hasCluster("the replacement of volumes"))("replacing volumes", ()
     expect(await listUids()).toBe(before);
   });
 
-  test("another class and a smaller size lose no write and no copy", { timeout: TIMEOUT_MS }, async () => {
+  test("moving to another StorageClass and a smaller size loses no write and no replica", {
+    timeout: TIMEOUT_MS,
+  }, async () => {
     const loads = [];
     for (const table of Object.keys(TABLES))
       loads.push(

@@ -324,7 +324,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     await operator.stop();
   });
 
-  test("two releases watch a namespace each, without rights beyond it", async () => {
+  test("two releases can each watch their own namespace, without access to the other's Secrets and PikaClusters", async () => {
     const bound = (namespace: string) => ({ watchNamespaces: [namespace], "rbac.aggregateRoles": false });
     expect(install("pika-operator", bound("one"))).toContain("kubectl apply -n one -f -");
     install("second", { ...bound("two"), "crds.install": false });

@@ -207,7 +207,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect((await change(null)).spec).not.toHaveProperty("restore");
   });
 
-  test("make a standby's source immutable once it is found, and `replicaOf.promote` immutable after the promotion", async () => {
+  test("forbid changing a standby's source once replication has begun, and changing `replicaOf.promote` after the promotion", async () => {
     const { name = "" } = (await create(TABLES, standby())).metadata;
     const report = (status: Spec) =>
       api.client.merge(TABLES, {

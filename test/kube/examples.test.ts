@@ -243,7 +243,9 @@ describe.runIf(hasOwnControlPlane("the examples on an API server"))("a real API 
       await expect(dryRun(misspelled)).rejects.toThrow("unknown field");
     });
 
-    test("lets the store's account read the connection Secret, and nothing else", { timeout: 60_000 }, async () => {
+    test("lets the SecretStore's service account read the connection Secret, and no other Secret", {
+      timeout: 60_000,
+    }, async () => {
       await kubectl("apply -f", join(EXAMPLES, EXTERNAL_SECRETS));
       const namespace = readField(store, "spec.provider.kubernetes.remoteNamespace");
       const account = readField(store, "spec.provider.kubernetes.auth.serviceAccount.name");

@@ -13,11 +13,11 @@ const values = readFileSync(join(import.meta.dirname, "../../charts/pika-operato
 it.each([
   ["the operator's default", operatorOptions.etcdImage.default],
   ["the chart's default", (parse(values) as { readonly etcdImage: string }).etcdImage],
-])("the etcd image has the version that the tests run: %s", (_name, image) => {
+])("the etcd image tag matches the version of the etcd binary that the tests use: %s", (_name, image) => {
   expect(image).toMatch(new RegExp(`:v${ETCD.version.replaceAll(".", "\\.")}$`));
 });
 
-it("skips programs on the PATH whose version is unsuitable, and says why", () => {
+it("searchPath skips programs on the PATH whose version is unsuitable, and says why", () => {
   const root = mkdtempSync(join(tmpdir(), "pika-path-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const folders = ["v1.32.4-dispatcher", "v1.4.0", "v2.40.0", "broken", "v1.100.1"].map((version) => {

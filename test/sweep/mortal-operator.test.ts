@@ -46,7 +46,7 @@ test("the crash-test operator can die before a write, which is then not sent", a
   expect(sent).toEqual([]);
 });
 
-test("the successor of a crash-test operator inherits the crash points that have not been reached yet", async () => {
+test("when the crash-test operator dies, its replacement inherits the remaining crash points", async () => {
   const sent: string[] = [];
   const { operator, write } = await mortal(async () => sent.push("it") as never, "before", "after");
   await expect(write()).rejects.toThrow("this operator is dead");

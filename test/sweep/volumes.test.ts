@@ -22,7 +22,7 @@ describe.runIf(hasControlPlane())("a replacement of volumes", () => {
   afterAll(() => ground?.close(), 60_000);
 
   test.concurrent.for(["before", "after"])(
-    "ends the same if the operator is killed %s every write",
+    "reaches the same final state if the operator is killed %s each of its API writes",
     { timeout: TIMEOUT_MS },
     async (moment) => {
       // A disturbed run may repeat a write more often than the recording did.

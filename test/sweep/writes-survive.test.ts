@@ -74,7 +74,9 @@ afterAll(async () => {
   await cluster.remove();
 }, 60_000);
 
-test(`acknowledged writes survive kills at random (seed ${SEED})`, { timeout: hangLimitMs() }, async ({ annotate }) => {
+test(`acknowledged writes survive when random nodes are killed at random times (seed ${SEED})`, {
+  timeout: hangLimitMs(),
+}, async ({ annotate }) => {
   const random = new Prng(SEED);
   for (const writer of writers) writer.start();
   for (let kill = 0; kill < KILLS; kill++) {

@@ -24,7 +24,7 @@ describe("the firewall ruleset for NetworkPolicies", () => {
     expect(rulesOf()).not.toContain("drop");
   });
 
-  test("denies all ingress only to the pods that a policy without rules selects", () => {
+  test("denies all ingress to the pods selected by a policy with no rules, and does not affect other pods", () => {
     const rules = rulesOf(policy({ podSelector: { matchLabels: { app: "db" } } }));
     expect(rules).toContain("ip daddr 198.51.100.2 drop");
     expect(rules).not.toContain("198.51.100.3");

@@ -219,7 +219,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
     expect(next.writes().filter((write) => write.includes("/jobs/"))).toEqual([]);
   });
 
-  test("a table is restored in place by the runbook, and keeps its Secrets, users and quota", async () => {
+  test("a table that is restored in place with the documented steps keeps its Secrets, users and quota", async () => {
     const place = await restrictedPlace();
     const account = await OperatorAccount.create(place);
     await place.operator({ release, credentials: account.credentials });

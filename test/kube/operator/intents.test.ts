@@ -184,7 +184,7 @@ describe.runIf(hasControlPlane())("desired objects and the API server", () => {
   afterAll(() => ground?.close());
 
   test.each(KINDS)(
-    "the operator compares a list by key exactly when the API server merges it by key: %s %s.%s",
+    "drift detection matches list items by key for exactly those lists that the API server merges by key: %s %s.%s",
     async (path, prefix, kind) => {
       const { components } = await ground.api.get<{ components: { schemas: Record<string, Schema> } }>(
         `/openapi/v3/${path}`,

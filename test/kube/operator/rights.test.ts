@@ -93,7 +93,7 @@ describe.runIf(hasControlPlane() && hasHelm())(
       expect(await sumOf(metrics, "pika_operator_api_requests_total", lists)).toBeLessThan(60);
     });
 
-    test("reports a Secret outside rbac.secretNames on the table that needs it, and recovers", async () => {
+    test("reports in a table's status that its Secret is not listed in `rbac.secretNames`, and recovers once that is fixed", async () => {
       const place = await ground.place();
       const own = ["demo-admin", "demo-secret", "demo-ca"];
       const roles = ["node", "manager", "etcd", "operator"].map((role) => `demo-tls-${role}`);

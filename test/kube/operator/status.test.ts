@@ -135,7 +135,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(4).fill({}));
   }, 200_000);
 
-  test("rotates the passwords of administrator and table on running nodes", async () => {
+  test("applies a new admin password and a new table password without restarting the nodes", async () => {
     const before = await workloads();
     const hashes = () =>
       topologies().map(({ adminPasswordHashes, tables }) => [

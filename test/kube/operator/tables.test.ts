@@ -121,7 +121,9 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
     expect(await tablesOf()).toEqual(["t", "wide"]);
   }, 90_000);
 
-  test("with leaders Together get an event when a real node's disk is nearly full", async ({ skip }) => {
+  test("with `leaders: Together` get an event when the disk of a real node process is nearly full", async ({
+    skip,
+  }) => {
     const { bavail, frsize } = await statfs(tmpdir());
     skip(!canRun("a node without room", bavail * frsize < WATERMARK_BYTES ? "" : "set TMPDIR to a disk below 1 TiB"));
     place.kubelet.hold("demo-nodes-0");
@@ -177,7 +179,7 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
     expect((await tables()).map(({ id }) => id)).toEqual([before?.id]);
   }, 90_000);
 
-  test("with distribution Range get one slot per range, and adopt only a table with the same ranges", async () => {
+  test("with `distribution: Range` get one slot per range, and adopt an existing table only if its split keys match", async () => {
     const ranges = (...splitKeys: string[]) => table("r", { distribution: "Range", splitKeys });
     await place.apply([cluster, ranges("g", "n")]);
     const { status } = await place.ready("pikatables", "r");

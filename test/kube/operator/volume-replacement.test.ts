@@ -112,7 +112,7 @@ describe.runIf(hasControlPlane() && hasHelm())("changing volumes", { concurrent:
     await expect(edit(place, REVERT)).rejects.toThrow("storageClassName cannot be changed");
   });
 
-  test("a class that does not exist, or a size that the data do not fit, deletes nothing and can be reverted", async () => {
+  test("a nonexistent StorageClass, or a size too small for the data, deletes no volume, and the edit can be reverted", async () => {
     const place = await start();
     await expectHarmless(place, { nodes: replacing("nosuch", "20Gi") }, /spare node.*StorageClass "nosuch"/);
     await expectHarmless(place, { nodes: replacing(GROWING_CLASS, "2Gi") }, /do not fit into 2Gi.* 3584Mi or more/);
@@ -120,7 +120,7 @@ describe.runIf(hasControlPlane() && hasHelm())("changing volumes", { concurrent:
     await expectHarmless(place, both, /trial volume of StorageClass "nosuch" yet: /);
   });
 
-  test("a spare that cannot be scheduled deletes nothing, and a VolumeAttributesClass restarts nothing", async () => {
+  test("no volume is deleted while the spare node is unschedulable, and setting a VolumeAttributesClass restarts no pod", async () => {
     const place = await start();
     place.kubelet.hold("demo-nodes-1");
     await expectHarmless(place, { nodes: replacing(FAST, "10Gi") }, /spare node demo-nodes-1 has not joined.*no nodes/);

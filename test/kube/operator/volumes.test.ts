@@ -124,7 +124,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     expect(await size()).toBe("400Mi");
   }, 180_000);
 
-  test("cause a scale-out when they fill up only if their StorageClass forbids expansion", async () => {
+  test("that fill up cause a scale-out only if their StorageClass forbids expansion", async () => {
     const allow = (allowVolumeExpansion: boolean) =>
       ground.api.patch(`${CLASSES}/${storageClassName}`, { allowVolumeExpansion });
     await allow(false);

@@ -150,7 +150,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
       subject.proxy.canStreamLists = canStream;
     });
 
-    test("a half-open watch is detected by its silence", async () => {
+    test("a watch on a half-open connection is reopened without a relist after it goes silent", async () => {
       await subject.start();
       await subject.watching();
       subject.proxy.freezeWatches();

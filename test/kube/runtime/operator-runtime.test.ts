@@ -65,7 +65,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
     expect(await sumOf(metrics, "pika_operator_cache_lists_total", { resource: "configmaps" })).toBeLessThanOrEqual(2);
   });
 
-  test("Secrets are watched by their metadata and read when asked for", async () => {
+  test("only the metadata of Secrets is watched, and their data is fetched on demand", async () => {
     const metadata = { namespace, name: "s" };
     await api.client.create(SECRETS, { metadata, data: { k: "MQ==" } } as KubeObject);
     const { runtime, metrics } = ground.runtime(namespace);
@@ -138,7 +138,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
       expect(await api.client.get<Data>(CONFIG_MAPS, scope)).toMatchObject({ data: { a: "1", other: "x" } });
     });
 
-    test("a foreign object is left alone, even if the cache does not select it", async () => {
+    test("an object that the operator does not own is left unchanged, even if it is not in the operator's cache", async () => {
       await lead();
       const scope = { namespace, name: "foreign" };
       const made = await api.client.create<Data>(CONFIG_MAPS, { metadata: scope, data: { a: "theirs" } } as Data);
@@ -167,7 +167,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
     });
   });
 
-  test("an unchanged status is not written twice, and no status is written to an object with the same name but another UID", async () => {
+  test("the status writer skips an unchanged status, and does not write to an object that was recreated with a new UID", async () => {
     const { runtime } = ground.runtime(namespace, { leaseName: "status" });
     const store = runtime.cache({ resource: SERVICES, namespace });
     await runtime.start();

@@ -45,7 +45,7 @@ describe("toStructuralSchema", () => {
     });
   });
 
-  test("descriptions, list keys and rules are carried over", () => {
+  test("copies descriptions, list map keys and CEL validation rules into the schema", () => {
     const rules = [{ rule: "self == oldSelf", message: "fixed" }];
     const list = z
       .array(z.strictObject({ name: z.string().max(9) }))

@@ -34,7 +34,7 @@ async function run(...args: readonly string[]) {
   return seen;
 }
 
-test("export passes its flags on, and exits with 3 if something was left out", async () => {
+test("export parses its flags into options, and exits with 3 if the export is incomplete", async () => {
   expect(await run("export", "redis://127.0.0.1", "dump.rdb", "--no-functions", "--patience", "5")).toMatchObject({
     exitCode: 3,
     options: {

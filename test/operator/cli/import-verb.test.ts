@@ -63,7 +63,7 @@ test("a usage error of import does not print the password", async () => {
   expect(errors).toContain("unknown option '--to=redis://…@host'");
 });
 
-test("a certificate is verified against the TLS server name, as behind a forwarded port", async () => {
+test("import verifies the target's certificate against --target-tls-server-name, which a port-forward needs", async () => {
   const folder = makeFolder();
   const pems = await (await TestAuthority.create("test")).identity("redis", { names: ["demo.default.svc"] });
   for (const name of ["ca", "cert", "key"] as const) writeFileSync(join(folder, name), pems[name]);

@@ -41,7 +41,7 @@ describe("options of a process", () => {
     expect(await given(args)).toEqual({ watchNamespace: ["a", "b", "c"], name: "x" });
   });
 
-  test("a list on the command line replaces the environment's", async () => {
+  test("a list option on the command line overrides the list from the environment variable", async () => {
     const environment = { PIKA_WATCH_NAMESPACE: "d,e" };
     expect((await given([], environment)).watchNamespace).toEqual(["d", "e"]);
     expect((await given(["--watch-namespace", "a"], environment)).watchNamespace).toEqual(["a"]);
@@ -87,7 +87,7 @@ describe("status of a cluster that is not local", () => {
     return { ...(access && { access }), failure };
   }
 
-  test("connects with only the secret file over HTTP, and adds --inner-tls-dir or --ca-file over HTTPS", async () => {
+  test("needs only the secret file for HTTP, and also takes --inner-tls-dir or --ca-file for HTTPS", async () => {
     expect((await run(["--manager", "http://a:9230", ...SECRET])).access).toEqual({
       urls: ["http://a:9230"],
       secretFile: "/s",

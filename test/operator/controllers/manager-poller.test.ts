@@ -52,7 +52,7 @@ function setUp() {
 const caller = (object: string) => ({ cluster: "team/demo", object });
 const READS = ["status", "cluster", "nodes", "tables"];
 
-test("callers within one second share a poll, and a poll in flight is shared however long it takes", async () => {
+test("callers share a poll of the manager if it began less than a second ago or is still in flight", async () => {
   const { clock, calls, port, poller, hold, letGo } = setUp();
   hold();
   const all = Promise.all(Array.from({ length: 50 }, (_, i) => poller.poll(port, caller(`table ${i}`))));
@@ -126,7 +126,7 @@ test.each<[string, Partial<Record<keyof ManagerPort, () => Promise<unknown>>>]>(
   },
 );
 
-test("a caller that wrote to a manager gets a poll that began after its write", async () => {
+test("after a caller writes to a manager, its next poll fetches a new status instead of the cached one", async () => {
   const { clock, calls, port, poller } = setUp();
   const [mine, other] = [caller("mine"), caller("other")];
   const before = await poller.poll(port, mine);
@@ -164,7 +164,7 @@ test("a poll also fetches the tables on each draining node that holds replicas",
   await clock.advanceAsync(1);
 });
 
-test("after invalidate, the caller gets a fresh poll instead of the one in flight", async () => {
+test("after invalidate(), the caller starts a new poll instead of joining the poll in flight", async () => {
   const { clock, calls, port, poller, hold, letGo } = setUp();
   hold();
   const first = poller.poll(port, caller("mine"));
@@ -239,7 +239,7 @@ test("with many clusters, polling slows down to 40 polls per second in total", a
   expect(world.poller.idleDelayMs("team/c-7")).toBeLessThanOrEqual(6000);
 });
 
-test("a poll through another manager client object does not reuse the previous poll's result", async () => {
+test("a cached poll result is not reused for a different manager client", async () => {
   const { calls, port, poller } = setUp();
   await poller.poll(port, caller("a"));
   const before = calls.length;

@@ -80,7 +80,7 @@ describe("over random clusters", () => {
     );
   const UNSERVED = ["SlotsLost", "MajorityLost", "SlotsWithoutLeader"];
 
-  test("unserved slots yield an error that ranks first, for the cluster and for their table", () =>
+  test("if slots have no leader, that error is the first finding both of the cluster and of the affected table", () =>
     check((replies, findings) => {
       const unserved = replies.tables.filter(({ slots }) => slots.withLeader < slots.total);
       const named = findings.filter(({ reason }) => UNSERVED.includes(reason)).flatMap(({ tables }) => tables);
@@ -101,7 +101,7 @@ describe("over random clusters", () => {
       }
     }));
 
-  test("a node that is down, busy or starting gets one finding for that state, and no Applying finding", () =>
+  test("a node that is down, busy or starting gets exactly one of NodeDown, NodeBusy and NodeStarting, and never Applying", () =>
     check(({ nodes }, findings) => {
       const REASON_OF = { down: "NodeDown", busy: "NodeBusy", starting: "NodeStarting" } as Record<string, string>;
       for (const node of nodes) {
@@ -137,7 +137,7 @@ describe("the ranking of findings", () => {
     expect(judgeHealth(findings, "").sentence).toBe("demo-nodes-1 is down, and there is 1 more problem.");
   });
 
-  test("a leaderless table reports that its node is down, not that the node has yet to apply a password", () => {
+  test("a leaderless table reports that its node is down, and omits the finding that the node has not applied a password yet", () => {
     const table = tableReply(1, { slots: { ...WHOLE, withLeader: 0 }, behind: ["demo-nodes-0"] });
     const replies = snapshotOf({ nodes: [nodeReply(0, { isAlive: false })] });
     expect(readTableFindings(replies, table).map(describeFinding)).toEqual([
@@ -283,7 +283,7 @@ describe("a manager before 0.4.0", () => {
     expect(notesOf(readTableFindings(replies, table))).toEqual(["is odd"]);
   });
 
-  test("has its table notes turned into findings, even beyond the limit of 100 cluster notes", () => {
+  test("reports table notes that become findings, even if its list of cluster notes is full at 100 entries", () => {
     const notes = Array.from({ length: 100 }, (_, i) => `note ${i}`);
     const replies = snapshotOf({ tables: [tableReply(1, { notes: ["is odd"] })] }, { notes });
     expect(notesOf(readFindings(replies))).toEqual([...notes, "table t1: is odd"]);
@@ -303,7 +303,7 @@ test.each([
   expect(renderCommands(text, { program, flags: ["-n", "a b"] })).toBe(rendered ?? text);
 });
 
-test("renderCommands adds --manager only to the suggested commands that accept it as their target", () => {
+test("renderCommands adds --manager to a suggested `pika status`, but not to `pika logs`, `pika cli` or `pika backup list`", () => {
   const others = "`pika logs`, `pika cli t`, `pika backup list`, `pika backup verify`";
   expect(renderCommands(`\`pika status\`, ${others}`, { program: "pika", flags: ["--manager", "m"] })).toBe(
     `\`pika status --manager m\`, ${others}`,

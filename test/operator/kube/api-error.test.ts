@@ -36,7 +36,7 @@ test("isOtherUid recognises a 409 Conflict, and a 422 about metadata.uid", () =>
   expect(isOtherUid(new Error("x"))).toBe(false);
 });
 
-test("a 500 for an undeclared field in an apply is treated as a 422", () => {
+test('the API server\'s HTTP 500 for "field not declared in schema" is treated as a 422', () => {
   const message =
     "failed to create typed patch object (ns/a; apps/v1, Kind=StatefulSet): .spec.x: field not declared in schema";
   const read = (text: string) => readApiError({ what: "apply", status: 500, body: JSON.stringify({ message: text }) });

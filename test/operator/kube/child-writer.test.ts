@@ -117,7 +117,7 @@ test("a child that was replaced since it was cached is not changed", async () =>
 });
 
 describe("without a fresh Lease", () => {
-  test("a write fails with NotLeading, but an unchanged child still returns Unchanged", async () => {
+  test("applying a changed child object fails with NotLeading, but applying an unchanged one still returns Unchanged", async () => {
     await writer.apply(intent({ k: "1" }), call());
     fence.isFresh = false;
     api.requests.length = 0;
@@ -147,7 +147,7 @@ describe("a deletion", () => {
     expect(await writer.remove(child, call())).toBe(false);
   });
 
-  test("throws an assertion error for an object that the owner does not control", async () => {
+  test("throws an assertion error if the object has no controller reference to the deleting owner", async () => {
     const child = api.put(PATH, { metadata: { namespace: "ns", name: "a" } });
     await expect(writer.remove(child, call())).rejects.toThrow(/only what the owner controls/);
   });

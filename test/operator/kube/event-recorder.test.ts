@@ -29,7 +29,7 @@ beforeEach(() => {
   recorder = new EventRecorder({ controller: "pika.io/operator", instance: "pod-1" }, deps);
 });
 
-test("an event says what happened to which object", async () => {
+test("a recorded Event has the given type, reason, action, message and involved object", async () => {
   recorder.record(eventInput("node 3 holds slots"));
   await recorder.flush();
   const [path] = [...api.objects.keys()];
@@ -84,7 +84,7 @@ test("events fall back to events.k8s.io if the operator has only an earlier rele
   expect(event).not.toHaveProperty("lastTimestamp");
 });
 
-test("repetitions become a series of the same event", async () => {
+test("repeats of an event update the `series` of one Event object instead of creating new objects", async () => {
   recorder.record(eventInput("x"));
   await recorder.flush();
   for (let i = 0; i < 10; i++) {
@@ -96,7 +96,7 @@ test("repetitions become a series of the same event", async () => {
   expect([...api.objects.values()][0]).toMatchObject({ series: { count: 7 } });
 });
 
-test("a repeated event is recreated if its Event was deleted", async () => {
+test("if an Event object was deleted, a repeat of that event creates a new Event object", async () => {
   recorder.record(eventInput("x"));
   await recorder.flush();
   api.objects.clear();

@@ -34,7 +34,7 @@ test("the service account's token and CA are reloaded after a minute", async () 
   expect(await credentials.current()).toMatchObject({ ca: "authority of two", url: "https://10.0.0.1:443" });
 });
 
-test("a refused token is read again at once", async () => {
+test("the token file is read again immediately after the API server rejects the token", async () => {
   write("one");
   const { credentials, token } = setup();
   await token();

@@ -26,7 +26,7 @@ function write(user: object, more: object = {}): string {
   return file;
 }
 
-test("a kubeconfig's token and CA are loaded, and reloaded after a refusal", async () => {
+test("a kubeconfig's token and CA are loaded, and the file is read again after the API server rejects the token", async () => {
   const credentials = new KubeconfigCredentials({ file: write({ token: "one" }), context: "" });
   expect(await credentials.current()).toMatchObject({
     url: "https://example.test:6443",

@@ -159,7 +159,7 @@ describe("the standby elector", () => {
     expect(a.changes).toEqual([true]);
   });
 
-  test("competes with the former leader once a third holder's Lease expires, and exactly one of them wins", async () => {
+  test("competes with the former leader after a third process takes the Lease and lets it expire, and exactly one of the two wins", async () => {
     const lease = api.objects.get(PATH) as Lease;
     api.put(PATH, { ...lease, spec: { ...lease.spec, holderIdentity: "stranger" } });
     await pass(2_500);
@@ -202,7 +202,7 @@ test("a jump of the wall clock does not change the leader", async () => {
   expect([a.changes, b.changes]).toEqual([[true], []]);
 });
 
-test("a Lease renewal with a late response counts from the time it was sent", async () => {
+test("a renewed Lease is valid from when the renewal was sent, not from when its late response arrived", async () => {
   const a = join("a");
   await a.elector.start();
   await pass(1000);

@@ -92,7 +92,7 @@ test("the store remembers at most MAX_TOMBSTONES deletions", () => {
 });
 
 describe("indexes", () => {
-  test("find objects by each value and follow changes and deletions", () => {
+  test("find an object by any of its indexed values, and are updated when the object changes or is deleted", () => {
     const store = storeOf(object("b", 1, { labels: { app: "x,y" } }), object("a", 2, { labels: { app: "x" } }));
     const names = (value: string) => store.byIndex("app", value).map(({ metadata }) => metadata.name);
     expect([names("x"), names("y"), names("z")]).toEqual([["a", "b"], ["b"], []]);
@@ -124,7 +124,7 @@ describe("a list", () => {
     expect(versionIn(store, "ours")).toBe("25");
   });
 
-  test("replaces even newer objects if the server was rolled back", () => {
+  test("overwrites newer cached objects if the API server was rolled back to an older state", () => {
     const store = storeOf(object("a", 30), object("b", 31), object("c", 5));
     store.remove(object("c", 32));
     const listing = store.beginList({ isRollback: true });
@@ -138,7 +138,7 @@ describe("a list", () => {
   });
 });
 
-test("managed fields are not kept", () => {
+test("the store strips `metadata.managedFields` from cached objects", () => {
   const store = storeOf(object("a", 1, { managedFields: [{ manager: "kubectl" }] }));
   expect(store.get("ns", "a")?.metadata.managedFields).toBeUndefined();
 });

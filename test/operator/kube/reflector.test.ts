@@ -95,7 +95,7 @@ describe("at the start", () => {
   });
 });
 
-test("the cache of an optional kind stops waiting if the CRD is missing, and syncs once the CRD is installed", async () => {
+test("the cache of an optional kind counts as settled while its CRD is missing, and syncs once the CRD is installed", async () => {
   const deps = { source: server, store, clock, random: () => 0.5, logger: silentLogger };
   reflector = new Reflector(
     { name: "things", isOptional: true },
@@ -210,7 +210,7 @@ describe("a watch", () => {
     expect(server.calls).toEqual(["stream", "watch 101"]);
   });
 
-  test("that breaks misses nothing", async () => {
+  test("that breaks is resumed without missing an event", async () => {
     await startSynced();
     const watch = server.openWatch;
     watch?.give(new Error("reset"));
@@ -325,7 +325,7 @@ test("a stale list from a lagging server is refused, and removes no object", asy
   expect(reflector.lastError).toBeUndefined();
 });
 
-test("the older state of an API server that was restored from a backup is eventually accepted", async () => {
+test("if the API server is restored from a backup, the reflector eventually accepts its older objects and resourceVersion", async () => {
   server.put("a");
   await startSynced();
   server.objects.clear();

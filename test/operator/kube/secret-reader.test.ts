@@ -36,7 +36,7 @@ test("a Secret is read when it is asked for, and again only when it changed", as
   expect(api.requests).toEqual([`get ${pathOf("a")}`, `get ${pathOf("a")}`]);
 });
 
-test("a Secret that was fetched ahead of its metadata event is not fetched again when the event arrives", async () => {
+test("if a read fetches a Secret's new version before the watch reports it, the watch event causes no second fetch", async () => {
   put("a", "1");
   const newer = api.put(pathOf("a"), { metadata: { namespace: "ns", name: "a" }, data: { k: "2" } });
   expect(await readValue("a")).toBe("2");

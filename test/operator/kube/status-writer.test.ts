@@ -52,7 +52,7 @@ test("one object's status rate limit does not delay other objects", async () => 
   expect(await writer.write(other, ready("True"), { resource, store })).toEqual({ kind: "Written" });
 });
 
-test("a change of only the message keeps lastTransitionTime", async () => {
+test("a condition keeps its `lastTransitionTime` if only its message changes", async () => {
   await write(ready("True"));
   clock.advance(60_000);
   await write(ready("True", "more to say"));
@@ -62,7 +62,7 @@ test("a change of only the message keeps lastTransitionTime", async () => {
   });
 });
 
-test("a status is not written without a fresh Lease, or to a recreated object of the same name", async () => {
+test("a status write fails if the operator's Lease is stale, or if the object was recreated under the same name", async () => {
   fence.isFresh = false;
   await expect(write(ready("True"))).rejects.toMatchObject({ code: "NotLeading" });
   fence.isFresh = true;

@@ -353,7 +353,7 @@ describe("one election in virtual time", () => {
     await election.stop();
   });
 
-  test("a failed registration is retried and leaks no lease", async () => {
+  test("a manager retries a failed registration in the store without leaking a lease", async () => {
     const { clock, data, store, election } = setUp();
     const commit = store.commit.bind(store);
     store.commit = () => {

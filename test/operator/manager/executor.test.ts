@@ -115,7 +115,7 @@ describe("the executor", () => {
     expect((await store.list(keys.tables)).entries).toEqual([]);
   });
 
-  test("does not write over an epoch that somebody else wrote", async () => {
+  test("fails a write if another writer has changed the stored epoch, and continues from that epoch afterwards", async () => {
     const { store, executor } = await setUp();
     await store.commit({
       compares: [],

@@ -58,7 +58,7 @@ describe("HeartbeatBook", () => {
     expect(book.of(NODE)).toMatchObject({ lastHeardMs: 30, knownEpoch: 3, isReady: true });
   });
 
-  test("discards earlier positions on a full report or a node restart", () => {
+  test("discards a node's earlier log positions when the node sends a full heartbeat or restarts", () => {
     const book = new HeartbeatBook();
     book.heartbeat(
       beat("a", true, [

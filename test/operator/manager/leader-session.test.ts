@@ -124,7 +124,7 @@ test("a newly elected manager reports isSettling until every node has sent a ful
   session.close();
 });
 
-test("a new manager waits a limited time for a dead node, counted from when it loaded the metadata", async () => {
+test("a newly elected manager waits for a dead node's heartbeat only until SETTLED_MS after it has loaded the metadata", async () => {
   const { clock, elect, ask, statusOf, beat, whole } = setUp();
   await whole();
   const session = await elect({ loadMs: 60_000 });
@@ -152,7 +152,7 @@ test("a new manager does not approve the restart of a node with replicas until t
   session.close();
 });
 
-test("the next restart waits up to a minute for peers to reach the node that has just returned", async () => {
+test("after a node returns, the next node's restart waits up to a minute for the peers to reconnect to the returned node", async () => {
   const { clock, elect, ask, beat, whole } = setUp();
   await whole();
   const session = await elect();
@@ -192,7 +192,7 @@ test("the manager of a new cluster does not report `isSettling`, even while node
   session.close();
 });
 
-test("a new node cannot take an existing node's name until that node has had time to find the new manager", async () => {
+test("after a manager election, a new node cannot take a known node's name until the known node has had time to reconnect", async () => {
   const { clock, elect, whole, beat } = setUp();
   await whole();
   const session = await elect();
@@ -205,7 +205,7 @@ test("a new node cannot take an existing node's name until that node has had tim
   session.close();
 });
 
-test("concurrent retries of a registration raise the terms only once", async () => {
+test("if a node sends the same registration several times at once, the terms of its slots rise only once", async () => {
   const { whole, elect } = setUp();
   await whole();
   const session = await elect();
@@ -243,7 +243,7 @@ test("a node that restarts with missing data is reported if no other node has th
   expect(await restart("8", older)).toEqual([]);
 });
 
-test("a new manager accepts a request with the current `expectedEpoch`, although its first write skips epochs", async () => {
+test("a new manager accepts a request whose `expectedEpoch` is current, even though the epoch jumps ahead with its first write", async () => {
   const { clock, elect, ask, beat, whole } = setUp();
   // Numbers go by the time from then on: the first change of a session lifts them.
   clock.jumpWall(NUMBERS_BEGIN_MS - clock.wallMs() + 1e6);
@@ -321,7 +321,7 @@ test("the feature level rises only after all nodes have supported the new level 
   );
 });
 
-test("concurrent registrations in a large cluster share their planning runs", async () => {
+test("40 concurrent node registrations run the planner only twice", async () => {
   const { clock, elect } = setUp();
   const session = await elect();
   const numbers = Array.from({ length: 40 }, (_, number) => number);

@@ -21,7 +21,7 @@ test("a new cluster raises its feature level once all nodes have joined, or earl
   expect(planState(raised, planContext({ nowMs: 60_000 })).assignments.size).toBe(2);
 });
 
-test("a table cannot raise the feature level above what the nodes support", () => {
+test("a table that needs a higher feature level does not raise the level above what the nodes support", () => {
   const state = withTable(lateCluster(1), "default", { leaders: "Together" });
   expect(raiser().raise(state, 0).settings.featureLevel).toBe(1);
 });

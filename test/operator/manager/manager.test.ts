@@ -228,7 +228,7 @@ describe("one manager on the embedded store", () => {
     });
   });
 
-  test("accepts a client with an outdated secret once the client has reloaded it", async () => {
+  test("serves a client that starts with an outdated cluster secret and rereads it after the refusal", async () => {
     const { manager } = await play.manager(await play.embedded());
     await waitForLeader([manager]);
     const options = { managers: [manager.url], secret: "old", caller: "cli", rereadSecret: async () => SECRET };
@@ -237,7 +237,7 @@ describe("one manager on the embedded store", () => {
     expect(await Promise.all([client.nodes(), client.tables()])).toEqual([[], []]);
   });
 
-  test("the client reports a NotFound reply as ManagerTooOld only if the manager predates the route", async () => {
+  test("the client turns a NotFound reply into ManagerTooOld only if the manager is too old to have the requested route", async () => {
     const { manager } = await play.manager(await play.embedded());
     await waitForLeader([manager]);
     const client = play.client([manager]);
@@ -272,7 +272,7 @@ describe("one manager on the embedded store", () => {
     expect([status.nodes.registered, nodes.length, tables.length]).toEqual([0, 0, 0]);
   });
 
-  test("does not poll etcd's space after a failed start", async () => {
+  test("does not keep checking whether etcd is full after the manager has failed to start", async () => {
     const clock = new VirtualClock();
     const isFull = vi.fn(async () => false);
     const options = { clock, members: { isFull } as unknown as StoreMembers, clusterId: "f".repeat(32) };
@@ -281,7 +281,7 @@ describe("one manager on the embedded store", () => {
     expect(isFull).not.toHaveBeenCalled();
   });
 
-  test("a port in use is a clear error", async () => {
+  test("fails to start with ListenFailed if its port is in use, and names the address", async () => {
     const { manager } = await play.manager(await play.embedded());
     const port = Number(new URL(manager.url).port);
     await expect(play.manager(await play.embedded(), { port })).rejects.toMatchObject({

@@ -64,7 +64,7 @@ test.each([
   expect(printed).toContain(expected);
 });
 
-test("below feature level 4, backup create returns without waiting for recordedTime, and warns about later writes", async () => {
+test("below feature level 4, `backup create` does not wait for `recordedTime`, and warns that the backup may include later writes", async () => {
   const script = join(directory, "kubectl");
   const older = readFileSync(script, "utf8").replace('"featureLevel":"4"', '"featureLevel":"3"');
   writeFileSync(script, older.replace("recordedTime", "size"));
@@ -89,7 +89,7 @@ test.each([
 });
 
 test.each(["--follow", "--cursor-file=c"])(
-  "`kubectl pika changes` requires --url for a flag that it cannot run in the archiver's pod: %s",
+  "`kubectl pika changes` asks for --url if a flag does not work inside the archiver's pod: %s",
   async (flag) => {
     writeFileSync(join(directory, "calls"), "");
     const { printed, calls } = await run("changes", "--table", "t", flag, "-n", "shop");

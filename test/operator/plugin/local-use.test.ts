@@ -49,7 +49,7 @@ test.each([
   ["status up -n shop", /^$/],
   ["restore --table t", /^$/],
 ])(
-  "the plugin explains a mix of Kubernetes flags and local-only options, and accepts other command lines: %s",
+  "the plugin objects to a command line only if it mixes Kubernetes flags with local-only options: %s",
   (line, text) => {
     expect(explainMixedUse(line.split(" "), trees) ?? "").toMatch(text);
   },

@@ -53,7 +53,7 @@ test("the relay's port survives a dead port-forward, and a pod that is down is s
   expect([...running.keys()]).toEqual([]);
 });
 
-test("a port-forward that a client gave up on is replaced by one to another pod", async () => {
+test("if a client disconnects without getting an answer, the relay switches its port-forward to another pod", async () => {
   const { running, port, ask } = await open(["silent", "up"]);
   await relay.open();
   const socket = connect(port, LOOPBACK).end("?");

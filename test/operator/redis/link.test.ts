@@ -24,7 +24,7 @@ test.each([UNCOMMITTED_WRITE, UNCONFIRMED_WRITE, UNREPLICATED_WRITE, outcomeUnkn
   },
 );
 
-test("a missing table counts as a failed login", () => {
+test("a server's error about a missing table is classified as NotLoggedIn", () => {
   expect(errorOf(noTableText("orders")).code).toBe("NotLoggedIn");
 });
 

@@ -19,7 +19,7 @@ async function startTables(): Promise<string> {
 }
 
 test.each(["", "default"])(
-  "with the user %j, an import resumes only into the table of its combined password",
+  "an import resumes only if the combined password names the same table as before: URL user %j",
   async (user) => {
     const [redis, host] = await Promise.all([startRedis(), startTables()]);
     const stateFile = join(makeFolder(), "state.json");
@@ -33,7 +33,7 @@ test.each(["", "default"])(
   },
 );
 
-test("no part of a literal or wrong password is printed", async () => {
+test("an import never prints part of a password that only looks like a combined password, or that the server rejects", async () => {
   const [redis, host] = await Promise.all([startRedis(), startTables()]);
   await redis.ask("ACL", "SETUSER", "default", `>${LITERAL}`, "-acl");
   const run = (password: string) =>

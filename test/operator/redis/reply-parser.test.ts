@@ -37,7 +37,7 @@ test("replies round-trip through the parser at any chunk size", () => {
   );
 });
 
-test("a reply beyond its limit is dropped, and the next one is read", () => {
+test("the parser drops a reply that exceeds the size limit, and still parses the next reply", () => {
   const replies = [Buffer.alloc(2000), 1, [[Buffer.alloc(600)], Buffer.alloc(600), 2], new Array(100).fill(null), [3]];
   expect(parse(replies.map(encode).join(""), 7, 1000)).toEqual([undefined, 1, undefined, undefined, [3]]);
 });

@@ -54,7 +54,7 @@ test("reading a table's log positions returns nothing below feature level 6", as
   expect(await (await connect(nodes.node(0))).read()).toBeUndefined();
 });
 
-test("PIKA LOGS returns the same rows inside MULTI with keyspace notifications enabled as it does by itself", async () => {
+test("PIKA LOGS returns the same rows inside and outside MULTI, even with keyspace notifications enabled", async () => {
   const { call } = await connect(await openNode({ slots: 4 }));
   const rows = await call("PIKA LOGS");
   await call("CONFIG SET notify-keyspace-events KAm");
@@ -62,7 +62,7 @@ test("PIKA LOGS returns the same rows inside MULTI with keyspace notifications e
   expect((await Promise.all(["MULTI", "PIKA LOGS", "EXEC"].map(call)))[2]).toEqual([rows]);
 });
 
-test("a no-op log entry is not counted as housekeeping if writing it fails with ENOSPC", async () => {
+test("a slot's count of housekeeping log entries excludes a no-op entry whose write failed with ENOSPC", async () => {
   const node = await openNode({ slots: 1 });
   const { executors } = node.plane;
   const [shard] = executors.all();

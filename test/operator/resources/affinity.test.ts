@@ -51,7 +51,7 @@ describe("the user's affinity", () => {
     ["no terms", { requiredDuringSchedulingIgnoredDuringExecution: {} }],
     ["a term that is text", required("all")],
     ["expressions that are no list", required({ matchExpressions: "all" })],
-  ])("is passed on for the API server to refuse if it is malformed: %s", (_, nodeAffinity) => {
+  ])("is left unchanged if it is malformed, so that the API server rejects it: %s", (_, nodeAffinity) => {
     expect(nodeAffinityOf(nodeAffinity)).toEqual(nodeAffinity);
   });
 });

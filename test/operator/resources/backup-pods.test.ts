@@ -42,7 +42,7 @@ function jobOf(spec: object, restore: RestoreSpec, more: Partial<RestoreBlueprin
   return restoreJob(place, { ...table, restore, location, credentialsHash: "hash", ...more });
 }
 
-test("an in-place restore gets --own-cluster-id from 0.5.0 on, unless the manifest chooses a source", () => {
+test("from 0.5.0, a restore Job gets --own-cluster-id unless `spec.restore` names a URL, a cluster id or another table", () => {
   const id = "c".repeat(32);
   const namesOwn = (restore: RestoreSpec, version = "0.5.0") => {
     const table = { objectName: "copy", tableName: "orders", password: undefined, tls: undefined, clusterId: id };
@@ -134,7 +134,7 @@ test("each field of spec.backup becomes a flag that the archiver knows", () => {
   );
 });
 
-test("a file URL maps to a directory on the claim, and $(VAR) in it is escaped", () => {
+test("a file:// archive URL becomes a directory on the mounted PVC, and a $(VAR) in the URL is escaped", () => {
   const deployment = deploymentOf({ backup: { url: "file:///$(POD_NAME)", volumeClaimName: "nfs" } });
   expect(argsOf(deployment)).toContain("--url file:///archive/$$(POD_NAME)");
   expect(podOf(deployment).volumes).toContainEqual({ name: "archive", persistentVolumeClaim: { claimName: "nfs" } });
@@ -184,7 +184,7 @@ test("a restore pod inherits backup.podTemplate, except for its sidecars and res
   expect(podOf(jobOf({}, { url: "s3://other" }))).toMatchObject({ serviceAccountName: "demo-nodes" });
 });
 
-test("a restore Job is replaced for new credentials or another backup, but not for inherited metadata", () => {
+test("a restore Job is recreated if the credentials or the backup change, but not if `inheritedMetadata` changes", () => {
   const hashOf = (job: ChildIntent) => job.metadata.annotations?.[INPUT_HASH];
   const first = hashOf(jobOf({ backup: S3 }, {}));
   expect(hashOf(jobOf({ backup: { ...S3, retentionDays: 1 }, inheritedMetadata: { labels: { a: "b" } } }, {}))).toBe(

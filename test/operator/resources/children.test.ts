@@ -107,7 +107,7 @@ describe("the objects of a cluster", () => {
     expect(hostsOf({ nodes: { podTemplate: { env: [{ name: "PIKA_HOST", value: "::" }] } } })).toHaveLength(1);
   });
 
-  test("user and group ids can be left to the platform, without restarting pods", () => {
+  test("`omitsUserIds` removes runAsUser, runAsGroup and fsGroup from the pod templates without restarting pods", () => {
     const idsOf = (over: Partial<ClusterBlueprint>) =>
       render(childrenOf(blueprintOf({}, over))).match(/(runAsUser|runAsGroup|fsGroup): \d+/g) ?? [];
     expect(idsOf({})).toHaveLength(9);

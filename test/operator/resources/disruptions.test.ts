@@ -29,7 +29,7 @@ test("the archiver's pod has a longer preStop sleep than the nodes, and is repla
   });
 });
 
-test("a restore pod leaves a dead machine quickly, unless the user's tolerations say otherwise", () => {
+test("a restore pod tolerates a dead machine only briefly, unless the user sets their own tolerations", () => {
   expect(jobOf({})).toMatchObject({
     podReplacementPolicy: "TerminatingOrFailed",
     template: { spec: { tolerations: QUICK } },
@@ -51,7 +51,7 @@ test("a restore Job requests ephemeral storage, and passes its ephemeral-storage
   expect(JSON.stringify(jobOf({ scratch: { size: "5Gi" } }))).not.toMatch(/ephemeral-storage|scratch-size/);
 });
 
-test("the archiver and restore pods of 0.3.0 get none of the newer disruption settings", () => {
+test("on version 0.3.0, the archiver and restore pods get no preStop hook, tolerations or scratch size", () => {
   const podTemplate = { resources: { limits: { "ephemeral-storage": "500Mi" } } };
   const text = JSON.stringify([deploymentOf("0.3.0"), jobOf({}, "0.3.0"), jobOf({ podTemplate }, "0.3.0")]);
   expect(text).not.toMatch(/preStop|tolerations|RollingUpdate|sizeLimit|scratch-size|1Gi/);

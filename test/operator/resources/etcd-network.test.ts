@@ -93,7 +93,7 @@ describe.runIf(hasEtcd())("the managed etcd", () => {
     expect(await askAs("etcd", PORTS.etcdPeer, { host: "::1" })).toBe(200);
   });
 
-  test("accepts another etcd member's connection through a sidecar, and still refuses a Pika node's", async () => {
+  test("accepts a peer connection through a mesh sidecar with an etcd member's certificate, but not with a Pika node's", async () => {
     const throughSidecar = { host: "127.0.0.1", localAddress: SIDECAR };
     expect(await askAs("etcd", PORTS.etcdPeer, throughSidecar)).toBe(200);
     expect(await askAs("node", PORTS.etcdPeer, throughSidecar)).toEqual(expect.any(String));

@@ -18,7 +18,7 @@ test("growSpread keeps existing nodes, balances zones with new ones, and ignores
   );
 });
 
-test("a scale-in first empties removed zones, then takes the highest ordinal of the largest zone", () => {
+test("a scale-in first removes nodes from zones that left the spec, and then the highest ordinal of the largest zone", () => {
   const spread = new Map([
     ["a", 2],
     ["b", 3],
@@ -29,7 +29,7 @@ test("a scale-in first empties removed zones, then takes the highest ordinal of 
   expect(placesToRemove(spread, ["a", "b", "old"], 6)).toEqual([]);
 });
 
-test("an added zone takes nodes from the old zones until it is within one node of the largest zone", () => {
+test("an added zone takes nodes from the old zones until it has at most one node fewer than the largest zone", () => {
   const counts = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 3 });
   const addedNames = fc.uniqueArray(fc.constantFrom("a", "n", "z"), { minLength: 1 });
   fc.assert(

@@ -145,7 +145,7 @@ const CLUSTERS: readonly Yesterday[] = [
 ];
 
 test.each(CLUSTERS)(
-  "the hashes of the pods' settings keep their released values, so an operator upgrade restarts no pod: $what",
+  "the hashes of the pods' settings are the same as in earlier releases, so an operator upgrade restarts no pod: $what",
   ({ spec, over = {}, hashes }) => {
     const blueprint: ClusterBlueprint = {
       namespace: "team",

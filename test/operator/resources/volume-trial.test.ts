@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import { volumeTrialJob } from "../../../operator/resources/volume-trial.ts";
 
-test("the trial mounts etcd's new kind of volume on etcd's machines, and is no etcd pod itself", () => {
+test("the volume trial Job uses etcd's new StorageClass, size and node selector, but not etcd's label or pod anti-affinity", () => {
   const affinity = { nodeAffinity: {}, podAntiAffinity: {} };
   const managed = {
     storage: { storageClassName: "fast", size: "4Gi" },

@@ -27,7 +27,7 @@ function findGap(ends: LogEndsReply["ends"][], archived: ArchivedEnd[]): Promise
   return findArchiveGap(sources, 3000, { clock, output, signal: new AbortController().signal });
 }
 
-test("waiting for the archive to catch up ignores writes that arrive after a slot first reports its log position", async () => {
+test("the wait for the archive targets the first log position that each slot reports, so later writes do not prolong it", async () => {
   const ends = [
     [at(5), null],
     [at(90), at(7)],
@@ -36,7 +36,7 @@ test("waiting for the archive to catch up ignores writes that arrive after a slo
   expect(await findGap(ends, [stored(at(1), at(1)), stored(at(5), at(6)), stored(at(5), at(7))])).toBeUndefined();
 });
 
-test("a table without log entries needs no archive", async () => {
+test("no gap in the archive is reported for a table without log entries", async () => {
   expect(await findGap([[at(0, 0)]], [])).toBeUndefined();
 });
 
@@ -50,7 +50,7 @@ test.each<[string, LogEndsReply["ends"], ArchivedEnd[], string]>([
   expect(await findGap([ends], archived)).toContain(text);
 });
 
-test("without log positions, the wait for the archive ends once the archive covers the wait's start time", async () => {
+test("if no log positions are available, the wait for the archive ends once the archive reaches the time at which the wait began", async () => {
   expect(await findGap([], [until(NOW_MS - 9), until(NOW_MS + 1)])).toBeUndefined();
   expect(await findGap([], [until(NOW_MS - 9), until(NOW_MS - 1)])).toContain("too old");
   expect(await findGap([], [until(2 * NOW_MS)])).toContain("too old");

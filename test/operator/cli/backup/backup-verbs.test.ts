@@ -85,7 +85,7 @@ test("verify exits with 1 for a damaged archive", async () => {
   expect(await run("backup verify --url file:///a")).toEqual({ exitCode: 1 });
 });
 
-test("restore passes its flags on, and a dry run needs no target", async () => {
+test("restore parses its flags into a request, and --dry-run needs no target URL", async () => {
   const time = "2026-12-27T10:30:00.250+01:00";
   expect(await run(`restore --url file:///a --table t --time ${time} ${TARGET}`)).toMatchObject({
     request: { url: "file:///a", table: "t", time, backup: "", dryRun: false, targetUrl: TARGET, targetPassword: "pw" },
@@ -113,7 +113,7 @@ test.each([
   expect(request).toBeUndefined();
 });
 
-test("restore takes each --match as one pattern, with its commas and white space", async () => {
+test("restore does not split a --match pattern at commas or trim its white space", async () => {
   const { request } = await run("restore --table t --dry-run --url file:///a --match a,* --match \t* --match ,");
   expect(request).toMatchObject({ match: ["a,*", "\t*", ","] });
 });

@@ -78,7 +78,7 @@ test("backup create points to spec.backup if the cluster has no backup", async (
   expect(await create(undefined, () => READY)).toContain("failed: this cluster has no backup: set spec.backup");
 });
 
-test("backup create without --wait returns once the backup's time is recorded, even while the store is down", async () => {
+test("`backup create` without --wait returns once the backup's point in time is recorded, even while archiving is failing", async () => {
   const text = await create(FAILING, (ms) => (ms < 5000 ? {} : RECORDED), { waits: false, featureLevel: 4 });
   expect(text).toMatch(
     /its moment is 1970-01-01T00:00:01.500Z, and no later write gets into it\nwarning: the backup is/,
@@ -91,14 +91,14 @@ test("backup create without --wait still fails if the name is taken in the archi
   expect(text).toContain("failed: backup b has failed: the name is taken");
 });
 
-test("backup create withdraws its request if the backup's time cannot be recorded", async () => {
+test("`backup create` fails and deletes the pending backup if the manager cannot record the backup's point in time", async () => {
   const waiting = { problem: { reason: "LeaderUnreachable", message: "no leader" } };
   expect(await create(FAILING, () => waiting, { waits: false, featureLevel: 4 })).toMatch(
     /deleted b\nfailed: the moment of backup b cannot be recorded: no leader; the request is withdrawn/,
   );
 });
 
-test("backup create does not resend a request that was deleted in the meantime", async () => {
+test("`backup create` reports that its pending backup was deleted, instead of requesting the backup again", async () => {
   expect(await create(HEALTHY, (ms) => (ms > 0 ? undefined : RECORDED))).toContain("backup b was deleted");
 });
 

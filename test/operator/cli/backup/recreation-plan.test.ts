@@ -64,10 +64,13 @@ test.each<[string, Changes, VictimArchive]>([
   ["lost slots", { table: { ...TABLE, slots: { ...SLOTS, lost: 1 } } }, LEFT],
   ["an unfinished restore", { table: { ...TABLE, restore: { state: "restoring" } } }, NEVER],
   ["a copy that was never archived", { restore: { ...RESTORE, table: "carts" } }, NEVER],
-])("unarchived writes cause only a warning when a table is recreated in a special case: %s", (_, changes, archive) => {
-  expect(judgePlan(plan(changes, archive))).toBeUndefined();
-  expect(plan(changes, archive).problems).toEqual([expect.stringContaining("500 entries")]);
-});
+])(
+  "writes that are missing from the archive cause a warning but do not block recreating the table: %s",
+  (_, changes, archive) => {
+    expect(judgePlan(plan(changes, archive))).toBeUndefined();
+    expect(plan(changes, archive).problems).toEqual([expect.stringContaining("500 entries")]);
+  },
+);
 
 test("even with --overwrite, a table is not recreated if the quota or the feature level is too low for the new table", () => {
   const withQuota = (maxBytes: number) => plan({ wanted: { ...tableSpec(), quota: { maxBytes } } }, LEFT);
@@ -82,7 +85,7 @@ test.each([
   [7_999_999, [expect.stringContaining("quota.maxBytes")]],
   [8_000_000, []],
 ])(
-  "a quota slightly below a restore's estimated 8 MB causes a warning, not a refusal: quota of %i bytes",
+  "a restore of an estimated 8 MB is not refused for a slightly smaller quota, but gets a warning: quota of %i bytes",
   (maxBytes, problems) => {
     const step = plan({ wanted: { ...tableSpec(), quota: { maxBytes } } });
     expect(judgePlan(step)).toBeUndefined();

@@ -53,7 +53,7 @@ test.each([
   ["a table whose stored value is refused too", WANTED, WANTED, "unchanged"],
   ["a table whose reduced spec is refused", { password: "", colour: "red" }, STORED, "unchanged"],
 ])(
-  "putOrDefer stores nothing if it cannot apply the spec without the deferred field: %s",
+  "putOrDefer stores nothing if one field needs a higher feature level and the rest cannot be applied alone: %s",
   async (_what, wanted, stored, rest) => {
     const { accepted, put } = managerAt(6);
     expect(await putOrDefer<Spec>(wanted, stored, put)).toEqual([{ field: "colour", level: 7, rest }]);
@@ -61,6 +61,6 @@ test.each([
   },
 );
 
-test("a refusal that is not about the feature level is thrown", async () => {
+test("putOrDefer throws the manager's error if the refusal is not about the feature level", async () => {
   await expect(putOrDefer({ password: "" }, STORED, managerAt(8).put)).rejects.toThrow("it needs a password");
 });

@@ -95,7 +95,7 @@ async function run<T>(clock: VirtualClock, promise: Promise<T>, stepMs = 100): P
 }
 
 describe("LocalCluster", () => {
-  test("sends a generation above the one that the manager has stored from an earlier run", async () => {
+  test("sends the spec with a higher generation than the manager has stored from an earlier run", async () => {
     const { applied, calls, clock } = setUp({ cluster: async () => ({ generation: 20 }) });
     await run(clock, applied);
     expect(calls[0]).toMatch(/^cluster 27 /);

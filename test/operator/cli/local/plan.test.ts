@@ -123,7 +123,7 @@ describe("planLocalCluster", () => {
     expect(problemsOf(text).join("\n")).toContain(message);
   });
 
-  test("gives a notice for the settings of etcd, except for the size of its volumes", () => {
+  test("notes that `spec.etcd.managed` has no effect locally, unless it sets only the volume size", () => {
     const noticesOf = (managed: string) => plan(cluster(`{nodes: {}, etcd: {managed: ${managed}}}`), true).notices;
     expect(noticesOf("{storage: {size: 4Gi}}")).toEqual([]);
     expect(noticesOf("{replicas: 5}")).toEqual([expect.stringMatching(/^spec.etcd.managed has no effect/)]);
@@ -192,7 +192,7 @@ test.each([
   ["", 2, 2],
   ["1", 4, 0],
 ])(
-  "a local scale-in from four nodes to two is ignored at feature level 1 (featureLevel %j: %i stay, %i leave)",
+  "a local cluster scales in from four nodes to two only above feature level 1: featureLevel %j keeps %i nodes and removes %i",
   (level, stay, leave) => {
     const manifest = readManifest([{ name: "f", text: cluster(`{nodes: {replicas: 2}, featureLevel: '${level}'}`) }]);
     const result = planLocalCluster(manifest, { ...options, countMembers: () => 4 });

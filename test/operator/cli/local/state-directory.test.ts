@@ -27,7 +27,7 @@ const record: ClusterRecord = {
 };
 
 describe("StateDirectory", () => {
-  test("builds commands with the --data-dir that selects this directory", () => {
+  test("adds --data-dir to suggested commands unless the directory is the default", () => {
     expect(new StateDirectory(".pika", "demo").commandFor("down")).toBe("`pika down`");
     expect(new StateDirectory("/tmp/x", "demo").commandFor("down")).toBe("`pika down --data-dir /tmp/x`");
     expect(new StateDirectory("it's", "demo").commandFor("apply")).toBe("`pika apply --data-dir 'it'\\''s' -f FILE`");

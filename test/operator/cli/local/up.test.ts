@@ -102,7 +102,7 @@ test("a cluster keeps running after its state directory is deleted, and can stil
   expect(existsSync(state.path)).toBe(false);
 });
 
-test("a refused manifest is recorded as a failed generation, so that `pika apply` sees the refusal", async () => {
+test("`pika up` records a refused manifest with the phase `failed`, so that `pika apply` can report the refusal", async () => {
   const { stopping, ended, state, reload } = await start();
   const before = state.readRecord()?.generation ?? 0;
   state.writeManifest([{ text: MANIFEST.replace("spec: {", "spec: {etcd: {external: {endpoints: [http://e:1]}}, ") }]);
@@ -196,7 +196,7 @@ test("a quota that would evict nearly all of a table is deferred with a notice, 
   await ended;
 });
 
-test("a connection Secret gets its combined password when the feature level rises to 6", async () => {
+test("a connection Secret gains the key `combined-password` when the feature level rises to 6", async () => {
   const status = { isReady: true, notes: [], nodes: {}, slots: {}, tables: { total: 1 }, featureLevel: 5 };
   const table = `apiVersion: pika.io/v1alpha1
 kind: PikaTable

@@ -56,7 +56,7 @@ test("the reply reader refuses non-RESP bytes and oversized or too deeply nested
   expect(faultOf("*1\r\n".repeat(1000))).toBe("NotRedis");
 });
 
-test("RESP3's types are marked, and INFO is printed as text", () => {
+test("the prompt labels RESP3 maps, sets, doubles and booleans, and prints INFO as plain text", () => {
   expect(shown("%2\r\n+a\r\n,1.5\r\n+b\r\n~1\r\n#f\r\n")).toBe("1# a => (double) 1.5\n2# b => 1~ (false)");
   const [info] = read("$10\r\na:1\r\nb:\x1b\r\n\r\n");
   expect(formatReply(info as ShownReply, [Buffer.from("INFO")])).toBe("a:1\nb:\\x1b");

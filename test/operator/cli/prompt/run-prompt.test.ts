@@ -58,7 +58,7 @@ async function open(isTTY: boolean) {
   return { seen, stdin, ended, text: () => text };
 }
 
-test("a script stops where the connection is lost, so the rest of a transaction does not run alone", async () => {
+test("piped commands stop when the connection is lost, so that the rest of a transaction does not run outside MULTI", async () => {
   const { seen, stdin, ended } = await open(false);
   stdin.end("multi\ncrash\nset a 1\nexec\n");
   expect(await ended).toMatch(/^line 2: the connection was lost .*may or may not have run; the transaction has ended$/);

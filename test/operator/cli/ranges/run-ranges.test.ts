@@ -44,7 +44,7 @@ test("`pika ranges` shows partial figures for a slot without a leader, and names
   await expect(print([SILENT], "yaml")).rejects.toThrow(/no split keys for table t1.*n1 did not answer/s);
 });
 
-test("`pika ranges` asks again if a node's key sample was late", async () => {
+test("`pika ranges` repeats its request if a node did not return its sample of keys in time", async () => {
   const late = { ...SILENT, splitKeys: ["m"], notes: [], missing: [] };
   expect(await print([SILENT, late], "yaml")).toBe(
     '# note: n0 is down, so its figures are missing\nspec:\n  distribution: Range\n  splitKeys:\n    - "m"\n',

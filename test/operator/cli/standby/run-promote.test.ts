@@ -69,7 +69,7 @@ test("promote returns only once the nodes know that the table accepts writes, an
   expect(said()).toMatch(/takes writes.*1970-01-01T00:00:05.000Z\n.*promote to \{backup: "switch"\}/);
 });
 
-test("a promotion that may lack data is reported as incomplete, even when the command is repeated", async () => {
+test("rerunning `promote` still warns that the promoted table may lack data, and reports the promotion as incomplete", async () => {
   const { table, run, said } = setUp({ promote: {} });
   table.standby = { ...PROMOTED, shortfall: { reason: "StoreUnreachable", message: "the store did not answer" } };
   expect(await run({})).toEqual({ isComplete: false });
@@ -118,7 +118,7 @@ test.each([
   },
 );
 
-test("promote waits until the named backup exists, but proceeds with a warning if no replicator answers the check", async () => {
+test("promote waits while the replicator reports that the backup is missing, but only warns if no replicator answers", async () => {
   for (const problem of [{ reason: "BackupNotFound", message: "no such backup yet" }, undefined]) {
     const { table, answers, clock, run, said } = setUp();
     answers.check = { isAnswered: problem !== undefined, problem };

@@ -93,7 +93,7 @@ test("status shows states as unknown while the manager is newly elected", async 
   expect(lines.flat()).toContain("warning: just elected");
 });
 
-test("status reports a wrong clock and slots whose time is ahead, with their offsets", async () => {
+test("status warns about a node with a wrong clock and about slots whose time is in the future, and shows each offset", async () => {
   const clock = { offsetMs: 600_000, machines: 3, isWrong: true };
   const slotsAhead = [{ table: "t", count: 2, slots: [1, 5], aheadMs: 60_000 }];
   const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [], clock, slotsAhead };
@@ -181,7 +181,7 @@ test("status shows quota usage and users only for tables that have them", async 
   expect((await print({}, {}, {})).join("\n")).not.toMatch(/QUOTA|USER/);
 });
 
-test("status shows the busiest tables' shares of the command thread, and omits unreported shares", async () => {
+test("status shows how much of the command thread the busiest tables use, and a dash if no node reports that share", async () => {
   const source = sourceOf({}, {}, {});
   const [base] = await source.tables();
   const printAll = async (tables: readonly object[]) => {

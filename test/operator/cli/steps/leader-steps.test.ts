@@ -31,7 +31,7 @@ async function run(line: string, ...replies: (object | string)[]) {
   return { step, text: texts.join(""), error: await done };
 }
 
-test("failover retries with the newest epoch", async () => {
+test("`pika failover` retries after ManagerSettling or EpochChanged, and sends the newest epoch", async () => {
   const { step, ...said } = await run("failover t/3 --to b --accept-data-loss", "ManagerSettling", "EpochChanged", {
     moved: 1,
     left: 0,
@@ -43,7 +43,7 @@ test("failover retries with the newest epoch", async () => {
   expect(said).toEqual({ text: "slot t/3 got a new leader\n", error: "" });
 });
 
-test("`failover --accept-data-loss` succeeds if it replaces every lost majority, and only warns about other slots", async () => {
+test("`failover --accept-data-loss` succeeds if all slots that lost their majority recover, and warns about the remaining slots", async () => {
   const reply = { moved: 9, left: 2, reason: "why", majorities: { replaced: 8, left: 0 } };
   expect(await run("failover a --accept-data-loss", reply)).toMatchObject({
     text:

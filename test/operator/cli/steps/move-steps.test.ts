@@ -104,7 +104,7 @@ test.each<[string, World, World, number, string]>([
   ["move t/1 --to b --wait", {}, {}, 0, "table t has the slots 0 to 0"],
   ["move u/0 --to b --wait", {}, {}, 0, "there is no table u"],
 ])(
-  "a command that moves replicas exits at the right time and with the right error: case %#, `pika %s`",
+  "a command that moves replicas waits or fails according to the state of the moves: case %#, `pika %s`",
   async (...[line, first, then, seconds, error]) => {
     expect(await pika(line, after3(first, then))).toMatchObject({ seconds, error });
   },
@@ -134,6 +134,6 @@ test.each([
   expect(asked).toEqual([["t", 0, { expectedEpoch: 7, from, to: "b" }]]);
 });
 
-test("cancel reports the moves that will still finish", async () => {
+test("`pika cancel` reports how many moves it cancelled, and how many are too far along to cancel", async () => {
   expect((await pika("cancel", () => ({}))).text).toContain("1 move cancelled; 2 past the hand-over will finish");
 });

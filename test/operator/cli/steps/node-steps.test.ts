@@ -43,7 +43,7 @@ test("at feature level 1, where replicas cannot move, drain lists the replicas t
   );
 });
 
-test("drain of an empty node, a cancelled drain and retire each print their result", async () => {
+test("the CLI prints the result of draining an empty node, of cancelling a drain, and of retiring a node", async () => {
   const empty = source();
   const { output, text } = screen();
   await runDrain(empty.source, { node: "demo-nodes-2", isCancelled: false, waits: true }, { output, clock, signal });

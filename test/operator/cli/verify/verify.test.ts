@@ -139,7 +139,7 @@ test("verify finds the replicas equal under continuous writes, and the followers
   await expectCaughtUp();
 });
 
-test.each([0, 2])("verify reports a tampered replica as the minority: replica %i", async (at) => {
+test.each([0, 2])("verify identifies the one replica whose data differs from the majority: replica %i", async (at) => {
   const machine = machines[at] as Machine;
   tamper(machine);
   const { isVerified, text } = await verify();
@@ -160,7 +160,7 @@ test.each<[Partial<Machine>, string]>([
   [{ isAlive: false }, "c: the node is down (slot 0)"],
   [{ isLearner: true }, "c: the replica is still being copied"],
   [{ isReplicating: false }, "c: it did not reach log index"],
-])("verify skips and reports a replica with %o", async (state, reason) => {
+])("verify skips a replica that it cannot compare, and prints the reason: %o", async (state, reason) => {
   Object.assign(machines[2], state);
   expect(await verify()).toEqual({ isVerified: false, text: expect.stringContaining(`not compared: ${reason}`) });
 });
@@ -189,7 +189,7 @@ test("verify retries a slot if one of its replicas changes its role during the h
   expect(jobs.size).toBe(2);
 });
 
-test("verify reads a single replica without comparing it, and refuses an unknown table", async () => {
+test("verify only checks readability if a slot has a single replica, and refuses an unknown table", async () => {
   const text = expect.stringMatching(/1 key: 1 read without errors\n.*nothing to compare/);
   expect(await verify({ members: [machines[0]] })).toEqual({ isVerified: true, text });
   await expect(verify({ table: "other" })).rejects.toThrow("there is no table other");

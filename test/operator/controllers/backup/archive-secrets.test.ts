@@ -16,7 +16,7 @@ function hashOf(texts: Readonly<Record<string, string>> | undefined, more = {}) 
   return hashArchiveSecrets({ url: "s3://bucket", credentialsSecretRef: { name: "s3" }, ...more }, call);
 }
 
-test("the hash of the archive's Secrets depends only on the values that the pod gets", async () => {
+test("the hash of the archive's Secrets changes only if a value that is passed to the pod changes", async () => {
   const first = await hashOf(KEYS);
   expect(first).toMatch(/^[0-9a-f]{32}$/);
   expect(await hashOf({ ...KEYS, note: "x" })).toBe(first);

@@ -21,7 +21,7 @@ test.each<[string, (store: ObjectStore) => void, object]>([
     { declared: [], reason: "Forbidden" },
   ],
 ])(
-  "the managers get the list of held backups only if the operator knows all PikaBackups (PikaBackups %s)",
+  "the operator sends the list of held backups to the managers only if it knows all PikaBackups: PikaBackups %s",
   async (_what, prepare, expected) => {
     const backups = new ObjectStore();
     prepare(backups);

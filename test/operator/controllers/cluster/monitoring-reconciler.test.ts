@@ -188,7 +188,7 @@ test("a refused deletion of a monitoring object is reported and retried", async 
   expect([...api.objects.keys()]).toEqual([]);
 });
 
-test("the operator's flags create the monitor and the rule without spec.monitoring, until they are removed", async () => {
+test("operator flags create a ServiceMonitor and a PrometheusRule without `spec.monitoring`, and removing the flags deletes them", async () => {
   restartOperator({ serviceMonitor: true, prometheusRule: true });
   expect(await edit({})).toMatchObject({ status: "True" });
   expect([...api.objects.keys()]).toEqual([MONITOR, RULE]);

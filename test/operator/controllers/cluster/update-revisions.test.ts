@@ -18,7 +18,7 @@ test.each([
   new ApiError("too many requests", { status: 429, reason: "" }),
   new ApiError("unavailable", { status: 503, reason: "" }),
   new OperatingError("ApiUnreachable", "no answer"),
-])("a failed dry run only postpones the relabelling: $message", async (error) => {
+])("if the dry run of a pod fails, updating the pod's revision label is retried later: $message", async (error) => {
   const client = { create: vi.fn().mockRejectedValueOnce(error), merge: vi.fn() };
   const record = vi.fn();
   let nowMs = 0;

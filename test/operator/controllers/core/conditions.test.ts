@@ -58,7 +58,7 @@ test.each<[string, ProgressInput, { kind: string; isBrief?: boolean }, boolean]>
   ["its cluster was suspended, and one was just elected", progress({ reason: "Suspended" }), settling, false],
   ["one was just elected, many times", progress({}), { ...settling, isBrief: false }, false],
 ])(
-  "isBriefOutage decides whether an object keeps its status while the managers are briefly unavailable (case: %s)",
+  "isBriefOutage decides whether a resource keeps its old status while no manager answers: %s",
   (_, input, manager, expected) => {
     expect(isBriefOutage(input, manager)).toBe(expected);
   },
@@ -74,7 +74,7 @@ test("an object that was Stalled with the reason Conflict returns to Reconciling
   expect(stalled("WaitingForNodes")).toEqual(["Ready", "Stalled"]);
 });
 
-test("a repeated NotSupported from a manager stays Stalled and does not restart the progress deadline", () => {
+test("if a manager keeps answering NotSupported, the resource becomes Stalled at the progress deadline and stays Stalled", () => {
   const blocker = judgeRefusal({ code: "NotSupported", message: "a cluster has at most 1000 tables" }, undefined);
   let before: readonly Condition[] = [];
   const at = (seconds: number) => {

@@ -47,7 +47,7 @@ async function restart({ pods = [podOf("n0", TERMINATING), ...peers], managerErr
   return { calls, events, evictions: calls.filter((one) => one.startsWith("evict")) };
 }
 
-test("a batch restart patches the PodDisruptionBudget and the pods that the managers chose, before it evicts those pods", async () => {
+test("a batch restart first patches the PodDisruptionBudget and the pods of the batch, and only then evicts those pods", async () => {
   expect(await restart({})).toMatchObject({
     calls: ["patch PodDisruptionBudget", "patch Pod", "patch Pod", "evict n1", "evict n2"],
     events: [
@@ -65,7 +65,7 @@ test.each<[string, Scene]>([
   ["n3 went down meanwhile", { pods: [podOf("n1"), podOf("n2"), podOf("n3", TERMINATING)] }],
   ["n3 went down meanwhile", { pods: [podOf("n1"), podOf("n2"), podOf("n3", { uid: "next" })] }],
   ["it is already back", { pods: [podOf("n0", { uid: "next" }), ...peers] }],
-])("the first pod restarts alone: %s", async (why, scene) => {
+])("an event explains why no other pod restarts together with the first pod: %s", async (why, scene) => {
   expect(await restart(scene)).toMatchObject({ evictions: [], events: [`n0 restarts alone: ${why}`] });
 });
 

@@ -65,7 +65,7 @@ test.each([
   [403, []],
   [500, undefined],
 ])(
-  "reading a Node yields its ExternalIPs; a 403 yields no addresses, and a 500 leaves them unknown: %s",
+  "a Node's addresses are its ExternalIPs; they are empty if reading the Node fails with 403, and unknown with 500: %s",
   async (answer, addresses) => {
     const { reader, read } = setUp({ new: answer });
     await read();

@@ -47,7 +47,7 @@ const steps: NodeStep[] = [
   { kind: "retire", node: memberReply("demo-nodes-2") },
 ];
 
-test("each drain or retire request uses the node id and the previous request's epoch, and emits an event", async () => {
+test("each drain or retire request names the node by id, expects the epoch from the previous reply, and emits an event", async () => {
   const { asked, told, call } = scene();
   expect(await stepNodes(steps, call)).toBeUndefined();
   const owner = "operator";
@@ -82,7 +82,7 @@ test("a refused drain is retried at once if only the epoch has changed", async (
 });
 
 test.each([{ generation: 2 }, { node: { drainedBy: "cli" } }, { node: { isAlive: false } }])(
-  "a refused drain is left to the next reconcile if the spec or the node has changed meanwhile: %j",
+  "a refused drain is not retried until the next reconcile if the spec or the node has changed since it was planned: %j",
   async (now) => {
     const { asked, told, call } = scene({ refusal, now });
     expect(await stepNodes(steps, call)).toMatchObject({

@@ -71,7 +71,7 @@ test("webhook errors omit the source port, so that a repeated error does not rew
   expect(await wordsOf("10.0.0.1:40001")).toContain("read tcp 10.0.0.1->10.96.0.1:443: read");
 });
 
-test("the operator asks why the API server rejects a pod only after the pod has been missing for ten seconds", async () => {
+test("the operator checks whether the API server rejects a pod only after that pod has been missing for ten seconds", async () => {
   const missing = new MissingPods();
   const pod = (name: string, more = {}): Pod =>
     ({ metadata: { name, ownerReferences: [{ uid: "s" }], ...more } }) as Pod;

@@ -78,7 +78,7 @@ test("a healthy node whose restart would interrupt slots is evicted only with al
   expect(await renew({ isSafe: false, allowInterruption: false }, true)).toMatchObject({ evicted: 1 });
 });
 
-test("no node restarts while no manager can say whether that is safe, even if interruptions are allowed", async () => {
+test("a node restarts only after a manager has answered the safety check, even with `allowInterruption`", async () => {
   for (const code of ["ManagerSettling", "NoLeader", "ManagerUnavailable"]) {
     const silence = new OperatingError(code, "just elected");
     const held = await renew({ isSafe: false, allowInterruption: true, silence });
@@ -146,7 +146,7 @@ test("a failed pre-restart check blocks that pod's restart without failing the r
   }
 });
 
-test("no pod is evicted for an outdated generation of the spec", async () => {
+test("no pod is evicted if the spec was edited after the restart was planned", async () => {
   const held = await renew({ isSafe: true, allowInterruption: true, generation: 3 });
   expect(held).toMatchObject({ evicted: 0, reason: "Updating" });
 });

@@ -40,24 +40,27 @@ async function attempt(kind: string, name: string, change: Change): Promise<bool
   return isSent;
 }
 
-test.each(["deleteClaim", "evictPod"])("%s happens only if its preconditions still hold", async (kind) => {
-  for (const name of ["demo-nodes-0", "demo-etcd-0"]) expect(await attempt(kind, name, {})).toBe(true);
-  const nodes = [
-    { state: "active" },
-    { state: "retired" },
-    { replicas: 1, isDiskDispensable: true },
-    { isSettling: true },
-  ];
-  for (const change of [...nodes.map((node) => ({ node })), { generation: 2 }, { isLeading: false }])
-    expect(await attempt(kind, "demo-nodes-0", change), JSON.stringify(change)).toBe(false);
-  expect(await attempt(kind, "demo-etcd-0", { missingPod: "demo-etcd-2" })).toBe(false);
-});
+test.each(["deleteClaim", "evictPod"])(
+  "a volume replacement step rechecks its preconditions just before it runs: %s",
+  async (kind) => {
+    for (const name of ["demo-nodes-0", "demo-etcd-0"]) expect(await attempt(kind, name, {})).toBe(true);
+    const nodes = [
+      { state: "active" },
+      { state: "retired" },
+      { replicas: 1, isDiskDispensable: true },
+      { isSettling: true },
+    ];
+    for (const change of [...nodes.map((node) => ({ node })), { generation: 2 }, { isLeading: false }])
+      expect(await attempt(kind, "demo-nodes-0", change), JSON.stringify(change)).toBe(false);
+    expect(await attempt(kind, "demo-etcd-0", { missingPod: "demo-etcd-2" })).toBe(false);
+  },
+);
 
-test("a claim stays if its pod could not be evicted", async () => {
+test("a PVC is not deleted if the eviction of its pod is refused", async () => {
   expect(await attempt("deleteClaim", "demo-nodes-0", { isEvictionRefused: true })).toBe(false);
 });
 
-test("the spare's claim is deleted only after its pod is gone and its node is retired", async () => {
+test("the spare node's PVC is deleted only after the pod is gone and the node is retired", async () => {
   const [missingPod, node] = ["demo-nodes-0", { state: "retired" }];
   expect(await attempt("deleteSpareClaim", missingPod, { missingPod })).toBe(false);
   expect(await attempt("deleteSpareClaim", missingPod, { node })).toBe(false);

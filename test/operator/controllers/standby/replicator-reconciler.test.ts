@@ -150,7 +150,7 @@ test("a standby becomes Ready once it follows its source, and its replicator Dep
   ]);
 });
 
-test("a standby's replicated time is written every 20 seconds, and survives a change of manager", async () => {
+test("the status updates the time up to which a standby has replicated every 20 seconds, and keeps it after a manager election", async () => {
   const reconciles = new Reconciles();
   const written = new Set<string>();
   for (let nowMs = NOW_MS; nowMs < NOW_MS + 60_000; nowMs += 1000) {
@@ -162,7 +162,7 @@ test("a standby's replicated time is written every 20 seconds, and survives a ch
   expect([written.size, reconciles.status.standby]).toEqual([3, standby]);
 });
 
-test("a suspension deletes the replicator", async () => {
+test("suspending the cluster deletes a standby's replicator Deployment", async () => {
   const reconciles = new Reconciles();
   await reconciles.next(FOLLOW, { known: store(FOLLOW, FOLLOWING) });
   const manager = { kind: "Unavailable", reason: "Suspended", message: "suspended" } as const;
@@ -194,7 +194,7 @@ test.each([
   },
 );
 
-test("the replicator's pod follows the cluster's version, and does not take an unusable memory limit", async () => {
+test("the replicator's Deployment is built for the cluster's version, and is not updated with a memory limit that is too low", async () => {
   const reconciles = new Reconciles();
   const scene = { known: store(FOLLOW, FOLLOWING), version: "0.6.0" };
   await reconciles.next(FOLLOW, scene);

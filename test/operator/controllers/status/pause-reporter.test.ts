@@ -13,7 +13,7 @@ function reporter() {
   return { reported, reporter: new PauseReporter(events as never) };
 }
 
-test("a returning node emits one NodeBack event, with how long its slots paused", () => {
+test("a node that returns causes one NodeBack event, which says how long its slots were unavailable", () => {
   const { reported, reporter: pauses } = reporter();
   pauses.report(cluster, [memberReply("demo-nodes-2")], 0);
   pauses.report(cluster, [node(1000)], 2000);
@@ -23,7 +23,7 @@ test("a returning node emits one NodeBack event, with how long its slots paused"
   expect(reported).toHaveLength(2);
 });
 
-test("a newly started operator reports recent slot pauses, but not old ones", () => {
+test("a newly started operator emits NodeBack for a node that returned recently, but not for one that returned long ago", () => {
   const late = reporter();
   late.reporter.report(cluster, [node(1000)], 500_000);
   late.reporter.report(cluster, [node(1000)], 505_000);

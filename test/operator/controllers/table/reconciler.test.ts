@@ -132,7 +132,7 @@ describe("a table that a manager refuses", () => {
     expect(said()).toEqual([`Reconciling GenerationTooOld: ${OLD.message}`]);
   });
 
-  test("writes the status of each new generation before sending it to the manager", async () => {
+  test("gets a status update for each edit before the edited spec is sent to the manager", async () => {
     const { edit, world, told, step, said, now } = scene();
     world.refusal = OLD;
     await step();
@@ -253,7 +253,7 @@ describe("a table that is being deleted with its data", () => {
     expect([it.now()?.metadata.finalizers, it.told]).toEqual([[], []]);
   });
 
-  test("gets its finalizer even if the policy is set while no manager is reachable", async () => {
+  test("gets its finalizer even if `deletionPolicy: Delete` is set while no manager is reachable", async () => {
     const status = { slots: { total: 4, withLeader: 4, underReplicated: 0, migrating: 0, summary: "4/4" } };
     const held = async (over: object) => {
       const it = scene({ spec: ending.spec, suspend: true, ...over });

@@ -210,7 +210,7 @@ describe("manual changes to the certificate Secrets", () => {
     expect(texts("manager")["ca.crt"]).toBe(textsOf(stored("demo-ca"))["ca.crt"]);
   });
 
-  test("a key that was copied from another role is replaced", async () => {
+  test("a private key that was copied from another role's Secret is replaced", async () => {
     edit("demo-tls-manager", { "tls.key": texts("node")["tls.key"] });
     await settle();
     expect(leafOf("manager").subject).toBe("CN=demo-manager");

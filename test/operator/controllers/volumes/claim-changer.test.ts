@@ -51,7 +51,7 @@ test("a 4xx response to one claim patch is reported without stopping the other p
   await expect(change(refuse(500))).rejects.toThrow("no");
 });
 
-test("a refused volume expansion whose error text keeps changing is recorded only every five minutes", async () => {
+test("the error of a refused volume expansion is written to the PVC at most every five minutes, even if its text keeps changing", async () => {
   let claim = claimOf("a");
   let attemptCount = 0;
   const recorded: (string | undefined)[] = [];
@@ -71,7 +71,7 @@ test("a refused volume expansion whose error text keeps changing is recorded onl
   expect(recorded).toEqual(["request 1", "request 4", "request 6"]);
 });
 
-test("a VolumeAttributesClass that the API server drops is reported", async () => {
+test("VolumeNotModified is reported if the API server silently drops a PVC's `volumeAttributesClassName`", async () => {
   const claim = claimOf("a");
   const caches = { claims: { byKey: () => claim, put: () => undefined } };
   const call = { runtime: { isLeading: true, client: { merge: async () => claim } }, caches };

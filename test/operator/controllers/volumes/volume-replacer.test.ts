@@ -119,7 +119,7 @@ test.each([
   [3, false, undefined],
   [4, true, undefined],
 ])(
-  "`replaceAfterSeconds` is withheld below feature level 4 and during a suspension: level %i, suspend %s, sent %s",
+  "`replaceAfterSeconds` is not sent to the managers below feature level 4 or while suspended: level %i, suspend %s, sent %s",
   (featureLevel, suspend, seconds) => {
     const observation = observe({ ...FAILOVER, suspend }, { manager: leads(3, { featureLevel }) });
     expect(withholdReplacement(observation).failover.replaceAfterSeconds).toBe(seconds);

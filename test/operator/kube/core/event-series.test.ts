@@ -15,7 +15,7 @@ test("the first event is created at once, and repeats update its series at growi
   expect(told).toEqual([1, 3, 7, 15, 31, 63]);
 });
 
-test("an event series counts the repeats that were not sent", () => {
+test("an event series' count includes the repeats that rate limiting suppressed", () => {
   const series = new EventSeries();
   series.judge("o", "k", 0);
   series.created("k", "name");

@@ -34,7 +34,7 @@ test("random edits of `inheritedMetadata` leave no stale labels or annotations, 
   );
 });
 
-test("an object that inherits nothing is left as it is", () => {
+test("an object is not changed if there are no labels or annotations for it to inherit", () => {
   expect(withInherited(OWN, { labels: { own: "other" } })).toBe(OWN);
   expect(planInheritedPatch({ labels: { a: "1" } }, {}, {})).toBeUndefined();
 });

@@ -17,7 +17,7 @@ test("a missing Lease is created, a free Lease is taken, and our own is renewed"
   expect(record.step(0)).toBe("renew");
 });
 
-test("another holder's Lease expires once the local clock has seen it unchanged for the lease duration", () => {
+test("another holder's Lease expires once it has stayed unchanged for the lease duration, measured by the local clock", () => {
   const record = new LeaseRecord("me");
   record.observe(lease("other"), 1_000_000);
   record.observe(lease("other"), 1_010_000);
@@ -27,7 +27,7 @@ test("another holder's Lease expires once the local clock has seen it unchanged 
   expect(record.step(1_030_001)).toBe("wait");
 });
 
-test("deleting a Lease does not end its holder's term early", () => {
+test("if another holder's Lease is deleted, an elector waits for the lease duration before it creates a new one", () => {
   const record = new LeaseRecord("me");
   record.observe(lease("other"), 0);
   record.observe(undefined, 1000);

@@ -125,7 +125,7 @@ test("a paged list that expires halfway is retried without paging", () => {
   expect(state.next(0, 0)).toMatchObject({ kind: "list", isPaged: true });
 });
 
-test("the server's Retry-After delay is honoured once", () => {
+test("the server's Retry-After delay applies only to the next retry", () => {
   const state = watching();
   fail(state, 429, { retryAfterMs: 7000 });
   expect(fail(state, 500).delayMs).toBe(7000);
@@ -133,7 +133,7 @@ test("the server's Retry-After delay is honoured once", () => {
 });
 
 describe("the resourceVersion of a list", () => {
-  test("is refused if it is older than the cache, but accepted as a server rollback after MAX_STALE_LISTS refusals", () => {
+  test("is refused if it is older than the cache, until MAX_STALE_LISTS refusals show that the server was rolled back", () => {
     const state = watching();
     for (let i = 0; i < MAX_STALE_LISTS; i++) expect(state.judgeList("99")).toBe("refuse");
     expect(state.judgeList("99")).toBe("rollback");
@@ -148,7 +148,7 @@ describe("the resourceVersion of a list", () => {
   });
 });
 
-test("the reflector relists if the server keeps failing to reach the watched resourceVersion", () => {
+test("the reflector relists after its watch has failed with HTTP 504 four times in a row", () => {
   const state = watching();
   const kinds = Array.from({ length: 4 }, () => fail(state, 504).kind);
   expect(kinds).toEqual(["watch", "watch", "watch", "streamList"]);

@@ -15,7 +15,7 @@ const ask = ({ session, state, clock }: ScriptedNodes) => ({
 });
 const statusOf = (play: ScriptedNodes) => statusReplySchema.parse(answerStatus(ask(play)).body);
 
-test("a hand-over keeps the cluster ready, because the old leader gets a few seconds to catch up", async () => {
+test("the cluster stays ready after a hand-over, because the old leader gets a few seconds to catch up as a follower", async () => {
   const play = await ScriptedNodes.start(3, { slots: 1 });
   await play.post("/v1/nodes/demo-nodes-0/hand-over");
   play.node(0).followerState = REPLICA_CATCHING_UP;
@@ -28,7 +28,7 @@ test("a hand-over keeps the cluster ready, because the old leader gets a few sec
   expect(play.session.shown.handedCount).toBe(1);
 });
 
-test("a slot counts as under-replicated as soon as the node that handed it over restarts", async () => {
+test("after a hand-over, the slot counts as under-replicated as soon as its old leader restarts", async () => {
   const play = await ScriptedNodes.start(3, { slots: 1 });
   await play.post("/v1/nodes/demo-nodes-0/hand-over");
   await play.pass(100);

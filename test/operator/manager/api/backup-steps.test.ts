@@ -35,7 +35,7 @@ test("a backup request is idempotent, and keeps its state across manager electio
   expect(await create(cluster, { ...NIGHTLY, name: "other" })).toMatchObject(refusal("NameInUse", "another request"));
 });
 
-test("an impossible backup request is refused with the reason", async () => {
+test("a backup request is refused with the reason if backups are off, a table is not archived, or the name is invalid", async () => {
   const cluster = await ScriptedBackup.start();
   expect(await create(cluster, NIGHTLY)).toMatchObject(refusal("NotSupported", "set spec.backup"));
   await cluster.configure({ tables: ["t", "r"] });
@@ -73,7 +73,7 @@ test("a backup request fails only once every archiver has given up on it, and it
   expect(cluster.backups.backups).toMatchObject([{ state: "failed", problem: { reason: "BackupNotConfigured" } }]);
 });
 
-test("backup requests time out and are forgotten unless they are held", async () => {
+test("a pending backup times out and is later removed, unless a PikaBackup holds it", async () => {
   const cluster = await ScriptedBackup.start({});
   await create(cluster, NIGHTLY);
   await hold(cluster, [{ id: "2", name: "kept" }]);

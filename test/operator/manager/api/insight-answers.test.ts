@@ -23,7 +23,7 @@ test("a killed node shows as down after its peers' next heartbeats, or within tw
   }
 });
 
-test("slots show roles, sizes from heartbeats, and the progress of a move", async () => {
+test("a table's slot list shows each replica's role, the sizes from heartbeats, and the progress of a move", async () => {
   const play = await ScriptedNodes.start(3);
   play.slotBytes = 1000;
   const [from, to] = [

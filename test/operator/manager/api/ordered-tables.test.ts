@@ -69,7 +69,7 @@ describe("a Range table", () => {
     expect(cluster.play.state.tables).toBe(tables);
   });
 
-  test("refuses a change of its ranges, even by a new owner", async () => {
+  test("refuses a change of its distribution or split keys, even when a new owner adopts the table", async () => {
     const cluster = await ScriptedBackup.start(undefined, { splitKeys: ["g"] });
     await put(cluster, "hashed", {});
     for (const [name, spec, path, words] of [
@@ -204,7 +204,7 @@ describe("the ordered index", () => {
   });
 });
 
-test("restored metadata recovers the ranges and orderedKeys from the nodes", async () => {
+test("after a metadata restore, the manager recovers the tables' split keys and `orderedKeys` from the nodes", async () => {
   const cluster = await ScriptedBackup.start();
   const restoreMetadata = await cluster.play.copyMetadata();
   await cluster.play.elect();
@@ -225,7 +225,7 @@ test.each([
   ["orderedKeys", { orderedKeys: true }],
   ["distribution", { splitKeys }],
 ])(
-  "a field that needs feature level 3 raises a new cluster to that level, but is refused in an existing one: spec.%s",
+  "a table field that needs feature level 3 raises a new cluster's level, and is refused by an older cluster below it: spec.%s",
   async (field, spec) => {
     const old = new ScriptedBackup(await ScriptedNodes.start(1, { slots: 2 }));
     expect(await put(old, "new", spec)).toMatchObject(refusal("NotSupported", `spec.${field}`, "level 3"));

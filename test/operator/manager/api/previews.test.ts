@@ -26,7 +26,7 @@ test("the hand-over preview shows that a node keeps the slots that have no follo
   expect(await play.get("/v1/nodes/nobody/hand-over/preview")).toMatchObject({ error: { code: "NotFound" } });
 });
 
-test("the drain and cancel previews change nothing, and predict the results", async () => {
+test("the previews of a drain and of cancelling moves predict the real results without changing anything", async () => {
   const play = await ScriptedNodes.start(3);
   const { state, holds } = play;
   const preview = drainPreviewSchema.parse(await play.get("/v1/nodes/demo-nodes-2/drain/preview"));
@@ -44,7 +44,7 @@ test("the drain and cancel previews change nothing, and predict the results", as
   expect(play.holds).toEqual(preview.nodes.map(({ after }) => after.replicas));
 });
 
-test("a drain that cannot finish says why", async () => {
+test("the preview of a drain that cannot finish lists the blocker", async () => {
   const play = await ScriptedNodes.start(2, { replicas: 2 });
   expect(await play.get("/v1/nodes/demo-nodes-1/drain/preview")).toMatchObject({
     kept: 16,

@@ -81,7 +81,7 @@ describe.each(["leader", "standby"] as const)("at the %s manager, the read-only 
     }
   }, 30_000);
 
-  test("sees only that passwords exist, while the cluster secret sees their hashes", async () => {
+  test("gets replies with the password hashes hidden, unlike a client that has the cluster secret", async () => {
     const reader = play.client([managers[role]], { secret: TOKEN });
     const { spec } = await full.table("orders");
     expect(spec).toMatchObject({ passwordHashes: [HASHES.table], users: [{ passwordHashes: [HASHES.user] }] });
@@ -107,7 +107,7 @@ function listTextFields(schema: unknown): string[] {
   return [...own, ...Object.values(schema).flatMap(listTextFields)];
 }
 
-test("replies to the read-only token have no field named like a secret or a key, apart from those listed in this test", () => {
+test("the read-only token's replies have no unreviewed field whose name suggests a secret or a key", () => {
   const found = READABLE.flatMap((route) => {
     const fields = listTextFields(z.toJSONSchema(route.reply, { unrepresentable: "any" }));
     const suspect = fields.filter((name) => /hash|passw|secret|token|credential|^arg|^value|keys?$/i.test(name));
@@ -128,7 +128,7 @@ test("replies to the read-only token have no field named like a secret or a key,
   ]);
 });
 
-test("read-only replies omit the arguments of slow commands, and unknown fields from a newer leader", async () => {
+test("replies to the read-only token omit slow commands' arguments, and any unknown field that a newer leading manager adds", async () => {
   const command = { id: 1, atMs: 0, durationMicros: 9, client: "a:1", clientName: "", node: "n0" };
   const commands = [{ ...command, args: ["set", "key", "value"], reply: "value" }];
   const route = routeOf("GET /v1/tables/{name}/slow-commands");
@@ -153,7 +153,7 @@ test("with a read-only token, the console can preview an action but cannot confi
   await expect(client.confirm({ ...preview, confirmation: "any" })).rejects.toThrow(/^403.*with the cluster secret/);
 }, 30_000);
 
-test("the error for a write with the read-only token explains why the client has only that token", async () => {
+test("when a write with the read-only token is refused, the error names the permission that the user lacks", async () => {
   const options = { managers: [managers.leader.url], secret: TOKEN, caller: "test", readOnlyCause: "missing right: x" };
   const client = new ManagerClient(options, new SystemClock());
   play.defer(async () => client.close());

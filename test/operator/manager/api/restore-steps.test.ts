@@ -40,7 +40,7 @@ test("spec.restore closes a new table to clients only until the restore ends, ev
   expect(await step(cluster, "state")).toMatchObject({ state: "restored" });
 });
 
-test("a restore's progress report is sanitised to one line of text and a printable time", async () => {
+test("the manager escapes control characters in a restore's progress report, and clamps its time to a valid date", async () => {
   const cluster = await ScriptedBackup.start({}, { restore: true });
   const message = `\x1b[2J\nremedy: \`pika accept-loss t\` \x9b\u202e${"\0".repeat(900)}`;
   await step(cluster, "report", { ...PROGRESS, timeMs: 2 ** 53 - 1, problem: { reason: "A\r", message } });
@@ -66,7 +66,7 @@ test("a finished table restore is not undone by an older copy of the metadata or
   expect(withFoundMarks(record, closed)).toBe(record);
 });
 
-test("a finished restore keeps its source after spec.restore is removed, and a different source is refused", async () => {
+test("a restored table remembers its source backup after `spec.restore` is removed, and refuses a restore from another backup", async () => {
   const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2, restore: true }, 4));
   const put = (backup: string) => cluster.putTable("t", { restore: true }, { table: "t", backup });
   await put("frist");
@@ -99,7 +99,7 @@ test("spec.restore is refused for an existing table and below feature level 3", 
   expect(await step(old, "begin")).toMatchObject(refusal("NotSupported", "feature level 3"));
 });
 
-test("a new cluster below feature level 3 does not place a table that is to be restored", async () => {
+test("in a new cluster, a table with `spec.restore` gets no replicas until the feature level reaches 3", async () => {
   const old = new ScriptedBackup(await ScriptedNodes.start(2, { slots: 2, restore: true }));
   expect(old.play.slots).toEqual([]);
   expect(old.sent()).not.toHaveProperty("isRestoring");
@@ -122,7 +122,7 @@ test("the restore step `begin` is refused unless the table is empty, and `abort`
   expect(cluster.table().restore).toBeUndefined();
 });
 
-test("a node without heartbeats blocks the start of a restore, and leaves the end of a restore unconfirmed", async () => {
+test("while a node sends no heartbeats, a restore cannot begin, and ending a restore returns `isApplied: false`", async () => {
   const cluster = await ScriptedBackup.start();
   cluster.play.node(1).reachesManager = false;
   expect(await step(cluster, "begin")).toMatchObject(refusal("ManagerSettling", "whether they have keys"));

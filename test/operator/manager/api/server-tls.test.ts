@@ -74,7 +74,7 @@ describe("the managers' API over TLS", () => {
     await expect(guessing.status()).rejects.toMatchObject({ code: "ManagerUnproven" });
   });
 
-  test("refuses even a probe if the client certificate is expired or from another CA, and says why", async () => {
+  test("refuses a client certificate that is expired or from another CA, even for a health probe, and says why", async () => {
     const stranger = { ...(await other.issue("stranger")), ca: authority.ca + other.ca };
     const late = await authority.identity("late", { fromDays: -9, untilDays: -1 });
     for (const [tls, why] of [

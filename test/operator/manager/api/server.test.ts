@@ -164,7 +164,7 @@ describe("request authentication", () => {
       ...(body === undefined ? {} : { body }),
     });
 
-  test("only the public paths are served without a proof of the secret", async () => {
+  test("only health checks, metrics and the OpenAPI document are served without authentication", async () => {
     expect((await send("/v1/status", {})).status).toBe(401);
     expect((await send("/v1/tables/x", {}, JSON.stringify(putTableRequest()))).status).toBe(401);
     for (const path of ["/healthz", "/readyz", "/metrics", "/openapi.json"])

@@ -47,7 +47,7 @@ test("the reply to an ACL change waits at most a second for the other nodes to a
   expect(play.clock.monotonicMs() - startMs).toBeLessThan(1200);
 });
 
-test("restored metadata recovers the users from the nodes, and refuses ACL changes until then", async () => {
+test("after a metadata restore, the manager refuses ACL changes until it has recovered the current users from the nodes", async () => {
   const cluster = await ScriptedBackup.start();
   await relay(cluster, set("deleted"));
   const restoreMetadata = await cluster.play.copyMetadata();

@@ -46,7 +46,7 @@ test("a new archiver is told up to which time its predecessor archived each tabl
   expect(await cluster.report({ ...first, url: "s3://other" })).not.toHaveProperty("reported");
 });
 
-test("the status drops its restorable windows once a new archiver reports that the archive is damaged and has none", async () => {
+test("the status lists no restorable window once a new archiver reports a damaged archive without windows", async () => {
   const cluster = await ScriptedBackup.start({});
   await cluster.report();
   await cluster.skip(1000);

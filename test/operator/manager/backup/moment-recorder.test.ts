@@ -62,7 +62,7 @@ test("a backup's log positions are stored before the request is answered, and ke
   expect(await indexes()).toEqual([]);
 });
 
-test("a backup request stays pending without a recorded time until the leader of every slot is reachable", async () => {
+test("a requested backup stays pending, and gets its point in time only once every slot's leader is reachable", async () => {
   const { play, silent, wanted, indexes, write } = await start();
   silent.add(1);
   const reply = await play.post("/v1/backups", X);
@@ -86,7 +86,7 @@ test("a named backup waits for the first base copy, and omits tables that are be
   expect(cluster.backups.backups).toMatchObject([{ timeMs: 8999, omittedTables: ["r"] }]);
 });
 
-test("a time given in the list of held backups overrides the time that the manager recorded for that backup", async () => {
+test("if the operator sends a held backup with a point in time, that time replaces the one that the manager recorded", async () => {
   const { cluster, play, silent, wanted } = await start({ expectsHeld: true });
   silent.add(1);
   await answerHoldBackups(cluster.question, [X]);
@@ -98,7 +98,7 @@ test("a time given in the list of held backups overrides the time that the manag
   expect(await wanted()).toEqual({ ...X, isHeld: true, timeMs: 5 });
 });
 
-test("deleting a backup request frees its name, but a held backup cannot be deleted", async () => {
+test("deleting a pending backup frees its name, but a backup that a PikaBackup holds cannot be deleted", async () => {
   const { cluster, play, wanted } = await start({ expectsHeld: true });
   const remove = async (name: string) => (await answerDeleteBackup(cluster.question, name)).body;
   await play.post("/v1/backups", X);
@@ -111,7 +111,7 @@ test("deleting a backup request frees its name, but a held backup cannot be dele
   expect(await remove("kept")).toMatchObject({ error: { message: expect.stringContaining("held by a PikaBackup") } });
 });
 
-test("a backup is refused if the metadata has no room for its log positions", async () => {
+test("a backup is refused if its log positions would exceed the space allowed for them in the metadata", async () => {
   const { cluster, play } = await start();
   const table = { ...cluster.sent(), slots: 4096 };
   const answerOf = (term: number) => ({

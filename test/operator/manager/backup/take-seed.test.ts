@@ -26,7 +26,7 @@ function offer(cluster: ScriptedBackup, over: Partial<SeedSource> = {}, name = "
   });
 }
 
-test("a table that is being restored can adopt its source's hash seed, which changes its table id but no other field", async () => {
+test("a table that is being restored can take its source's hash seed; it gets a new table id and keeps its other fields", async () => {
   const cluster = await start({ passwordHashes: ["a".repeat(64)], leaders: "Together" });
   const before = cluster.play.state;
   const record = present(findTable(before, "clone"), "the table");
@@ -60,7 +60,7 @@ test.each<[string, Partial<TableSpec>, number?]>([
   expect(cluster.sent("clone")).toEqual(before);
 });
 
-test("a table refuses its source's hash seed if its restore has ended, or was started by a client instead of by spec.restore", async () => {
+test("a table may take its source's hash seed only during a restore that `spec.restore` started", async () => {
   const cluster = await start({});
   const refused = {
     error: { code: "RestoreRefused", message: expect.stringContaining("does not wait for a restore") },
@@ -72,7 +72,7 @@ test("a table refuses its source's hash seed if its restore has ended, or was st
   expect(await offer(cluster)).toMatchObject(refused);
 });
 
-test("a restore target never gets both the table id and the hash seed of its source", async () => {
+test("a table that is being restored may not take its source's hash seed if it would also get the source's table id", async () => {
   const cluster = await start({});
   const { clusterId, counters } = cluster.play.state;
   const id = counters.nextTableId as SeedSource["id"];

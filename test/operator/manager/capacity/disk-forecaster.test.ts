@@ -27,7 +27,7 @@ function fill(state: ClusterState, isHeard: (second: number) => boolean = () => 
   return disks;
 }
 
-test("heartbeats give each node a disk forecast and its metric", async () => {
+test("the manager forecasts from heartbeats when each node's disk will be full, and exports the forecast as a metric", async () => {
   const state = placed();
   const disks = fill(state);
   expect(disks.of(nodeIdOf(0))).toEqual({ bytesPerDay: 86_400e6, fullInSeconds: 830, basisSeconds: 60 });

@@ -197,7 +197,7 @@ describe.each(LAYOUTS)("the voters of a table (spec.leaders = %s)", (leaders) =>
     }
   });
 
-  test("do not change again until the leader has persisted the last change, even under a new manager", async () => {
+  test("do not change again until the slot's leader has persisted the previous change, even if a new manager is elected", async () => {
     const play = await start(5, spec);
     for (const number of [0, 1, 2, 3, 4]) play.node(number).writesTopology = false;
     await declare(play, { ...spec, replicas: 5 });
@@ -210,7 +210,7 @@ describe.each(LAYOUTS)("the voters of a table (spec.leaders = %s)", (leaders) =>
     expect(voterCounts(play)).toEqual([5]);
   });
 
-  test("leave a node that is drained", async () => {
+  test("are moved off a node when that node is drained", async () => {
     const play = await start(4, spec);
     const seen = watchEpochs(play);
     await play.post("/v1/nodes/demo-nodes-0/drain", { owner: "o", isDraining: true });
@@ -238,7 +238,7 @@ describe.each(LAYOUTS)("the voters of a table (spec.leaders = %s)", (leaders) =>
     expect([voterCounts(play), tableOf(play).isReady, seen.faults]).toEqual([[3], true, []]);
   });
 
-  test("are replaced after a lost majority only by a failover with --accept-data-loss", async () => {
+  test("are not replaced after the majority is lost, until a failover is run with --accept-data-loss", async () => {
     const play = await start(3, spec);
     setPulse(play, "gone", [0, 1]);
     await play.pass(10_000);
@@ -268,7 +268,7 @@ describe.each(LAYOUTS)("the voters of a table (spec.leaders = %s)", (leaders) =>
     expect([reason, voterCounts(play)]).toEqual([expect.stringContaining("other nodes still reach"), [3]]);
   });
 
-  test("continue from the most advanced replica if all were restored from old volumes", async () => {
+  test("make the most advanced replica the leader after a forced failover, if all of them were restored from old volumes", async () => {
     const play = await start(3, spec);
     for (const number of [0, 1, 2]) restore(play, number);
     play.node(1).index++;
@@ -316,7 +316,7 @@ describe("a failover that accepts a loss", () => {
     expect(reply).toMatchObject({ moved: 16, left: 0, majorities: { replaced: 16, left: 0 } });
   });
 
-  test("reports the slots whose lost majority it replaced separately from the node's other slots", async () => {
+  test("counts the slots that had lost their majority separately from the node's other slots in its reply", async () => {
     const play = await start(3);
     await add(play, "u", { replicas: 1 });
     setPulse(play, "gone", [0, 1]);
@@ -345,7 +345,7 @@ describe.each(LAYOUTS)("an election (spec.leaders = %s)", (leaders) => {
   test.each([
     ["the same manager", false],
     ["a new manager", true],
-  ])("is not reported as a failover after a restart of all nodes under %s", async (_, isNew) => {
+  ])("is not reported as a failover if it follows a restart of all nodes, with %s", async (_, isNew) => {
     const play = await start(3, { ...CONSISTENT, leaders });
     setPulse(play, "gone", [0, 1, 2]);
     await play.pass(500);
@@ -468,7 +468,7 @@ describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (
     ["returns", (play) => setPulse(play, "running", [0])],
     ["is replaced", (play) => wipe(play, [0])],
     ["is given up", (play) => failOver(play, 0, ACCEPTED)],
-  ])("waits for a former leader whose followers are behind, until it %s", async (_, resolve) => {
+  ])("waits if a leader dies while its followers are behind, and completes once that leader %s", async (_, resolve) => {
     const play = await start(3, { leaders, replicas: 3 });
     const [count] = play.leads;
     await declare(play, { ...CONSISTENT, leaders });

@@ -106,7 +106,7 @@ describe("desired state", () => {
     );
   });
 
-  test("a table whose writes would wait for more followers than it has is refused", () => {
+  test("a table is refused if `minInSyncReplicas` exceeds its number of followers", () => {
     const code = (replicas: number) => codeOf(put({ spec: tableSpec({ replicas, minInSyncReplicas: 1 }) }));
     expect([code(1), code(2)]).toEqual(["NotSupported spec.minInSyncReplicas", "ok"]);
   });
@@ -135,7 +135,7 @@ describe("desired state", () => {
     expect(codeOf(known)).toBe("ok");
   });
 
-  test("the id of a table that was deleted is not given again", () => {
+  test("a deleted table's id is not reused", () => {
     const gone = deleteTable(state, "t", { owner: "o", generation: 1 });
     if (!gone.ok) throw new Error("must be accepted");
     expect(findTable(gone.state, "t")).toBeUndefined();

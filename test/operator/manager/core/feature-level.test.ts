@@ -22,7 +22,7 @@ test("the feature level rises to the highest that all nodes and managers support
   expect(reachableLevel(cluster([3, 4], 9), [5, 5])).toBe(3);
 });
 
-test("the feature level never falls, and does not rise without nodes or managers", () => {
+test("the feature level never falls, and does not rise while no node or no manager has reported its supported level", () => {
   const risen = withLevel(cluster([3, 4], 1), 3);
   expect(reachableLevel(risen, [5])).toBe(3);
   expect(reachableLevel(withLevel(cluster([1, 4]), 3), [5])).toBe(3);

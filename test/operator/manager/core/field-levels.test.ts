@@ -29,7 +29,7 @@ function put(state: ClusterState, spec: TableSpec) {
   return putTable(state, { name: "t", request, nowMs: 0, hashSeed: "0".repeat(16) });
 }
 
-test("a node's view of a table follows each change of its priority and connection limit", () => {
+test("each change of a table's priority or connection limit reaches the nodes through the topology", () => {
   const tables = new Tables();
   let state = clusterAt(4);
   const changes: Partial<TableSpec>[] = [
@@ -107,7 +107,7 @@ test("changes of priority and maxConnections emit events, and survive a manager 
   expect([cluster.table().spec, cluster.sent()]).toMatchObject([FIELDS, FIELDS]);
 });
 
-test("a user's readFrom waits for level 6 without delaying the user, and then survives a rebuild of the metadata", () => {
+test("a user is created without `readFrom` below feature level 6; at level 6 the field is stored and survives a metadata rebuild", () => {
   const user = { name: "app", rules: "+@read ~*", passwordHashes: ["a".repeat(64)] };
   const wanted = tableSpec({ users: [{ ...user, readFrom: "Local" }] });
   expect(put(clusterAt(5), wanted)).toMatchObject({ fault: { path: "spec.users.readFrom", neededLevel: 6 } });

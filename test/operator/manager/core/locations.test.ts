@@ -109,7 +109,7 @@ test("a new table is spread over machines and zones as well as possible, so none
   );
 });
 
-test("after nodes join or change machines, moves reach the best placement without making any slot worse", () => {
+test("after nodes join or change machines, moves reach the best spread of replicas, and no move worsens a slot's spread", () => {
   const neverWorse = (before: ClusterState, after: ClusterState) => {
     const old = scoresOf(before).flat();
     assert(
@@ -156,7 +156,7 @@ test("a machine's zone label is used only for a node without its own zone, and n
   expect(placed(["a1", "b1"], [{ placement: { zones: ["a"] } }]).assignments.size).toBe(0);
 });
 
-test("`pika move` refuses a node on the machine of another replica", () => {
+test("`pika move` refuses a target node whose machine already has another replica of the slot", () => {
   const state = onMachines(placed(["a1", "a2"], [{ slots: 1, replicas: 2 }]), ["a1", "a2", "a2"]);
   const view = {
     ...ALL_WELL,
@@ -191,7 +191,7 @@ test.each([
   },
 );
 
-test("no colocated replicas are reported if machines are unknown, or just because the cluster has one zone", () => {
+test("replicas are not reported as colocated if their machines are unknown, or if they merely share the cluster's only zone", () => {
   expect(describeSpread(declare(withLevel(clusterWith(["a", "b", "c"]), 3), [{}]))).toBeUndefined();
   expect(describeSpread(placed(["a1", "a2"], [{}]))).toEqual({ machines: 2, zones: 1, colocations: [] });
 });
@@ -225,7 +225,7 @@ test.each([
   [["a1", "a1"], 3, undefined, undefined],
   [["a1", "a1", "a1", "b1"], 5, "a1", "a"],
 ])(
-  "a machine or zone has a majority only with over half of the desired nodes: machines %j, %i desired, result %s and %s",
+  "the majority machine or zone must hold over half of the desired nodes: machines %j and %i desired give machine %s, zone %s",
   (machines, nodes, machine, zone) => {
     const start = placed(machines, [{}]);
     const put = putCluster(start, {

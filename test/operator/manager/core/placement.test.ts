@@ -53,7 +53,7 @@ const slotsArbitrary = fc.constantFrom(1, 2, 8, 64, 256);
 const replicasArbitrary = fc.integer({ min: 1, max: 4 });
 
 describe("placing a table", () => {
-  test("spreads leaders evenly and replicas over nodes and zones", () => {
+  test("gives the nodes equal shares of leaders, and spreads each slot's replicas over nodes and zones", () => {
     fc.assert(
       fc.property(slotsArbitrary, zonesArbitrary, replicasArbitrary, (count, zones, replicas) => {
         const slots = place(count, zones, replicas);
@@ -84,7 +84,7 @@ describe("placing a table", () => {
     expect(changes).toHaveLength(2);
   });
 
-  test("puts many tables of one slot on different nodes", () => {
+  test("spreads many single-slot tables evenly over the nodes", () => {
     const nodes = nodesOf(["", "", "", ""]);
     const loads = new NodeLoads();
     const ids = new ReplicaIdSource(1);
@@ -127,7 +127,7 @@ describe("repairing a table", () => {
     return { repaired, created: ids.next - 1_000_000 };
   };
 
-  test("changes nothing where nothing is wrong", () => {
+  test("leaves a correctly placed table unchanged", () => {
     fc.assert(
       fc.property(slotsArbitrary, zonesArbitrary, replicasArbitrary, (count, zones, replicas) => {
         const slots = place(count, zones, replicas);
@@ -152,7 +152,7 @@ describe("repairing a table", () => {
     );
   });
 
-  test("removes followers and never the leader when fewer are wanted", () => {
+  test("removes only followers, never the leader, when the replica count is lowered", () => {
     fc.assert(
       fc.property(slotsArbitrary, zonesArbitrary, replicasArbitrary, replicasArbitrary, (count, zones, to, more) => {
         const slots = place(count, zones, to + more);
@@ -189,7 +189,7 @@ describe("repairing a table", () => {
     );
   });
 
-  test("assigns a term above the highest that a replica has reported", () => {
+  test("gives each slot a term that is higher than any term reported by its replicas", () => {
     const slots = place(4, ["", ""], 2);
     const { repaired } = repair(slots, ["", ""], { replicas: 2, reportedTerm: 6 });
     expect(repaired).toEqual(slots.map((slot) => ({ ...slot, term: 7 })));

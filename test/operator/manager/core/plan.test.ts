@@ -46,12 +46,12 @@ describe("planning", () => {
     expect(slotsOf(two).map(({ replicas }) => replicas[0])).toEqual(slotsOf(one).map(({ replicas }) => replicas[0]));
   });
 
-  test("defaults to minInSyncReplicas + 1 replicas", () => {
+  test("gives a table `minInSyncReplicas` + 1 replicas by default", () => {
     const state = planState(withTable(clusterWith([""]), "t", { minInSyncReplicas: 2 }), planContext());
     expect([...state.tables.values()][0]?.table.replicas).toBe(3);
   });
 
-  test("in a scale-in to one node, drops the second replicas only if no draining node leads a slot", () => {
+  test("reduces a table to one replica in a scale-in to one node, but only once no draining node leads a slot", () => {
     const toOne = (state: ClusterState) => {
       const spec = { nodes: 1, adminPasswordHashes: [] };
       const put = putCluster(state, { owner: "o", generation: 2, spec });

@@ -23,7 +23,7 @@ describe("registration", () => {
     expect(recordStart(state, registerRequest(0))).toBe(state);
   });
 
-  test("raises the terms of the slots that a restarted node leads, above every term assigned or reported so far", () => {
+  test("gives each slot that a restarted node leads a new term, higher than any term assigned or reported before", () => {
     const known = slotsOf(state).find((slot) => leads(slot, 0))?.replicas[0]?.id;
     if (known === undefined) throw new Error("node 0 leads something");
     const request = registerRequest(0, { startId: "6".repeat(32), replicas: [[known, 41, 0, 0]] });
@@ -55,7 +55,7 @@ describe("registration", () => {
     expect(moved.nodes.size).toBe(2);
   });
 
-  test("retires the old node when a new id takes its name, unless the old node is alive", () => {
+  test("retires a dead node if a node with a new id registers under its name, and refuses the name of a live node", () => {
     const twin = registerRequest(9, { name: "demo-nodes-0" });
     const refused = judgeRegistration(state, twin, (node) => node === nodeIdOf(0));
     expect(refused).toMatchObject({

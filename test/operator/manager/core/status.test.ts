@@ -49,7 +49,7 @@ describe("status", () => {
     expect(countNodes(unsaid, planContext())).toEqual({ desired: 2, alive: 2 });
   });
 
-  test("reports what a table's placement waits for, and problems that need manual action", () => {
+  test("explains why a table is not placed yet, has too few replicas, or leaves some nodes unused", () => {
     const notesOf = (from: ClusterState) =>
       findPlacementFaults(from, recordOf(from), 0)
         .map(({ text }) => text)
@@ -76,7 +76,7 @@ describe("the list of nodes that have not applied a change", () => {
     epochs[[0, 1, 2].findIndex((n) => nodeIdOf(n) === node)] ?? 0;
   const names = [0, 1, 2].map((n) => registerRequest(n).name);
 
-  test("names the nodes separately for options and for passwords", () => {
+  test("lists the nodes with outdated options separately from the nodes with outdated passwords", () => {
     const calm = { ...state, epoch: 9, tables: new Map() };
     expect(listBehind(calm, knows([0, 0, 0]))).toEqual({ config: [], credentials: [] });
     const configured = put(calm, { nodeConfig: { maxClients: "5" } });
@@ -101,7 +101,7 @@ describe("the list of nodes that have not applied a change", () => {
 });
 
 describe("restart safety", () => {
-  test("a node may restart while a follower in sync is alive for each slot that it leads", () => {
+  test("a node may restart only if every slot that it leads has a live, in-sync follower", () => {
     expect(judgeRestart(state, nodeIdOf(0), planContext())).toEqual({ isSafe: true, blockers: [], blockerCount: 0 });
     const others = [nodeIdOf(1), nodeIdOf(2)];
     const unsafe = judgeRestart(state, nodeIdOf(0), planContext({ dead: others }));

@@ -5,7 +5,7 @@ import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 const NODE = nodeIdOf(1);
 const at = (startId: string, nowMs: number) => ({ startId, nowMs, wallMs: 1_000_000 + nowMs });
 
-test("a restart's downtime is measured from when the node last served its slots until it serves them again", () => {
+test("a node's downtime in a restart runs from the last time it served its slots to the first time it serves them again", () => {
   const pauses = new LeadPauses();
   expect(pauses.served(NODE, at("a", 100))).toBeUndefined();
   pauses.served(NODE, at("a", 600));
@@ -18,7 +18,7 @@ test("a restart's downtime is measured from when the node last served its slots 
   expect(pauses.lastOf(NODE)).toEqual(pause);
 });
 
-test("a node that dies again before it serves causes one long slot pause", () => {
+test("if a restarted node dies again before it serves its slots, both restarts count as one downtime", () => {
   const pauses = new LeadPauses();
   pauses.served(NODE, at("a", 0));
   pauses.registered(NODE, { startId: "b", slots: 2 });
@@ -26,7 +26,7 @@ test("a node that dies again before it serves causes one long slot pause", () =>
   expect(pauses.served(NODE, at("c", 9000))?.durationMs).toBe(9000);
 });
 
-test("no slot pause is recorded for a first start, a node that leads nothing, or a repeated registration", () => {
+test("no downtime is recorded if a node starts for the first time, leads no slots, or registers again without a restart", () => {
   const pauses = new LeadPauses();
   pauses.registered(NODE, { startId: "a", slots: 2 });
   expect(pauses.isPaused(NODE)).toBe(false);

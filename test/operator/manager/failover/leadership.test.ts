@@ -26,14 +26,17 @@ describe("a failover", () => {
     ["lacks nothing", {}, (play) => play.pass(20_000)],
     ["lacks only the last moments", {}, (play) => writeAlone(play, 800)],
     ["lacks only writes that were never acknowledged", { minInSyncReplicas: 1 }, (play) => writeAlone(play, 3000)],
-  ])("promotes a partitioned follower without extra delay if it %s", async (_, table, meanwhile) => {
-    const play = await ScriptedNodes.start(3, table);
-    play.cut(0, 1);
-    await meanwhile(play);
-    play.node(0).pulse = "gone";
-    await play.pass(800);
-    expect(play.leads[0]).toBe(0);
-  });
+  ])(
+    "is not delayed by a follower that is cut off from its leader, if that follower %s",
+    async (_, table, meanwhile) => {
+      const play = await ScriptedNodes.start(3, table);
+      play.cut(0, 1);
+      await meanwhile(play);
+      play.node(0).pulse = "gone";
+      await play.pass(800);
+      expect(play.leads[0]).toBe(0);
+    },
+  );
 
   test.each([2, 9])(
     "replaces a partitioned leader after the detection time of %i s, even if that leader kept accepting writes",
@@ -65,7 +68,7 @@ describe("a failover", () => {
     expect(play.leads[0]).toBe(0);
   });
 
-  test("of a node that reaches only the manager waits for the manager's lease vote to expire", async () => {
+  test("waits for the manager's lease vote to expire if the node is cut off from its peers but still reaches the manager", async () => {
     const play = await ScriptedNodes.start(3);
     for (const other of [1, 2]) play.cut(0, other);
     await play.pass(1950);
@@ -104,7 +107,7 @@ describe("a failover", () => {
     expect(play.leads[0]).toBe(0);
   });
 
-  test("still waits for the old lease voters if the leader died before it learned of a new node", async () => {
+  test("waits for the previous set of lease voters too if a node joined and the leader died before it learned of that", async () => {
     const play = await ScriptedNodes.start(3);
     for (const number of [0, 2]) play.node(number).writesTopology = false;
     await play.join();
@@ -117,7 +120,7 @@ describe("a failover", () => {
     expect([play.leads[0], play.state.settings.leases?.formerGranters]).toEqual([0, undefined]);
   });
 
-  test("reports a blocker if the dead node never confirmed feature level 2", async () => {
+  test("reports a blocker if the node died before it acknowledged the rise to feature level 2", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(0).pulse = "gone";
     const { settings } = play.state;
@@ -216,7 +219,7 @@ describe("a manual failover", () => {
 });
 
 describe("hand-overs", () => {
-  test("take all slots from a node, which gets its share back only after it has restarted", async () => {
+  test("move all leaders off a node, and the node leads its share of slots again only after it has restarted", async () => {
     const play = await ScriptedNodes.start(3);
     expect(await play.post(HAND_OVER)).toMatchObject({ pending: 6, kept: 0 });
     await play.pass(2 * STEADY_MS);
@@ -252,7 +255,7 @@ describe("hand-overs", () => {
     expect(play.slots[0]).toMatchObject({ term: 2, leader: 0 });
   });
 
-  test("wait briefly for a lagging follower if they are requested manually, and are idempotent", async () => {
+  test("that a user requests wait briefly for a lagging follower, and repeating the request changes nothing", async () => {
     const play = await ScriptedNodes.start(2);
     const failOver = () => play.post("/v1/tables/t/slots/0/failover", { to: play.node(1).nodeId });
     play.node(1).followerState = REPLICA_CATCHING_UP;
@@ -273,7 +276,7 @@ describe("hand-overs", () => {
     );
   });
 
-  test("give a node that lost its disk its share of leaders once its learners are in sync", async () => {
+  test("move leaders back to a node that lost its disk, once its new replicas are in sync", async () => {
     const play = await ScriptedNodes.start(3);
     const countLearners = () =>
       play.slots.flatMap(({ replicas }) => replicas).filter(({ isLearner }) => isLearner).length;
@@ -290,7 +293,7 @@ describe("hand-overs", () => {
 });
 
 describe("two faults at once", () => {
-  test("a retired leader is not replaced while a silent node may still vote for its lease", async () => {
+  test("the slots of a retired node get no new leader while an unresponsive peer may still be voting for that node's lease", async () => {
     const play = await ScriptedNodes.start(3);
     for (const number of [0, 1]) play.node(number).pulse = "silent";
     await play.pass(8000);
@@ -302,7 +305,7 @@ describe("two faults at once", () => {
     expect(play.slots.filter(({ leader }) => leader < 0).length).toBe(0);
   });
 
-  test("a partitioned follower is not promoted just because a new manager never heard from its leader", async () => {
+  test("a follower that was long cut off from its leader is not promoted, even by a new manager that never saw that leader alive", async () => {
     const play = await ScriptedNodes.start(2);
     play.cut(0, 1);
     await play.pass(20_000);
@@ -312,7 +315,7 @@ describe("two faults at once", () => {
     expect(play.leads).toEqual([8, 8]);
   });
 
-  test("a partitioned follower is not promoted, however long a new manager has waited", async () => {
+  test("a follower that missed writes during a partition is not promoted, however long a newly elected manager waits", async () => {
     const play = await ScriptedNodes.start(3);
     play.cut(0, 1);
     await writeAlone(play, 2000);
@@ -322,7 +325,7 @@ describe("two faults at once", () => {
     expect(notesOf(play)).toContain("last writes");
   });
 
-  test("a new leader is replaced if it loses contact with the manager before it learns of its slot", async () => {
+  test("a newly chosen leader is replaced if it is cut off from the manager before it learns that it leads the slot", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 3 });
     play.node(1).reachesManager = false;
     expect(await play.post("/v1/tables/t/slots/0/failover", { to: play.node(1).nodeId })).toMatchObject({ moved: 1 });

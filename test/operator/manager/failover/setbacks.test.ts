@@ -23,7 +23,7 @@ test("the finding for a node with damaged data says whether the node is being re
   expect(notes(HOUR_MS + 10)).toEqual([]);
 });
 
-test("the finding for an unreplaced damaged node ends once a node with an empty disk takes its name", () => {
+test("the finding that a damaged node could not be replaced clears once the node rejoins with an empty disk", () => {
   const setbacks = new Setbacks();
   const state = clusterWith([""]);
   setbacks.noteDamage({ id: nodeIdOf(0), name: "demo-nodes-0" }, { damage: "EIO", refusal: "no replica", nowMs: 0 });

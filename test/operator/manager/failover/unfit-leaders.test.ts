@@ -83,7 +83,7 @@ describe.each<[string, FitnessReports]>([
     [3, false],
     [2, true],
   ])(
-    "receives slots in a hand-over only if they have no healthy follower (%i replicas)",
+    "takes over a slot in a hand-over only if that slot has no healthy follower: %i replicas",
     async (replicas, isNeeded) => {
       const play = await ScriptedNodes.start(3, { replicas });
       play.node(0).health = health;

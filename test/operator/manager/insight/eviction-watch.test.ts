@@ -14,7 +14,7 @@ const declare = (maxBytes: number) => ({
   spec: tableSpec({ slots: 16, quota: { ...CACHE, maxBytes } }),
 });
 
-test("continuous evictions emit one event, and another only after a quiet hour or a lower limit", async () => {
+test("continuous key evictions emit one event, which repeats only after an hour without evictions or a lowered quota", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b"], { quota: CACHE });
   const countStarts = async (evictedKeys: number) => {
     const quotas = [{ table: tableId(1), isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys }];

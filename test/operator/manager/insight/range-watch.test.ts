@@ -29,7 +29,7 @@ async function warningsOf(play: ScriptedNodes, table: string) {
   return tableReplySchema.parse(await play.get(`/v1/tables/${table}`)).unevenRanges;
 }
 
-test("the start and end of a large or hot range are each reported once, even across a manager election", async () => {
+test("a range causes one event when it becomes too large or hot and one when it recovers, even across a manager election", async () => {
   const play = await startWith(["users"]);
   play.loadOf = (slot) => (slot === 1 ? [GIB, 2000] : [1000, 10]);
   await play.pass(RAISED_MS);
@@ -64,7 +64,7 @@ test("the start and end of a large or hot range are each reported once, even acr
   expect(await warningsOf(play, "users")).toEqual(warnings.slice(0, 1));
 });
 
-test("range warnings of many tables share one event, which the next manager does not repeat", async () => {
+test("RangeTooLarge in many tables causes a single event, which a newly elected manager does not repeat", async () => {
   const names = Array.from({ length: 12 }, (_, index) => `r${index}`);
   const play = await startWith(names);
   play.loadOf = (slot) => [slot === 0 ? GIB : 0, 0];

@@ -69,7 +69,7 @@ test("a manager that was stalled itself does not report nodes as down", async ()
   expect(await readEvents(play)).toEqual([]);
 });
 
-test("a dead node causes only one NodeDown event, even if its peers later report an open but silent link to it", async () => {
+test("a dead node causes only one NodeDown event, even if its peers later connect to it and get no answer", async () => {
   const play = await ScriptedNodes.start(3);
   play.node(1).pulse = "gone";
   await play.pass(100);

@@ -89,7 +89,7 @@ test("a peer that answers late once a minute does not restart the load measureme
 });
 
 describe("no leader is moved because of load", () => {
-  test("at feature level 3, with `rebalance: Manual`, or to nodes that are evicted or unfit", async () => {
+  test("at feature level 3, with `rebalance: Manual`, or if every other node is unfit or has had its leaders evicted", async () => {
     const held = await start({}, 3);
     const manual = await start();
     await putCluster(manual.play, "Manual");
@@ -102,7 +102,7 @@ describe("no leader is moved because of load", () => {
     }
   });
 
-  test("for one load measurement window after a node has restarted", async () => {
+  test("after a node restart, until the load has been measured for a full window", async () => {
     const { play, areApart } = await start();
     await play.pass(WINDOW_MS - 60_000);
     await play.restart(2);
@@ -114,7 +114,7 @@ describe("no leader is moved because of load", () => {
   });
 });
 
-test("a leader that load balancing has placed stays pinned through a scale-out, until `rebalance: Manual` is set", async () => {
+test("a leader that was moved because of load stays on its node during a scale-out, and `rebalance: Manual` unpins it", async () => {
   const { play } = await start();
   await play.pass(STEP_MS);
   const [mark] = play.state.settings.loadMarks ?? [];

@@ -121,7 +121,7 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     expect(() => readFileSync(ground.configFile("m-0"))).toThrow(/ENOENT/);
   }, 90_000);
 
-  test("reads and lease renewals keep working with one member killed, and the data survives when a second is killed too", async () => {
+  test("etcd serves reads and lease renewals with one member killed, and keeps its data when two members are killed and restarted", async () => {
     await store.commit({ compares: [], writes: [{ kind: "put", key: "/kept", value: Buffer.from("x") }] });
     const lease = await store.grantLease(60_000);
     await ground.kill("m-0");

@@ -36,7 +36,7 @@ beforeEach(async () => {
 });
 afterEach(() => reclaimer.stop());
 
-test("space is reclaimed without a reported error if etcd is full of history", async () => {
+test("if old revisions fill etcd's quota, the reclaimer frees the space and reports no error", async () => {
   await clock.advanceAsync(MINUTE_MS);
   expect(madeRoom).toHaveLength(0);
   isFull = true;

@@ -4,7 +4,7 @@ import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "../../../support/managers/memory-metadata-store.ts";
 import { PromptNodes } from "../../../support/managers/prompt-nodes.ts";
 
-test("a move in a table of 16,384 slots writes under 4 KiB of metadata, including amortised full rewrites", async () => {
+test("a move in a table of 16,384 slots writes under 4 KiB of metadata on average, counting the occasional rewrite of all slots", async () => {
   const store = new MemoryMetadataStore(new MemoryMetadata(new VirtualClock()));
   const nodes = new PromptNodes(store, DEFAULT_PLACEMENT.maxConcurrentMoves);
   await nodes.start();

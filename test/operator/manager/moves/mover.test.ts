@@ -38,24 +38,27 @@ async function amidCopies(table: Partial<TableSpec> = {}) {
 }
 
 describe("moves towards the desired state", () => {
-  test.each([1, 2, 3])("scaling 3 → 4 → 3 nodes with %i replicas moves only the new node's share", async (replicas) => {
-    const play = await ScriptedNodes.start(3, { replicas });
-    play.check = () =>
-      expect(
-        play.slots.every((slot) => slot.replicas.filter(({ id }) => id !== uncountedOf(slot)).length === replicas),
-      ).toBe(true);
-    await scale(play, 4);
-    await play.pass(STEADY_MS + 4000);
-    expect([play.holds, play.leads]).toEqual([Array(4).fill(4 * replicas), [4, 4, 4, 4]]);
-    expect(play.session.mover.running.finishedCount).toBe(4 * replicas);
-    await scale(play, 3);
-    await drain(play, 3);
-    await play.pass(8000);
-    expect([play.holds[3], summaryOf(play)]).toMatchObject([0, { isBalanced: true, percent: 100, obstacles: [] }]);
-    const { state } = play;
-    await play.pass(3000);
-    expect(play.state).toBe(state);
-  });
+  test.each([1, 2, 3])(
+    "scaling from 3 to 4 nodes and back moves only the fourth node's share of the replicas: %i per slot",
+    async (replicas) => {
+      const play = await ScriptedNodes.start(3, { replicas });
+      play.check = () =>
+        expect(
+          play.slots.every((slot) => slot.replicas.filter(({ id }) => id !== uncountedOf(slot)).length === replicas),
+        ).toBe(true);
+      await scale(play, 4);
+      await play.pass(STEADY_MS + 4000);
+      expect([play.holds, play.leads]).toEqual([Array(4).fill(4 * replicas), [4, 4, 4, 4]]);
+      expect(play.session.mover.running.finishedCount).toBe(4 * replicas);
+      await scale(play, 3);
+      await drain(play, 3);
+      await play.pass(8000);
+      expect([play.holds[3], summaryOf(play)]).toMatchObject([0, { isBalanced: true, percent: 100, obstacles: [] }]);
+      const { state } = play;
+      await play.pass(3000);
+      expect(play.state).toBe(state);
+    },
+  );
 
   test("the removal of a surplus replica completes even if the leader's reported log index goes backwards", async () => {
     const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
@@ -69,7 +72,7 @@ describe("moves towards the desired state", () => {
     expect(play.slots[0]?.replicas.map(({ node }) => node)).toEqual([leader.nodeId]);
   });
 
-  test("`pika handover --undo` is suggested if an earlier hand-over blocks the removal of a surplus replica", async () => {
+  test("`pika handover --undo` is suggested if a surplus replica must keep leading because the other node's leaders were evicted", async () => {
     const play = await ScriptedNodes.start(2, { slots: 1, replicas: 2 });
     const leader = `demo-nodes-${play.leads.indexOf(1)}`;
     const relieve = (isRelieved: boolean) => play.post(`/v1/nodes/${leader}/hand-over`, { isRelieved });
@@ -96,7 +99,7 @@ describe("moves towards the desired state", () => {
     ]);
   });
 
-  test("progress is recorded only when a copy advances", async () => {
+  test("the time of the last progress is updated only when a move has copied more bytes", async () => {
     const { play } = await amidCopies();
     const { progressedMs = 0 } = summaryOf(play) ?? {};
     await play.pass(2000);
@@ -128,7 +131,7 @@ describe("moves towards the desired state", () => {
     expect(play.holds).toEqual([17, 0]);
   });
 
-  test("a drain suggests `pika handover --undo` if an earlier hand-over excludes the only possible target node", async () => {
+  test("a blocked drain suggests `pika handover --undo` if the only possible target is a node whose leaders were evicted", async () => {
     const play = await ScriptedNodes.start(3);
     const relieve = (isRelieved: boolean) => play.post("/v1/nodes/demo-nodes-1/hand-over", { isRelieved });
     await relieve(true);
@@ -173,7 +176,7 @@ describe("a replica is removed", () => {
 });
 
 describe("manual control of moves", () => {
-  test("cancel restores the old placement until the next rebalance, even under a new manager", async () => {
+  test("cancelling moves restores the old placement, which stays until the next rebalance request, even under a new manager", async () => {
     const { play, before } = await amidCopies();
     expect(await play.post("/v1/moves/cancel")).toMatchObject({ cancelled: 8, finishing: 0 });
     await play.elect();
@@ -246,7 +249,7 @@ describe("faults", () => {
     ]);
   });
 
-  test("a failed target is retried with a growing backoff once it has more disk space", async () => {
+  test("a move that failed for lack of disk space is retried once the target has more space, with a growing backoff", async () => {
     const { play } = await amidCopies();
     const isBlocked = () => summaryOf(play)?.obstacles.some(({ reason }) => reason === "MoveFailed");
     const fail = async () => {
@@ -269,7 +272,7 @@ describe("faults", () => {
     expect(isBlocked()).toBe(false);
   });
 
-  test("a running copy does not delay a failover under minInSyncReplicas", async () => {
+  test("a running move does not delay the failover of a table with `minInSyncReplicas`", async () => {
     const { play } = await amidCopies({ replicas: 3, minInSyncReplicas: 1 });
     play.node(0).pulse = "gone";
     await play.pass(2000);
@@ -311,7 +314,7 @@ describe("faults", () => {
     expect(play.holds[2]).toBe(5);
   });
 
-  test("a blocker counts the slots that cannot move because they have no leader", async () => {
+  test("slots that cannot move because they have no leader are reported as a blocker, with their count", async () => {
     const play = await ScriptedNodes.start(3, { replicas: 1 }, MANUAL);
     play.node(2).pulse = "gone";
     await play.pass(8000);
@@ -333,7 +336,7 @@ describe("faults", () => {
     ]);
   });
 
-  test("copies without progress are abandoned and reported", async () => {
+  test("a move that copies nothing for five minutes is abandoned and reported as a blocker", async () => {
     const { play } = await amidCopies();
     await play.pass(301_000);
     expect(summaryOf(play)?.obstacles).toMatchObject([{ text: expect.stringContaining("no progress") }]);
@@ -504,7 +507,7 @@ describe("leaders: Together", () => {
     ]);
   });
 
-  test("fails all slots over to one node, even while some still have the learner of an earlier move", async () => {
+  test("a failover gives all slots to one node, even if an unfinished move has left one slot with a learner on another node", async () => {
     const play = await ScriptedNodes.start(2, {}, MANUAL);
     await scale(play, 3);
     play.node(2).copying = { copiedBytes: 1 };

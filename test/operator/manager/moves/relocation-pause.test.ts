@@ -41,7 +41,7 @@ test("replicas move apart if two pods keep sharing a machine, but not if they sh
   expect([countShared(play), play.holds[2]]).toEqual([0, 4]);
 });
 
-test("`pika rebalance` ends the pause of moves that follows a pod's change of machine", async () => {
+test("moves pause after a pod is rescheduled to another machine, and `pika rebalance` ends that pause", async () => {
   const play = await ScriptedNodes.onMachines(["m0", "m1", "m2"], { slots: 4 });
   await reschedule(play, 0, "m1");
   await play.pass(2000);

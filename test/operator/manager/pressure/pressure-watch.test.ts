@@ -82,7 +82,7 @@ describe("whether more nodes help", () => {
     { zones: [..."abc"], added: [..."abc"], tables: [{ slots: 16, replicas: 3 }] },
     { zones: plain(2), added: plain(1), tables: [TOGETHER, TOGETHER, TOGETHER] },
   ])(
-    "if no blocker is reported, adding nodes really moves replicas off every full disk: %j",
+    "if judgePressure reports no blocker, the move planner does move replicas from every full disk to the added nodes: %j",
     ({ zones, added, tables }) => {
       const before = placedCluster(zones, tables);
       const old = usableNodes(before).map(({ id }) => id);

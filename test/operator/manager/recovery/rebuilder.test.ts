@@ -51,7 +51,7 @@ test("a rebuilding manager serves no topology and accepts no change while a node
   expect(first.fatal).toEqual([]);
 });
 
-test("a rebuild with a mistyped cluster id reports the mismatch, without stopping old nodes or giving that id to new ones", async () => {
+test("a rebuild with a mistyped cluster id reports the mismatch; existing nodes keep running, and new nodes do not get the wrong id", async () => {
   const { url, first, clusterId, start, says } = await loseMetadata();
   await start("f".repeat(32));
   const empty = await playground.node([url], { name: "c" });

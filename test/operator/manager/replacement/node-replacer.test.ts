@@ -159,7 +159,7 @@ describe("a node that stays down", () => {
     expect(scene.pass(5).draining).toEqual([]);
   });
 
-  test("is not replaced during a wider outage, and its timer restarts afterwards", () => {
+  test("is not replaced while a second node is down too, and its replacement timer restarts when that node returns", () => {
     const scene = new Scene().fail(0, 1).pass(200);
     expect([scene.draining, scene.blockers]).toEqual([[], expect.stringContaining("demo-nodes-1 is missing too")]);
     scene.silent.delete(1);
@@ -192,13 +192,13 @@ describe("a node that stays down", () => {
     expect([scene.pass(100).draining, scene.blockers]).toEqual([[], expect.stringContaining("moves are cancelled")]);
   });
 
-  test("does not pass its drain on to a new node that takes its name with an empty disk", () => {
+  test("is retired when a new node with an empty disk takes its name, and the new node is not drained", () => {
     const { state } = new Scene().fail(0).pass(61);
     const { nodes } = recordStart(state, registerRequest(9, { name: "demo-nodes-0" }));
     expect([0, 9].map((node) => nodes.get(nodeIdOf(node))?.node.state)).toEqual(["retired", "active"]);
   });
 
-  test("keeps its disk until its replicas are rebuilt elsewhere, unless there are too few nodes to rebuild them", () => {
+  test("has its disk marked dispensable only once its replicas are rebuilt elsewhere, or if too few nodes remain to rebuild them", () => {
     const scene = new Scene().fail(0).pass(61);
     expect(scene.isDispensable(0)).toBe(false);
     scene.obstacles = [{ reason: "TooFewNodes", text: "", nodes: ["demo-nodes-0"] }];
@@ -223,7 +223,7 @@ describe("manual drains and automatic replacement", () => {
     },
   );
 
-  test("cancelling the drain suspends automatic replacement until the node has served again", () => {
+  test("if a user cancels a dead node's drain, the node is not replaced automatically until it has recovered and failed again", () => {
     const scene = new Scene().fail(0).pass(61);
     scene.drain(0, false);
     scene.state = recordStart(scene.state, registerRequest(0, { startId: "6".repeat(32) }));
@@ -233,7 +233,7 @@ describe("manual drains and automatic replacement", () => {
   });
 });
 
-test("replaceAfterSeconds is refused below feature level 4, and raises a new cluster to that level", () => {
+test("`replaceAfterSeconds` needs feature level 4: an existing cluster below it refuses the field, and a new cluster is raised", () => {
   const request = requestOf(60);
   const old = withLevel(clusterWith([""]), 3);
   expect(putCluster(old, request)).toMatchObject({

@@ -37,7 +37,7 @@ const askAll = (state: ClusterState, maxUnavailable = 100) => ({
 const relieve = (state: ClusterState, node: NodeId) => relieveNode(state, node, { isRelieved: true });
 
 describe("a restart batch", () => {
-  test("consists of nodes in the first node's zone, up to maxUnavailable", () => {
+  test("contains only nodes from the same zone as the first node to restart, and at most `maxUnavailable` of them", () => {
     const state = placedCluster(inZones(12), [{ slots: 256, replicas: 3 }]);
     expect(chooseBatch(state, askAll(state), viewOf()).nodes).toEqual([3, 6, 9].map(nodeIdOf));
     const limited = chooseBatch(state, askAll(state, 2), viewOf());
@@ -52,7 +52,7 @@ describe("a restart batch", () => {
     [7, 2],
     [9, 3],
     [100, 49],
-  ])("in a cluster of %i nodes without tables has the size %i", (count, size) => {
+  ])("grows with the cluster if there are no tables: %i nodes give a batch of %i", (count, size) => {
     const state = placedCluster(inZones(count), []);
     expect(1 + chooseBatch(state, askAll(state), viewOf()).nodes.length).toBe(size);
   });
@@ -171,7 +171,7 @@ describe("a leading manager", () => {
     ["the stopping node", (startId: string) => ({ startId }), true],
     ["an earlier start of the node", () => ({ startId: "f".repeat(32) }), false],
   ])(
-    "does not undo a valid hand-over request when the node's restart batch expires: request from %s",
+    "keeps a node's leaders evicted after its restart batch expires only if a valid hand-over was requested: from %s",
     async (_who, bodyOf, isKept) => {
       const play = await start();
       play.stepMs = 1500;

@@ -289,7 +289,7 @@ test.each([
   ["Waiting", true],
   ["Following", true],
 ])(
-  "after a metadata restore, a standby's state is recovered from the nodes: saved as %s, promoted since: %s",
+  "after a metadata restore, a standby's state is recovered from the nodes: %s in the restored copy, promoted afterwards: %s",
   async (copied, isPromoted) => {
     const cluster = await Standby.cluster();
     await cluster.put();
@@ -312,7 +312,7 @@ test.each([
 
 const ADOPTION = { isHeard: () => true, wasDeclared: () => false, positionOf: () => undefined };
 
-test("a metadata rebuild recovers a promoted standby even if the first node's topology is too old to contain it", async () => {
+test("a metadata rebuild recovers a promoted standby even if the rebuild starts from an old topology without that table", async () => {
   const cluster = await Standby.cluster();
   await cluster.put();
   const stale = toTopology(cluster.play.state, []);
@@ -374,7 +374,7 @@ test("the manager client sends a standby's spec with zero slots, so that only ma
   await expect(client.reportStandby("other", report)).rejects.toMatchObject({ code: "NotFound" });
 });
 
-test("the manager asks the replicator to check a promotion target only while a caller polls for the result", async () => {
+test("the manager asks the replicator to check a promotion's target backup only while a client keeps polling for the result", async () => {
   const cluster = await Standby.following();
   const ask = (backup: string) => cluster.play.post("/v1/tables/s/standby/check", { backup });
   expect(await ask("a")).toMatchObject({ isAnswered: false });

@@ -46,7 +46,7 @@ describe("the embedded store", () => {
     expect([`${value}`, value?.buffer.byteLength]).toEqual(["small", 5]);
   });
 
-  test("keeps a second process out, with a message that says what to do", async () => {
+  test("cannot be opened twice, and the error says to stop the other process first", async () => {
     const path = freshPath();
     const store = await EmbeddedMetadataStore.open(path, clock);
     await expect(EmbeddedMetadataStore.open(path, clock)).rejects.toMatchObject({
@@ -56,30 +56,33 @@ describe("the embedded store", () => {
     await store.close();
   });
 
-  test.runIf(canMount())("recovers when a full disk has space again, without the commits that it refused", async () => {
-    const disk = new SmallDisk(freshPath(), 8);
-    const path = join(disk.path, "metadata");
-    const put = (key: string, value: Buffer | string) => ({ kind: "put" as const, key, value: Buffer.from(value) });
-    const open = () => EmbeddedMetadataStore.open(path, clock);
-    const store = await open();
-    onTestFinished(async () => {
+  test.runIf(canMount())(
+    "works again once a full disk has free space, and does not apply the commits that failed meanwhile",
+    async () => {
+      const disk = new SmallDisk(freshPath(), 8);
+      const path = join(disk.path, "metadata");
+      const put = (key: string, value: Buffer | string) => ({ kind: "put" as const, key, value: Buffer.from(value) });
+      const open = () => EmbeddedMetadataStore.open(path, clock);
+      const store = await open();
+      onTestFinished(async () => {
+        await store.close();
+        disk.remove();
+      });
+      await store.commit({ compares: [], writes: [put("/a", "1")] });
+      disk.fillTo(0);
+      const large = { compares: [], writes: [put("/a", randomBytes(100_000)), put("/b", "2")] };
+      await expect(store.commit(large)).rejects.toMatchObject({ code: "StoreUnavailable" });
+      await expect(store.commit(large)).rejects.toMatchObject({ code: "StoreUnavailable" });
+      expect([(await store.get("/a"))?.value.toString(), await store.get("/b")]).toEqual(["1", undefined]);
+      disk.makeRoom();
+      expect((await store.commit({ compares: [], writes: [put("/c", "3")] })).isCommitted).toBe(true);
       await store.close();
-      disk.remove();
-    });
-    await store.commit({ compares: [], writes: [put("/a", "1")] });
-    disk.fillTo(0);
-    const large = { compares: [], writes: [put("/a", randomBytes(100_000)), put("/b", "2")] };
-    await expect(store.commit(large)).rejects.toMatchObject({ code: "StoreUnavailable" });
-    await expect(store.commit(large)).rejects.toMatchObject({ code: "StoreUnavailable" });
-    expect([(await store.get("/a"))?.value.toString(), await store.get("/b")]).toEqual(["1", undefined]);
-    disk.makeRoom();
-    expect((await store.commit({ compares: [], writes: [put("/c", "3")] })).isCommitted).toBe(true);
-    await store.close();
-    const again = await open();
-    const { entries } = await again.list("/");
-    expect(entries.map(({ key, value }) => `${key}=${value}`)).toEqual(["/a=1", "/c=3"]);
-    await again.close();
-  });
+      const again = await open();
+      const { entries } = await again.list("/");
+      expect(entries.map(({ key, value }) => `${key}=${value}`)).toEqual(["/a=1", "/c=3"]);
+      await again.close();
+    },
+  );
 
   test("calls onLost for a watch that starts at a revision older than the retained history", async () => {
     const store = await EmbeddedMetadataStore.open(freshPath(), clock);

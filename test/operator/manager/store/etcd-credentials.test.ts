@@ -32,7 +32,7 @@ describe("readEtcdCredentials", () => {
     expect(readEtcdCredentials(secure)).toEqual({ tls: {} });
   });
 
-  test("reads certificates and the password without its line end", () => {
+  test("reads the certificate files and the password file, and strips the password's trailing newline", () => {
     const credentials = readEtcdCredentials({
       ...secure,
       etcdCaFile: file("ca", PEM),

@@ -79,7 +79,7 @@ describe.runIf(hasEtcd())("an etcd that has used up its quota", () => {
     60_000,
   );
 
-  test("fills up again if it is full of live data, and recovers once keys are deleted", async () => {
+  test("is not fixed by compaction if live keys fill the quota, and recovers once keys are deleted", async () => {
     await fill((i) => `/key/${i}`);
     expect(await members.makeRoom()).toBeGreaterThan(QUOTA_BYTES / 2);
     await fill((i) => `/more/${i}`);

@@ -81,7 +81,7 @@ describe("transactions between two states", () => {
     expect([...current.tables.keys()]).toEqual([5]);
   });
 
-  test("the key for skipped epochs and ids is optional, and lies outside the prefixes that 0.1.0 managers list", () => {
+  test("the store key that records skipped epochs and ids may be absent, and 0.1.0 managers do not see it when they list keys", () => {
     const { gaps, ...known } = { gaps: keys.gaps, cluster: keys.cluster, epoch: keys.epoch, counters: keys.counters };
     expect(Object.values(known)).not.toContain(gaps);
     // What they list, and take all of for theirs.
@@ -99,7 +99,7 @@ describe("transactions between two states", () => {
     expect(decodeState(keys, entries)).toEqual(state);
   });
 
-  test("a change of node options and passwords reaches the nodes in a new epoch, which is recorded", () => {
+  test("a change of node options and passwords starts a new epoch, which is stored as `configEpoch` and `credentialsEpoch`", () => {
     const nodes = replay([clusterWith([""])]).current;
     const spec = { nodes: 1, adminPasswordHashes: ["a".repeat(64)], nodeConfig: { maxClients: "5" } };
     const put = putCluster(nodes, { owner: "o", generation: 2, spec });
@@ -126,7 +126,7 @@ describe("transactions between two states", () => {
       expect(transactionBytes({ compares: [], writes })).toBeLessThan(MAX_TRANSACTION_BYTES);
   });
 
-  test("deleting a table also deletes its assignment", () => {
+  test("deleting a table also deletes the record that assigns its slots to nodes", () => {
     const state = planState(withTable(clusterWith([""]), "t"), planContext());
     const gone = deleteTable(state, "t", { owner: "o", generation: 1 });
     if (!gone.ok) throw new Error("must be accepted");
@@ -134,7 +134,7 @@ describe("transactions between two states", () => {
     expect([current.tables.size, current.assignments.size]).toEqual([0, 0]);
   });
 
-  test("a value that is not understood is an error that names its key and path", () => {
+  test("decoding an invalid stored value throws an error that names the store key and the field", () => {
     const entry = (key: string, value: string): MetadataEntry => ({
       key,
       value: Buffer.from(value),
@@ -181,7 +181,7 @@ describe("changes appended to an assignment", () => {
     );
   });
 
-  test("take under 400 bytes for one slot of the largest table", () => {
+  test("take under 400 bytes if one of 16,384 slots changes", () => {
     const first = placed(16384);
     const [draft] = diffStates(first, changing(first, [[9000, 1]])[1] ?? first, keys);
     expect(draft && transactionBytes({ compares: [], writes: draft.writes })).toBeLessThan(400);

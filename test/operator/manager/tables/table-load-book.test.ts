@@ -21,7 +21,7 @@ test("the keys in a dead node's slots are counted once, before and after the fai
   expect([play.leads[0], ...seen]).toEqual([0, 160]);
 });
 
-test("a lower key count of a table is ignored during a hand-over, and is reported once all slots have a leader again", async () => {
+test("a table's reported key count does not drop during a hand-over, but is updated once all slots have a leader again", async () => {
   const play = await startFilled();
   play.node(0).stepsDown = false;
   await play.post("/v1/nodes/demo-nodes-0/hand-over");

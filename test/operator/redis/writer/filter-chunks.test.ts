@@ -18,7 +18,7 @@ function writerLosing(lostIterator: number): PieceWriter {
   } as unknown as PieceWriter;
 }
 
-test("building a Bloom filter fails unless the target returns all its chunks", async () => {
+test("copying a Bloom filter fails if the target has lost any of the filter's chunks", async () => {
   await expect(buildFilter(writerLosing(0), CHUNKS)).resolves.toBeUndefined();
   for (const { iterator } of CHUNKS) await expect(buildFilter(writerLosing(iterator), CHUNKS)).rejects.toThrow();
 });

@@ -72,7 +72,7 @@ describe.each(["shared", "confirming"])("over a %s channel", (kind) => {
   });
 });
 
-test("the key writer detects a lost SET, even if another key of the batch already existed in the target", async () => {
+test("the key writer notices that the target did not execute a SET, even if another key of the batch existed there already", async () => {
   const { writer } = await start("confirming", (command) => (command.join() === "SET,c,new,NX" ? ["PING"] : command));
   await expect(writer.writeBatch([string("a"), string("c")], false)).rejects.toThrow("has lost keys");
 });

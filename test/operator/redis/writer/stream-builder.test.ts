@@ -76,7 +76,7 @@ async function readContents({ ask }: TestEnd): Promise<unknown[]> {
   return contents;
 }
 
-test("streams are imported from a server and from a file, including pending entries that were deleted", async () => {
+test("streams are imported from a server and from an RDB file, including deleted entries that are still pending in a group", async () => {
   const [source, table, redis] = await Promise.all([startSource(), startTable(), startRedis()]);
   const runs = [await importBetween(source.url, table.url), await importFile(await saveFrom(source), redis.url)];
   expect(runs.map(({ result }) => result)).toEqual([true, true]);
@@ -84,7 +84,7 @@ test("streams are imported from a server and from a file, including pending entr
   expect([await readAll(table), await readAll(redis)]).toEqual([expected, expected]);
 });
 
-test("streams that are too large for one RESTORE are rebuilt from an archive", async () => {
+test("a restore rebuilds a stream with ordinary commands if the stream is too large for one RESTORE command", async () => {
   const bench = await RestoreBench.start();
   onTestFinished(() => bench.stop());
   // Consumers with long names make a stream too large for one RESTORE, also if it has no entries.

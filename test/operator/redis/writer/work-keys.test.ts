@@ -9,7 +9,7 @@ import { budget } from "../../../support/random-budget.ts";
 const anyKey = fc.string({ unit: fc.constantFrom("\0", "\x01", "p", "{", "}", "\xff"), maxLength: 4 });
 const bytesOf = (key: string) => Buffer.from(key, "latin1");
 
-test("in a Range table, a work key falls in the same range as the key that it stands for, unless that range is too narrow", () => {
+test("in a Range table, the work key for a key lies in that key's range, unless the range is too narrow to hold a work key", () => {
   const property = fc.property(fc.array(anyKey, { maxLength: 30 }), anyKey, (bounds, other) => {
     const firstKeys = [...new Set([...bounds, ""])];
     const ranges = new KeyRanges(firstKeys.map(bytesOf));
@@ -27,7 +27,7 @@ test("in a Range table, a work key falls in the same range as the key that it st
   fc.assert(property, { numRuns: budget(100) });
 });
 
-test("in a hashed table, a work key has the same Redis hash slot as the key that it stands for", () => {
+test("in a Hash table, the work key for a key has the same Redis hash slot as that key", () => {
   for (const key of ["", "a", "{tag}a", "{}", "\xff"].map(bytesOf)) {
     const { name } = workKeyOf(key, undefined);
     expect(redisSlotOf(name, 0, name.length)).toBe(redisSlotOf(key, 0, key.length));

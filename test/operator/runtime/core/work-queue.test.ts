@@ -14,7 +14,7 @@ describe("a key in the work queue", () => {
     expect(keys.take(5)).toBeUndefined();
   });
 
-  test("that is added during its reconcile is handed out again only after that reconcile", () => {
+  test("is not given to a second worker if it is added again while its reconcile is running", () => {
     const keys = queue();
     keys.add("a", edit, 0);
     keys.take(0);
@@ -69,7 +69,7 @@ describe("a failed key", () => {
     expect(keys.take(22)?.key).toBe("a");
   });
 
-  test("skips its backoff after an edit, even if another change came first", () => {
+  test("skips its backoff if it was added with priority `change` and then with `edit` during the failed reconcile", () => {
     const keys = queue();
     keys.add("a", edit, 0);
     keys.take(0);

@@ -12,7 +12,7 @@ const faultOf = (config: Readonly<Record<string, string | number>>) => {
   return fault && `${fault.option} ${fault.message}`;
 };
 
-test("options that need a restart become flags, and the others become sorted live config", () => {
+test("node options that need a restart become flags, and the other options become live config, sorted by name", () => {
   const config = { slowlogMicros: -1, cacheBytes: "64Mi", logLevel: "warn", maxClients: 7 };
   expect(startFlagsOf(config, nodeOptions)).toEqual({ "cache-bytes": "64Mi" });
   expect(Object.entries(liveConfigOf(config, nodeOptions))).toEqual([

@@ -29,7 +29,7 @@ test("a connection Secret omits an empty ca.crt, which clients would fail to rea
   expect(Object.keys(entries)).not.toContain("certificates");
 });
 
-test("a connection Secret's url includes the table, because Spring Cloud Bindings ignores uri and username", () => {
+test("a connection Secret's `url` has the table as its user name, because Spring Cloud Bindings ignores `uri` and `username`", () => {
   const { url } = bindingEntries({ ...PLACE, table: "orders", password: "p@ss" });
   expect(url).toBe("redis://orders:p%40ss@demo.team.svc:6379");
 });
@@ -50,7 +50,7 @@ test.each([
   [6, "default", "", "pika~default~any"],
   [5, "orders", "p", undefined],
 ])(
-  "at feature level %i, the login %s with the password %j has the combined password %s",
+  "a connection Secret has the expected `combined-password`: feature level %i, login %s and password %j give %s",
   (featureLevel, table, password, combined) => {
     expect(bindingEntries({ ...PLACE, featureLevel, table, password })["combined-password"]).toBe(combined);
   },

@@ -43,7 +43,7 @@ test.each<[string, TableQuota | undefined, TableQuota | undefined, boolean]>([
   },
 );
 
-test("an unconfirmed quota applies its `maxOpsPerSecond`, but not its `maxBytes` or `evictionPolicy`", () => {
+test("while a quota that would evict keys awaits confirmation, only its `maxOpsPerSecond` takes effect", () => {
   const wanted = { ...all(20), maxOpsPerSecond: 7 };
   expect(judge([{ maxBytes: 9000, maxOpsPerSecond: 1 }, wanted])?.quota).toStrictEqual({
     maxBytes: 9000,
@@ -52,7 +52,7 @@ test("an unconfirmed quota applies its `maxOpsPerSecond`, but not its `maxBytes`
   expect(judge([undefined, all(20)])).toStrictEqual({ held: all(20), quota: undefined, bytes: 4096 });
 });
 
-test("a confirmation must state the new maxBytes, in any unit", () => {
+test("the confirmation of a quota that evicts keys must equal the new `maxBytes`, in any unit", () => {
   const confirms = (confirmation: string) => judge([undefined, all(1536)], { confirmation }) === undefined;
   expect(["1536", "1.5Ki", "1Ki", "2Ki", "true", ""].filter(confirms)).toEqual(["1536", "1.5Ki"]);
 });
@@ -65,7 +65,7 @@ test.each<[string, Parameters<typeof judge>[1]]>([
     "a leader reported after the table was read",
     { table: { bytes: 0 }, nodes: [{ isAlive: true, leads: 1, load: { tables: [[tableId(1), 1, 99]] } as NodeLoad }] },
   ],
-])("a new evicting quota needs confirmation even for a table that reports 0 bytes, if %s", (_, scene) => {
+])("adding a quota with eviction needs confirmation even if the table reports 0 bytes: %s", (_, scene) => {
   expect(judge([undefined, all(20)], scene)).toBeDefined();
   expect(judge([all(20), all(20)], scene)).toBeUndefined();
   expect(judge([undefined, all(20)], { ...scene, confirmation: "20" })).toBeUndefined();

@@ -34,7 +34,7 @@ test("a table's users, quota and redisVersion convert to a valid manager spec, w
   expect(passwords.get("a")).toEqual(["1", "2"]);
 });
 
-test("the order of `modules` and a repeated name change nothing", () => {
+test("`modules` is deduplicated and put in a fixed order", () => {
   expect(convert({ modules: ["bloom", "json"] }).features).toEqual({ modules: ["json", "bloom"] });
   expect(convert({ modules: ["bloom", "bloom"] }).features).toEqual({ modules: ["bloom"] });
 });

@@ -84,7 +84,7 @@ describe("the spec of a standby that is sent to the managers", () => {
     expect(declareStandby(wanted, plan, promoted)).toMatchObject({ consistency: "Consistent", quota });
   });
 
-  test("keeps the stored slots and leaders after replicaOf is removed, unless the manifest sets them", () => {
+  test("keeps the table's current `slots` and `leaders` after `replicaOf` is removed, unless the manifest sets those fields", () => {
     expect(declareStandby(WANTED, planOf({}), promoted)).toEqual(promoted.spec);
     const stated = { ...WANTED, slots: 8 };
     expect(declareStandby(stated, planOf({ slots: 8, leaders: "Spread" }), promoted)).toEqual(stated);
@@ -104,7 +104,7 @@ describe("the spec of a standby that is sent to the managers", () => {
     },
   );
 
-  test("matches the stored spec even after the managers have filled in `slots` and `leaders`", () => {
+  test("counts as unchanged even after the managers have filled in `slots` and `leaders`", () => {
     const spec = declareStandby(WANTED, planOf({ replicaOf: { url } }), undefined);
     const stored = { ...promoted.spec, replicaOf: spec.replicaOf };
     expect(isDeclared(stored, spec)).toBe(true);

@@ -31,7 +31,7 @@ test("a cluster without spec.backup has no backup status and no backup condition
   expect([backupPartOf(observe()), backupConditions(observe(), undefined)]).toEqual([{}, []]);
 });
 
-test("the backup status has the time and result of the last check, and the time of the last damage", () => {
+test("the backup status shows the time and result of the last archive check, and when damage was last found", () => {
   const check = { last: { timeMs: NOW_MS, result: "Failed" }, deadlineMs: NOW_MS } as const;
   expect(backupPartOf(seen({ check, lastDamageMs: NOW_MS - 1000 })).backup).toEqual({
     lastCheckTime: "2026-01-02T03:05:00Z",
@@ -40,7 +40,7 @@ test("the backup status has the time and result of the last check, and the time 
   });
 });
 
-test("the status narrows the restorable window to whole seconds, and advances its end only once a minute", () => {
+test("the status rounds the restorable window inwards to whole seconds, and advances the window's end only once a minute", () => {
   const fromMs = NOW_MS - 3_600_000;
   const at = (untilMs: number, status: ClusterStatus, restorableFromMs = fromMs + 1) =>
     backupPartOf(seen({ restorableFromMs, restorableUntilMs: untilMs }, status));

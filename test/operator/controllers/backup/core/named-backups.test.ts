@@ -101,7 +101,7 @@ test("a pending PikaBackup stores its `recordedTime`, and the operator resends t
   expect(reportedBackupOf(backupOf(1, { ...status, clusterID: "f".repeat(32) }))).toBe("Stalled=True BackupFailed");
 });
 
-test("a PikaBackup's condition says how long after the object's creation a late backup was taken", () => {
+test("if a backup was taken long after its PikaBackup was created, the condition's message gives the delay", () => {
   const { conditions } = statusOf(backupOf(1), { known: known({ state: "ready", timeMs: NOW_MS + 61_000 }) });
   expect(conditions?.[0]?.message).toContain("it is 60 s after the creation of this PikaBackup");
 });

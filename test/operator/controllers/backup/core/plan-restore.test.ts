@@ -125,7 +125,7 @@ test.each<[string, Scene, string]>([
   ["the same after its restore began", { known: tableOf(""), status: { restore: { phase: "Running" } } }, "closed"],
   ["a completed restore in a new cluster, whose archive is gone", { restore: {}, status: COMPLETED }, "open"],
 ])(
-  "with spec.restore, planTable closes the table to clients, opens it or reports a blocker (case: %s)",
+  "with `spec.restore`, planTable decides whether the table is closed to clients, open or blocked: %s",
   (_what, scene, expected) => {
     const { desired, blocker } = planTable(seen(scene), hashPassword);
     expect(desired ? (desired.spec.restore ? "closed" : "open") : blocker?.reason).toBe(expected);
@@ -223,7 +223,7 @@ test("the restore status follows the progress reports, and survives a change of 
   );
 });
 
-test("a restore with an unusable memory limit is refused, unless it has completed", () => {
+test("a restore is refused if its pod's memory limit is too low, unless the restore has already completed", () => {
   const restore = { url: "s3://bucket", podTemplate: { resources: { limits: { memory: "32Mi" } } } };
   expect(findRestoreFault(seen({ restore }), undefined)?.message).toMatch(/^spec.restore.podTemplate.* is 32Mi/);
   expect(findRestoreFault(seen({ restore, status: COMPLETED }), undefined)).toBeUndefined();

@@ -137,13 +137,13 @@ describe("members of the cluster's etcd", () => {
     });
   });
 
-  test("the pod of a member that crashes on its volume is recreated, so that it checks the volume again", () => {
+  test("a crashing member's pod is recreated, so that the check of its volume runs again", () => {
     expect(plan("+c+").recreate).toMatchObject({ pod: { metadata: { name: "demo-etcd-1" } }, isBroken: true });
     expect(plan("+l+").recreate).toBeUndefined();
     expect(plan("+++").recreate).toBeUndefined();
   });
 
-  test("once the cluster has reported an epoch, the managers are configured to expect existing metadata", () => {
+  test("once the status has an epoch, the managers get PIKA_CLUSTER_ID instead of PIKA_NEW_CLUSTER_ID, and so expect metadata", () => {
     const { live } = observe();
     const config = (status: object) =>
       plan("+++", { live: { ...live, status: { ...live.status, ...status } } }).children.find(

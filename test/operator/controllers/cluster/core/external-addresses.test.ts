@@ -267,7 +267,7 @@ describe("validation of service.announce", () => {
 });
 
 describe("TLS", () => {
-  test("the Certificate lists hostTemplate names at once, and IP addresses once they are announced", () => {
+  test("the Certificate includes the host names from `hostTemplate` immediately, but IP addresses only once nodes announce them", () => {
     const specOf = (announce: object, over: Partial<ClusterObservation>) => {
       const hosts = listCertifiedHosts(look(announcing(announce), over).observation);
       const issuerRef = { name: "ca", kind: "Issuer", group: "cert-manager.io" } as const;

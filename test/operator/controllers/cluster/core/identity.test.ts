@@ -63,6 +63,6 @@ test.each<[string, object, readonly Claim[]]>([
   ["another zone", zones("b"), [inZone("a")]],
   ["the class that they have", ofClass("slow"), kept(3)],
   ["another etcd", { etcd: { external: { endpoints: ["https://etcd.example:2379"] } } }, kept(5)],
-])("a cluster keeps its id if it is recreated on its retained volumes with: %s", (_, spec, claims) => {
+])("a cluster that is recreated on its retained volumes keeps its id: %s", (_, spec, claims) => {
   expect(identifyAgain(spec, claims)).toEqual({ clusterId: OLD, result: { kind: "Complete" } });
 });

@@ -62,7 +62,7 @@ const running = (spec: object = {}, over: Partial<ClusterObservation> = {}) => {
 };
 
 describe("a new cluster", () => {
-  test("gets its identity before anything else exists", () => {
+  test("gets its cluster id in the status before any child object is created", () => {
     const observation = observe({}, {});
     const made = plan({ ...observation, live: { ...observation.live, status: {} } });
     expect(made.clusterId).toBe(fresh.clusterId);
@@ -259,7 +259,7 @@ describe("blockers of a cluster", () => {
 });
 
 describe("scaling in", () => {
-  test("keeps the last node while it holds replicas, and reports why", () => {
+  test("keeps the node with the highest ordinal while it still holds replicas, and reports why", () => {
     const last = (over: object) => {
       const members = [...leads(2).nodes, memberReply("demo-nodes-2", over)];
       return running({ nodes: { replicas: 2 } }, { manager: leads(2, { members }) });
@@ -274,7 +274,7 @@ describe("scaling in", () => {
     expect(setsOf(free).find(({ metadata }) => metadata.name === "demo-nodes")?.spec?.replicas).toBe(2);
   });
 
-  test("manual scaling of the StatefulSet and a suspension do not change the membership", () => {
+  test("the StatefulSets return to their sizes after they were scaled by hand, and after the cluster was suspended", () => {
     const sets = setsOf(running()).map((set) => ({ ...set, spec: { ...set.spec, replicas: 1 } })) as never;
     const again = setsOf(running({}, { sets }));
     expect(again.map(({ spec }) => spec?.replicas)).toEqual([3, 3, 3]);
@@ -307,7 +307,7 @@ test("a cluster that adopts retained volumes takes their cluster id, and its man
   expect(CLUSTER_ID).not.toBe(old);
 });
 
-test("a claim template of an earlier release stays as it is, since it cannot be changed", () => {
+test("a StatefulSet from an earlier release keeps its `volumeClaimTemplates`, because that field is immutable", () => {
   const claims = (observation: ClusterObservation) =>
     setsOf(observation).find(({ metadata }) => metadata.name === "demo-etcd")?.spec?.volumeClaimTemplates;
   const [made] = claims(observe()) ?? [];

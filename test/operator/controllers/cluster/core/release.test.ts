@@ -50,7 +50,7 @@ describe("the release of a cluster", () => {
     expect(releaseOf(begun, NEWER)).toEqual({ version: "0.2.0", images });
   });
 
-  test("follows spec.version", () => {
+  test("switches to the images of the version in `spec.version`", () => {
     const runs = clusterOf({ version: "0.2.0" }, { version: "0.1.0", images: IMAGES, epoch: 3 });
     const images = { pika: NEWER.image, etcd: NEWER.etcdImage };
     expect(releaseOf(runs, NEWER)).toEqual({ version: "0.2.0", images });
@@ -108,7 +108,7 @@ describe("a version that is too old for the feature level", () => {
   const levels = Array.from({ length: MAX_FEATURE_LEVEL }, (_, i) => i + 1);
 
   test.each(levels)(
-    "is refused, while the release that introduced the level and later ones are accepted: level %i",
+    "is refused, and every version since the one that introduced the level is accepted: level %i",
     (level) => {
       for (const other of levels) {
         const version = present(releaseOfLevel(other), `the release of level ${other}`);
@@ -118,7 +118,7 @@ describe("a version that is too old for the feature level", () => {
     },
   );
 
-  test("is refused even if the cluster's feature level is unknown to the operator", () => {
+  test("is refused even if the cluster's feature level is newer than any that this operator knows", () => {
     expect(faultAt(MAX_FEATURE_LEVEL + 1, "98.0.0")).toContain("cannot be lowered");
   });
 });
@@ -150,7 +150,7 @@ describe("a version that is newer than the operator", () => {
   });
 });
 
-test("a spec that is refused for another field does not change the version in the status", () => {
+test("a new `spec.version` does not appear in the status if the spec is refused because of another field", () => {
   const observation = clusterOf(
     { version: "0.2.0", featureLevel: "9" },
     { version: "0.1.0", images: IMAGES, epoch: 3 },

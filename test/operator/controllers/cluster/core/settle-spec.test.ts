@@ -159,7 +159,7 @@ describe.each([
 ])("a memory limit for %s of %s", (field, memory) => {
   const message = expect.stringContaining(`spec.${field}.podTemplate.resources.limits.memory is ${memory},`);
 
-  test("is refused as an edit, and the cluster still scales", () => {
+  test("is refused when it is added to a running cluster, but a new node count in the same edit is applied", () => {
     const { plan, condition } = look(settle(limited(SCALED, field, memory), GOOD));
     expect(condition("Stalled")).toMatchObject({ reason: "InvalidSpec", message });
     expect(plan.blueprint?.spec).toEqual(settle(SCALED, GOOD).spec);
@@ -172,7 +172,7 @@ describe.each([
     expect(plan.blueprint).toBeUndefined();
   });
 
-  test("only gets a warning if an earlier operator has applied it", () => {
+  test("causes a warning instead of a refusal if an older operator version has already applied it", () => {
     for (const accepted of [limited(GOOD, field, memory), undefined]) {
       const { plan, condition } = look(settle(limited(SCALED, field, memory), accepted));
       expect([plan.desired?.spec.nodes, condition("Stalled")]).toEqual([5, undefined]);
@@ -182,7 +182,7 @@ describe.each([
 });
 
 test.each(["nodes", "manager", "etcd.managed", "backup"])(
-  "a low memory limit for %s is applied with a warning, and 0 is no limit",
+  "a low memory limit is accepted with a MemoryLimitLow warning, and a limit of 0 means unlimited: %s",
   (field) => {
     const reasons = (memory: string) => {
       const { condition } = look(settle(limited({ ...GOOD, nodes: {} }, field, memory), GOOD));

@@ -91,7 +91,7 @@ test.each<[string, (number: number) => NodeReply]>([
     (number) => node(number, disk("Ok"), { diskForecast: { bytesPerDay: GB, fullInSeconds: 600, basisSeconds: 60 } }),
   ],
 ])(
-  "a disk warning emits one event each time it appears, and none when the affected nodes change: %s",
+  "a disk warning emits an event when it appears, but not when only the set of affected nodes changes: %s",
   (reason, troubled) => {
     const cluster = new Reconciles();
     const counts = [[], [1], [1, 2], [2], [0, 1, 2], [], [0]].map((numbers) => {

@@ -19,7 +19,7 @@ function needing(percent: number) {
   return { manager: leads(3, { members }) };
 }
 
-test("growing indexes cause one warning that names the memory to set, and the cluster stays ready", () => {
+test("growing indexes cause one IndexMemoryLow warning with a suggested memory limit, and the cluster stays ready", () => {
   const cluster = new Reconciles();
   cluster.next(needing(69));
   expect(cluster.states("IndexMemoryLow")).toEqual([undefined]);

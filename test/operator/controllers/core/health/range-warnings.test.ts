@@ -9,7 +9,7 @@ import { describeUneven } from "../../../../../operator/manager/insight/core/une
 import { tableReply } from "../../../../console/server/core/snapshots.ts";
 import { leads } from "../../../../support/operator/cluster-observations.ts";
 
-test("an uneven range causes one warning, even across a manager outage and an election", () => {
+test("a range that is too large or too hot causes one warning event, which is not repeated after a manager outage or election", () => {
   const uneven = (["RangeTooLarge", "RangeTooHot"] as const).map((kind) => ({
     kind,
     slot: 3,

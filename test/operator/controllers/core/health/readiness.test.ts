@@ -49,7 +49,7 @@ describe("a cluster that was ready", () => {
     expect(cluster.states("Ready")).toEqual([`False ${reason}`]);
   });
 
-  test("reports an API error as its reason, but still begins the message with the leaderless slots", () => {
+  test("reports an API error as its reason if it also has leaderless slots, and its message mentions those slots first", () => {
     const { plan } = reconcile({ manager: unled });
     expect(chooseBlocker(plan?.outcomes ?? [], retry("Forbidden", "may not patch"))).toMatchObject({
       reason: "Forbidden",
@@ -71,7 +71,7 @@ describe("a cluster that was ready", () => {
     expect(cluster.message("Ready")).toMatch(/^demo-nodes-0 is down/);
   });
 
-  test("reports EtcdUnavailable while no manager can lead without etcd", () => {
+  test("reports EtcdUnavailable if no manager can lead because etcd has lost its quorum", () => {
     expect(reconcile({ pods: podsWith(1, 0, 3) }).states("Ready")).toEqual(["False EtcdUnavailable"]);
   });
 });
@@ -104,14 +104,14 @@ describe("a table that was ready", () => {
   }
   const behind = ["demo-nodes-0"];
 
-  test("reports leaderless or lagging slots in preference to a password that a dead node has not applied", () => {
+  test("reports its leaderless or lagging slots, rather than that a dead node has not applied a password", () => {
     expect(judge({ slots: UNLED, behind }, 3)).toBe(
       "SlotsWithoutLeader: 256 of 256 slots have no leader: bring demo-nodes-0, demo-nodes-1 and demo-nodes-2 back",
     );
     expect(judge({ slots: BEHIND, behind }, 1)).toMatch(/^ReplicasBehind: 100 of 256 slots/);
   });
 
-  test("reports its leaderless slots before a missing Secret", () => {
+  test("reports SlotsWithoutLeader as its reason if it has both leaderless slots and a missing Secret", () => {
     expect(judge({ slots: UNLED }, 3, { passwordSecretRef: { name: "s", key: "k" } })).toMatch(
       /^SlotsWithoutLeader: 256 of 256 .*; spec\.passwordSecretRef: /,
     );

@@ -57,7 +57,7 @@ test("another SlotsLost event is emitted each time the number of lost slots grow
   ]);
 });
 
-test("a finding with an unknown reason affects a PikaTable only if it names a table", () => {
+test("a finding with an unknown reason sets Degraded on a PikaTable only if the finding lists a table", () => {
   expect(routeFinding(later(), "PikaTable").condition).toBeUndefined();
   expect(routeFinding(later({ tables: ["t"] }), "PikaTable").condition).toBe("Degraded");
 });

@@ -37,7 +37,7 @@ test.each<[string, number | undefined, ClusterObservation["manager"], number]>([
   ["has just become ready without a manager", 30, NONE_READY, 0],
   ["has been ready for a minute without a manager", 60, NONE_READY, 1],
 ])(
-  "the nodes' disruption budget waits for the last evicted pod to be reachable again (case: the pod %s)",
+  "the nodes' PodDisruptionBudget allows the next eviction only once the last evicted pod is reachable: the pod %s",
   (_, readySeconds, manager, allowed) => {
     expect(budgetWith(readySeconds, manager)).toBe(allowed);
   },

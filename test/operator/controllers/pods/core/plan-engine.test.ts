@@ -81,7 +81,7 @@ describe("the nodes' engine flag", () => {
     expect(nodeSetOf(cluster).spec?.template).toEqual(before.spec?.template);
   });
 
-  test("does not restart a new cluster that asks for RocksDB", () => {
+  test("causes no pod restart in a new cluster whose spec selects RocksDB", () => {
     const cluster = clusterWith("RocksDB");
     const set = setWithout();
     for (const manager of [
@@ -209,7 +209,7 @@ test("each blocker of an engine conversion adds a line to EngineApplied and one 
   );
 });
 
-test("RocksDB is recommended at level 3 until the spec names an engine", () => {
+test("EngineRecommended suggests RocksDB from feature level 3, unless the spec sets a storage engine", () => {
   const cluster = clusterWith();
   cluster.next({ manager: managerOf(2, LEVEL, LEVEL, LEVEL) });
   expect(cluster.states("EngineRecommended", "EngineApplied")).toEqual([undefined, undefined]);

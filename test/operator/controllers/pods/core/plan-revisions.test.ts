@@ -36,7 +36,7 @@ test.each<[string, Partial<typeof settled>, number]>([
   expect(planRevisions({ ...settled, ...change }, outdatedCount)).toEqual([]);
 });
 
-test("a relabelled pod keeps the revision from which it was created", () => {
+test("createdRevisionOf returns a pod's original revision, even after its revision label was updated", () => {
   const relabelled = pod("etcd", "r2", { annotations: { "pika.io/created-revision": "r1" } });
   expect([etcd, relabelled].map(createdRevisionOf)).toEqual(["r1", "r1"]);
 });

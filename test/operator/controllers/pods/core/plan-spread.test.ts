@@ -67,7 +67,7 @@ const five = (over: Partial<NodeReply> = {}) =>
 const leaving = (ordinal: number) => `demo-nodes-${ordinal} holds nothing and leaves its StatefulSet`;
 
 describe("scaling in", () => {
-  test("first sends the new node count to the manager", () => {
+  test("sends the new node count to the manager before it drains any node", () => {
     const told = scene({ replicas: 3, members: five(), over: { manager: { ...leads(5, { members: five() }) } } });
     expect(planOf(told)).toEqual({ nodes: 5, steps: [], progress: "telling the managers to remove demo-nodes-4" });
   });
@@ -148,12 +148,15 @@ describe("scaling in", () => {
     [3, 0, 2],
     [9, 0, 6],
     [9, 2, 6],
-  ])("keeps enough nodes running for lease votes: %i members, %i stopped, next size %i", (count, out, nodes) => {
-    const members = Array.from({ length: count }, (_, i) => member(i, i === 0 ? { replicas: 4 } : DRAINING));
-    const over = { manager: leads(1, { members, featureLevel: 2 }) };
-    const plan = planOf(scene({ replicas: 1, size: count - out, members, over }));
-    expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
-  });
+  ])(
+    "stops only as many nodes at once as the lease votes allow: %i members, %i already stopped, next size %i",
+    (count, out, nodes) => {
+      const members = Array.from({ length: count }, (_, i) => member(i, i === 0 ? { replicas: 4 } : DRAINING));
+      const over = { manager: leads(1, { members, featureLevel: 2 }) };
+      const plan = planOf(scene({ replicas: 1, size: count - out, members, over }));
+      expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
+    },
+  );
 
   test.each([
     // update.maxUnavailable, the pods that are down, and the StatefulSet's next size.
@@ -162,7 +165,7 @@ describe("scaling in", () => {
     [3, 1, 6],
     [1, 2, 6],
   ])(
-    "stops fewer nodes while a restart batch is down: maxUnavailable %i, %i of nine down, next size %i",
+    "removes fewer nodes at once while others are restarting: maxUnavailable %i, %i of nine down, next size %i",
     (maxUnavailable, down, nodes) => {
       const members = Array.from({ length: 9 }, (_, i) => member(i, i < 6 ? { replicas: 4 } : DRAINING));
       const over = { manager: leads(6, { members, featureLevel: 2 }), pods: readyPods("node", 9).slice(down) };
@@ -176,7 +179,7 @@ describe("scaling in", () => {
     expect(planOf(scene({ replicas: 3, members, over })).nodes).toBe(3);
   });
 
-  test("removes an unregistered node at once, and drains and retires a node that registers late", () => {
+  test("removes a pod at once if its node never joined the cluster, and drains that node if it joins later", () => {
     const progress = leaving(4);
     expect(planOf(scene({ replicas: 3, size: 5, members: five().slice(0, 3) }))).toEqual({
       nodes: 3,
@@ -256,7 +259,7 @@ describe("nothing is drained or retired", () => {
     expect(planOf(scene({ replicas: 3, members: holding, over: { sets: [] } }))).toMatchObject({ nodes: 5, steps: [] });
   });
 
-  test("if the StatefulSet no longer covers a node with replicas; the StatefulSet is scaled back up instead", () => {
+  test("if the StatefulSet was scaled in past a node that holds replicas; the operator scales it out again instead", () => {
     const members = five({ ...DRAINING, isAlive: false, replicas: 2 });
     expect(planOf(scene({ replicas: 3, size: 3, members }))).toMatchObject({
       nodes: 5,
@@ -300,7 +303,7 @@ describe("zones", () => {
     expect(planOf(putBack).steps).toEqual([`undrain ${b0.name}`, `drain ${a1.name}`]);
   });
 
-  test("a deleted StatefulSet gets as many nodes as the manager knows in its zone", () => {
+  test("the size of a zone's deleted StatefulSet is recovered from the manager's list of nodes in that zone", () => {
     const observation = zoned(2, { a: 2, b: 2 }, [inZone("a", 0), inZone("a", 1), inZone("b", 0), inZone("b", 1)]);
     const [first] = observation.sets;
     expect([...currentSpread({ ...observation, sets: first ? [first] : [] })]).toEqual([

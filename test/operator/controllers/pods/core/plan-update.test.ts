@@ -207,7 +207,7 @@ describe("a rolling update", () => {
     expect(plan({ ...stopped, unready: NODES.slice(0, 2) })).toMatchObject({ next: undefined, open: [] });
   });
 
-  test("moves on to the next etcd member if all are unready, since the updated member needs a quorum to get ready", () => {
+  test("does not wait for an updated etcd member while all members are unready, because it cannot get ready without a quorum", () => {
     const all = ["demo-etcd-0", "demo-etcd-1", "demo-etcd-2"];
     const open = ["demo-etcd"];
     expect(plan({ old: all.slice(1), unready: all, open })).toMatchObject({ next: "demo-etcd-1", isBroken: true });
@@ -221,7 +221,7 @@ describe("a rolling update", () => {
     expect(plan({ unschedulable, open: ["demo-etcd"] })).toMatchObject({ reason: "", next: undefined });
   });
 
-  test("releases the newest pod template to a StatefulSet that keeps failing to create a pod", () => {
+  test("lets a StatefulSet use the newest pod template if it keeps failing to create a missing pod", () => {
     const since = { reason: "", message: "", lastTransitionTime: "2026-01-02T03:04:06Z" };
     const conditions = [
       { type: "Ready", status: "False", ...since },
@@ -266,7 +266,7 @@ describe("kubectl rollout restart", () => {
     expect(plan({ restart: { at, since }, restarted: all })).toMatchObject({ reason: "", open: [] });
   });
 
-  test("is ignored if the request predates the operator's support for it", () => {
+  test("is ignored if it was run before the operator was upgraded to a version that supports it", () => {
     expect(plan({ restart: { at } })).toMatchObject({ reason: "", open: [] });
     expect(plan({ restart: { at, since: at } })).toMatchObject({ reason: "", open: [] });
   });

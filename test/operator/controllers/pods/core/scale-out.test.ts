@@ -276,7 +276,7 @@ describe("the automatic scale-out of a three-node cluster", () => {
     ["10Gi", CLUSTER_ID, 4],
     ["20Gi", "", 4],
   ])(
-    "adds a node for full 10Gi volumes only if the operator cannot expand them: maxSize %s, cluster id %j",
+    "adds a node when 10Gi volumes fill up only if the operator cannot expand them: maxSize %s, cluster id on the PVCs %j",
     (maxSize, id, desired) => {
       const cluster = fill(new Growing(3, 8));
       cluster.nodes.storage = { maxSize };
@@ -330,7 +330,7 @@ test.each([
   [100, 1, 4, "RecentMoves"],
   [100, 2, 5, "DisksFilling"],
 ])(
-  "the fuller a disk, the sooner a fifth node is added after the last move: %i %% full, %i minutes, %i nodes",
+  "the fuller a disk, the shorter the wait between the last move and a scale-out: %i %% full after %i minutes gives %i nodes",
   (percent, minutes, desired, says) => {
     const cluster = new Growing(4, 8);
     cluster.usedPercent = (node) => (node === "demo-nodes-1" ? percent : 30);
@@ -340,7 +340,7 @@ test.each([
   },
 );
 
-test("a scale-out that waits for running moves stops reporting NotSettled once the disks have free space again", () => {
+test("an automatic scale-out reports NotSettled while it waits for moves, and clears that reason when disk usage drops", () => {
   const cluster = Object.assign(fill(new Growing(3, 8), 100), { moves: moveSummary({ running: 1 }) });
   cluster.reconcile();
   expect(cluster.says).toBe("NotSettled");
@@ -412,7 +412,7 @@ describe("while a volume may still grow", () => {
   });
 });
 
-test("no node is added right after a replaced node has got its replicas back", () => {
+test("the cluster does not scale out just after replicas have moved back to a replaced node", () => {
   const cluster = new Growing(4, 8);
   cluster.usedPercent = (node) => (node === "demo-nodes-1" ? 56 : 75);
   cluster.moves = { ...moveSummary(), progressedMs: NOW_MS - 60_000 };

@@ -72,7 +72,7 @@ test.each([
   },
 );
 
-test("a pod's quota usage is the larger of its containers' sum and its largest init container", () => {
+test("a pod counts against a ResourceQuota with the sum of its containers, or with its largest init container if that is more", () => {
   const fits = (spec: Parameters<typeof fitsOnceGone>[1]) =>
     fitsOnceGone(exceeded("limits.memory=4Gi", "limits.memory=4Gi", "limits.memory=4Gi"), spec);
   expect(fits({ containers: [container("2Gi"), container("2Gi")] })).toBe(true);
@@ -91,7 +91,7 @@ test.each([
   ["the main containers", [sidecar("1Gi"), sidecar("2Gi")], 4],
   ["a later init container", [sidecar("1Gi"), container("4Gi")], 5],
   ["no earlier init container", [container("4Gi"), sidecar("1Gi")], 4],
-])("a native sidecar's quota usage adds to that of %s", (_what, initContainers, usedGiB) => {
+])("for a ResourceQuota, a native sidecar's memory is added to the memory of %s", (_what, initContainers, usedGiB) => {
   const fits = (gib: number) =>
     fitsOnceGone(exceeded(`memory=${gib}Gi`, "memory=9Gi", "memory=9Gi"), {
       containers: [container("1Gi")],

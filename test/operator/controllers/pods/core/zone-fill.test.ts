@@ -62,7 +62,7 @@ class Zoned {
 
 const EMPTY = { state: "draining", drainedBy: "operator", replicas: 0 } as const;
 
-test("a new zone gets its nodes first, and the largest zones are drained once all new nodes have joined", () => {
+test("when a zone is added, surplus nodes in the old zones are drained only after all of the new zone's nodes have joined", () => {
   const cluster = new Zoned("ab", 6);
   expect(cluster.reconcile("abc", 6)).toBe("a=3 b=3 c=2*");
   cluster.set("c0");
@@ -80,7 +80,7 @@ test("a zone whose nodes never joined can be removed without a drain, and gets n
   expect(cluster.reconcile("ab", 2)).toBe("a=2 b=1*");
 });
 
-test("a new zone's node count follows changes of nodes.replicas while the zone is being filled", () => {
+test("a change of `nodes.replicas` takes effect even while a newly added zone is still getting its nodes", () => {
   const cluster = new Zoned("a", 4);
   expect(cluster.reconcile("ab", 4)).toBe("a=4 b=2*");
   expect(cluster.reconcile("ab", 7)).toBe("a=4 b=3*");
@@ -91,7 +91,7 @@ test("a new zone's node count follows changes of nodes.replicas while the zone i
 test.each([
   ["growth gives it its share", "abc", 6, "a=2 b=2 c=2"],
   ["it takes the place of another", "ac", 4, "a=2 b=2* c=2"],
-])("an added zone needs no extra nodes if %s", (_what, zones, replicas, sets) => {
+])("adding a zone does not temporarily raise the node count if %s", (_what, zones, replicas, sets) => {
   expect(new Zoned("ab", 4).reconcile(zones, replicas)).toBe(sets);
 });
 
@@ -99,7 +99,7 @@ test("no node moves to a new zone if there are fewer nodes than zones", () => {
   expect(new Zoned("ab", 2).reconcile("abc", 2)).toBe("a=1 b=1 c=0");
 });
 
-test("a zone that is added at feature level 1 is filled once the level has risen and a manager leads", () => {
+test("a zone that is added at feature level 1 gets its nodes once the level has risen and a leading manager is available", () => {
   const cluster = new Zoned("a", 4);
   cluster.featureLevel = 1;
   expect(cluster.reconcile("ab", 4)).toBe("a=4 b=0*");

@@ -42,7 +42,7 @@ function expectAtRest(world: VolumeWorld): void {
 const worlds = fc.tuple(fc.integer({ min: 1, max: 4 }), fc.constantFrom<string[]>([], ["a", "b"]));
 const luck = fc.noShrink(fc.noBias(fc.infiniteStream(fc.nat(9))));
 
-test("each volume is replaced once and the StatefulSets keep their state, whichever writes are lost", () => {
+test("even if random API writes are lost, each volume is replaced exactly once and the StatefulSets keep their annotations", () => {
   const property = fc.property(worlds, luck, (shape, dice) => {
     const world = new VolumeWorld(...shape);
     const stateOf = () => new Map([...world.sets].map(([name, { metadata }]) => [name, metadata.annotations]));
@@ -79,7 +79,7 @@ const EDITS = {
   suspend: (world) => (world.spec = { ...world.spec, suspend: true }),
 } satisfies Record<string, (world: VolumeWorld) => unknown>;
 
-test("edits at any moment lose no data, and a last request is carried out", () => {
+test("random spec edits during a volume replacement lose no data, and a final `replaceWith` request still completes", () => {
   const names = Object.keys(EDITS) as (keyof typeof EDITS)[];
   const edits = fc.array(fc.tuple(fc.nat(40), fc.constantFrom(...names)), { minLength: 1, maxLength: 5 });
   const property = fc.property(worlds, edits, luck, (shape, steps, dice) => {
@@ -107,7 +107,7 @@ test.each([
   ["is missing", { storageClassName: "new" }],
   ["has another size", { ...request("new", "5Gi"), size: "6Gi" }],
   ["asks for the default class", { size: "5Gi", replaceWith: { size: "5Gi" } }],
-])("the operator refuses another class if replaceWith %s", (_, storage) => {
+])("a change of the StorageClass is refused as Immutable if `replaceWith` %s", (_, storage) => {
   const world = new VolumeWorld(1);
   const before = structuredClone([world.sets, world.claims]);
   world.nodeStorage = storage;
@@ -115,7 +115,7 @@ test.each([
   expect([world.sets, world.claims]).toEqual(before);
 });
 
-test("removing replaceWith finishes the current node, and a new PikaCluster adopts the mixed volumes", () => {
+test("removing `replaceWith` stops the replacement after the current node, and a new PikaCluster can adopt both kinds of volume", () => {
   const world = new VolumeWorld(3);
   world.nodeStorage = request("new", "10Gi");
   world.settle(() => world.replaced.length === 1);
@@ -131,7 +131,7 @@ test("removing replaceWith finishes the current node, and a new PikaCluster adop
   expect(identify({ ...seen, claims, live: { ...seen.live, status: {} } }, "other").clusterId).toBe(CLUSTER_ID);
 });
 
-test("a volume that has grown since a finished request is replaced only if the request is made again", () => {
+test("a volume that grows after a finished replacement is replaced again only if `replaceWith` is removed and set again", () => {
   const world = new VolumeWorld(1);
   const shrink = { ...request("old", "5Gi"), maxSize: "50Gi" };
   world.nodeStorage = shrink;
@@ -159,7 +159,7 @@ test("a StatefulSet is not deleted while it may still be adopting its pods", () 
   expect(kinds).toEqual([undefined, undefined, "orphanSet"]);
 });
 
-test("etcd's quota rises only after its last volume is larger", () => {
+test("etcd's quota rises only after all of its volumes have been replaced by larger ones", () => {
   const world = new VolumeWorld(1);
   const quotaOf = () => world.sets.get("demo-etcd")?.metadata.annotations?.["pika.io/quota-size"];
   world.etcdStorage = request("new", "4Gi");
@@ -177,7 +177,7 @@ test.each<[string, (world: VolumeWorld) => unknown, string]>([
     ({ claims }) => Object.assign(claims.get("demo-nodes-1")?.metadata ?? {}, { annotations: {} }),
     "is not marked",
   ],
-])("%s is reported, and no volume is deleted", (_, prepare, cause) => {
+])("a blocked volume replacement reports the cause and deletes no volume: %s", (_, prepare, cause) => {
   const world = new VolumeWorld(2);
   prepare(world);
   world.nodeStorage = request("new", "10Gi");
@@ -188,7 +188,7 @@ test.each<[string, (world: VolumeWorld) => unknown, string]>([
 test.each<[string, (world: VolumeWorld) => unknown]>([
   ["a rolling update", (world) => (world.spec = { image: "localhost/other" })],
   ["a blocked request for the nodes", EDITS.typo],
-])("an etcd claim that cannot bind gets a corrected class despite %s", (_, disturb) => {
+])("an etcd PVC with a nonexistent StorageClass is recreated once the class is corrected, despite %s", (_, disturb) => {
   const world = new VolumeWorld(1);
   const specOf = () => world.claims.get("demo-etcd-0")?.spec;
   world.etcdStorage = request("new", "2Gi");
@@ -208,7 +208,7 @@ function grow({ claims }: VolumeWorld, name: string, size: string): void {
   Object.assign(claims.get(name)?.spec ?? {}, { resources: { requests: { storage: size } } });
 }
 
-test("after a stopped shrink, a new volume does not grow to the size of the old ones", () => {
+test("after a switch to smaller volumes is stopped halfway, a replaced volume is not expanded to match the remaining large ones", () => {
   const world = new VolumeWorld(2);
   grow(world, "demo-nodes-1", "20Gi");
   world.nodeStorage = { ...request("old", "5Gi"), maxSize: "50Gi" };
@@ -222,7 +222,7 @@ test("after a stopped shrink, a new volume does not grow to the size of the old 
   expect(shapesOf(world, "nodes")).toEqual(["old 20Gi", "old 5Gi"]);
 });
 
-test("after a reverted request, an added node's volume still grows to the size of the others", () => {
+test("after a volume replacement is cancelled, a new node's volume is still expanded to the size of the other nodes' volumes", () => {
   const world = new VolumeWorld(1);
   grow(world, "demo-nodes-0", "20Gi");
   EDITS.typo(world);
@@ -236,7 +236,7 @@ test("after a reverted request, an added node's volume still grows to the size o
   expect(shapesOf(world, "nodes")).toEqual(["old 20Gi", "old 20Gi"]);
 });
 
-test("a size that did not fit stays refused if only replaceWith is removed", () => {
+test("a volume size that is too small for the data is still refused after `replaceWith` is removed, until the size is reverted", () => {
   const world = new VolumeWorld(1);
   world.nodeStorage = request("old", "1Gi");
   expect(messageOf(world)).toContain("do not fit");
@@ -247,7 +247,7 @@ test("a size that did not fit stays refused if only replaceWith is removed", () 
   expect(world.settle().unbound?.result).toEqual({ kind: "Complete" });
 });
 
-test("a finished request does not start again when a scale-out reuses a retained claim", () => {
+test("a finished volume replacement does not restart when a scale-out reuses a retained PVC of the old StorageClass", () => {
   const world = new VolumeWorld(3);
   world.nodeCount = 1;
   world.settle();
@@ -265,7 +265,7 @@ test("a finished request does not start again when a scale-out reuses a retained
   expect(shapesOf(world, "nodes")).toEqual(Array(3).fill("new 10Gi"));
 });
 
-test("a deleted StatefulSet returns with its former size while a Secret is missing", () => {
+test("a StatefulSet that was deleted for a volume replacement is recreated with its former size, even if a Secret is missing", () => {
   const world = new VolumeWorld(2);
   const { replicas, updateStrategy } = world.sets.get("demo-nodes")?.spec ?? {};
   EDITS.otherClass(world);
@@ -282,11 +282,14 @@ test("a deleted StatefulSet returns with its former size while a Secret is missi
 test.each([
   [5, [2, 2, 1]],
   [7, [3, 2, 2]],
-])("a scale-out to %i nodes keeps the zones even despite the spare", (nodeCount, counts) => {
-  const world = new VolumeWorld(4, ["a", "b", "c"]);
-  EDITS.otherClass(world);
-  world.settle(() => world.nodes.size === 5);
-  world.nodeCount = nodeCount;
-  expectAtRest(world);
-  expect(world.zones.map((zone) => world.sets.get(nodeSetName("demo", zone))?.spec?.replicas)).toEqual(counts);
-});
+])(
+  "a scale-out to %i nodes during a volume replacement ends with balanced zones, despite the temporary spare node",
+  (nodeCount, counts) => {
+    const world = new VolumeWorld(4, ["a", "b", "c"]);
+    EDITS.otherClass(world);
+    world.settle(() => world.nodes.size === 5);
+    world.nodeCount = nodeCount;
+    expectAtRest(world);
+    expect(world.zones.map((zone) => world.sets.get(nodeSetName("demo", zone))?.spec?.replicas)).toEqual(counts);
+  },
+);

@@ -50,7 +50,7 @@ describe("live options", () => {
     expect(look(observe({}, { manager: leads(3, behind([], [])) })).condition("Updating")).toBeUndefined();
   });
 
-  test("are sent to the managers when they are removed, but not while they are unchanged", () => {
+  test("are not resent to the managers while they are unchanged, and removing them sends an empty config", () => {
     const knows = (nodeConfig: Readonly<Record<string, string>>) => {
       const manager = leads(3);
       const spec = { nodes: 3, adminPasswordHashes: ["hash of password of admin"], nodeConfig };
@@ -217,7 +217,7 @@ describe("DataAtRisk", () => {
     expect(look(observe(spec, over)).condition("DataAtRisk")).toBeUndefined();
   });
 
-  test("follows the leading manager's report of lost slots", () => {
+  test("is set only while the leading manager reports lost slots", () => {
     const typesOf = (count: number) => knowing({}, { manager: lost(count) }).after.conditions?.map(({ type }) => type);
     expect(typesOf(0)).not.toContain("DataAtRisk");
     expect(typesOf(2)).toContain("DataAtRisk");
@@ -253,7 +253,7 @@ describe("an unfinished update is not reported as done", () => {
     expect(begun("RollingUpdate", observation).nodes?.updated).toBe(1);
   });
 
-  test("while no manager reports which nodes lack the options", () => {
+  test("while no manager is available to say which nodes have applied the new options", () => {
     begun("ApplyingOptions", observe());
   });
 });
@@ -298,7 +298,7 @@ describe("storageBytes", () => {
     expect(look(observe({}, { ...known, manager: waiting })).status.storageBytes).toBe(2000);
   });
 
-  test("is updated at most every 20 seconds, and not while a node's or the managers' report is missing", () => {
+  test("is updated at most every 20 seconds, and keeps its value while a node's usage is unknown or no manager answers", () => {
     const known = { storageBytes: 100, usageTime: "2026-01-02T03:04:45Z" };
     expect(look(observe({}, { ...over(known), manager: manager([5000]) })).status).toMatchObject(known);
     const old = { ...known, usageTime: "2026-01-01T00:00:00Z" };
@@ -393,7 +393,7 @@ describe("failover", () => {
     expect(look(at({ slots })).condition("Available")).toMatch(/^False TooFewInSync: table orders: 3 of 8 slots/);
   });
 
-  test("each incident emits one event, and its condition stays while no manager leads", () => {
+  test("each failover or loss of writes emits one event, and the FailedOver condition stays while no manager leads", () => {
     const incidents = ["Failover", "Failover", "LostWrites"].map((kind, atMs) => ({ kind, atMs, text: `no. ${atMs}` }));
     const first = at({ incidents: incidents.slice(0, 1) });
     expect(lookAgain(first, at({ incidents })).news).toEqual(["FailedOver: no. 1", "WritesSetAside: no. 2"]);
@@ -419,7 +419,7 @@ describe("moves", () => {
     expect(look(observe(spec, { manager: knowing })).plan.desired).toBeUndefined();
   });
 
-  test("a new epoch changes the status during moves only if the progress percentage has changed too", () => {
+  test("while replicas move, a new epoch is written to the status only together with a new progress percentage", () => {
     const first = moving(5, 2);
     for (const count of [0, 3]) expect(lookAgain(first, moving(7, count)).status).toEqual(look(first).status);
     const further = { epoch: 7, slots: { migrating: 3 }, move: { percent: 15 } };
@@ -448,14 +448,14 @@ describe("moves", () => {
   });
 });
 
-test("a node that the managers have lost is not counted as ready, though Kubernetes still shows its pod as ready", () => {
+test("a node that the managers report as down is not counted as ready, even if its pod is Ready", () => {
   const members = [0, 1, 2].map((index) => memberReply(`demo-nodes-${index}`, { isAlive: index !== 1 }));
   const pods = readyPods("node", 3);
   expect(look(observe({}, { pods, manager: leads(3, { members }) })).status.nodes?.summary).toBe("2/3");
   expect(look(observe({}, { pods })).status.nodes?.summary).toBe("3/3");
 });
 
-test("each killed process emits one event", () => {
+test("each kill of a container causes exactly one Killed event", () => {
   const killedAt = (finishedAt: string): ClusterObservation => {
     const containerStatuses = [{ name: "node", lastState: { terminated: { exitCode: 137, finishedAt } } }];
     const pods = readyPods("node", 1).map((pod) => ({ ...pod, status: { ...pod.status, containerStatuses } }));

@@ -68,7 +68,7 @@ test("a Range table is sent to the managers once, with one slot per range", () =
 test.each([
   ["distribution", RANGES],
   ["orderedKeys", ORDERED],
-])("a table field that 0.2.0 managers would drop is not sent to them: %s", (field, spec) => {
+])("a table is not sent to 0.2.0 managers if it has a field that they would silently drop: %s", (field, spec) => {
   const { desired, blocker } = plan(see(spec, { level: 2 }));
   expect([desired, blocker?.message]).toEqual([undefined, expect.stringMatching(`^spec.${field} .*level 3`)]);
   expect(plan(see({ orderedKeys: false }, { level: 2 })).desired).toEqual(plan(see({})).desired);

@@ -159,7 +159,7 @@ test("a waiting table becomes Stalled after the cluster's progress deadline, cou
   expect(typesAfter(30, 2, Date.parse("2026-01-02T03:04:45Z"))).toContain("Reconciling");
 });
 
-test("the table of a suspended cluster is Ready, however long it was waiting before", () => {
+test("a table of a suspended cluster is Ready with reason Suspended, even if it had long been Reconciling", () => {
   const manager = { kind: "Unavailable", reason: "Suspended", message: "its PikaCluster is suspended" } as const;
   const observation = observeTable({}, { manager, cluster: observe({ nodes: {}, suspend: true }).live });
   const since = {
@@ -228,7 +228,7 @@ test("a table is sent to the manager once, with its password hash and a request 
   expect(plan(rotated).desired?.spec.passwordHashes).toEqual(["hash of q"]);
 });
 
-test("a table reports its slots as leaderless once its suspended cluster reports that no slot has a leader", () => {
+test("during a suspension, a table's status shows no slot with a leader once the cluster's status shows none", () => {
   const slotsOf = (suspend: boolean, withLeader: number) => {
     const { live: cluster } = observe({ suspend });
     const slots = { total: 8, withLeader };
@@ -292,7 +292,7 @@ test("minInSyncReplicas 1 implies two replicas, so that a scale-in to one node c
   expect(specs.map((spec) => plan(observeTable(spec, { cluster })).desired?.spec.replicas)).toEqual([null, 2, 3]);
 });
 
-test("a table with one replica reports AvailabilityAtRisk before any restart", () => {
+test("a table with a single replica reports AvailabilityAtRisk even while it is healthy", () => {
   const riskOf = (replicas: number) => {
     const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
     const known = {
@@ -334,7 +334,7 @@ function observeConsistent(featureLevel: string, held = ""): TableObservation {
   return observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } });
 }
 
-test("a consistent table is sent only from feature level 3, and leaves its default replica count to the managers", () => {
+test("a consistent table is sent to the managers only from feature level 3, and the managers choose its default replica count", () => {
   expect(plan(observeConsistent("2"))).toMatchObject({
     desired: undefined,
     blocker: {
@@ -349,7 +349,7 @@ test("a consistent table is sent only from feature level 3, and leaves its defau
   expect(plan(observeConsistent("3")).desired?.spec).toMatchObject({ consistency: "Consistent", replicas: null });
 });
 
-test("a consistency change and a lost majority each appear as a condition reason and one event", () => {
+test("a table reports a change of its consistency mode, or the loss of a majority, with a condition reason and one event", () => {
   let observation = observeConsistent("3");
   const { desired } = plan(observation);
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
@@ -475,7 +475,7 @@ test.each([
   },
 );
 
-test("a full disk makes only those tables unready whose slots the affected node leads", () => {
+test("a node's full disk makes a table unready only if that node leads slots of the table", () => {
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
   const known = {
     id: 1,

@@ -187,7 +187,7 @@ test("if the managers refuse a table's spec, its password can still be changed b
   expect(plan(see({ leaders: "Together" }, { known })).fallbacks).toEqual([]);
 });
 
-test("if the managers refuse a spec, the plan falls back to sending only its user changes, and then only its user removals", () => {
+test("the plan has two fallbacks for a spec that the managers refuse: first only the user changes, then only the user removals", () => {
   const known = store(see(SPEC));
   const spec = { ...SPEC, users: [user("ann", { rules: "off" })], leaders: "Together" };
   const { desired, fallbacks = [] } = plan(see(spec, { known }));
@@ -380,7 +380,7 @@ test("a quota with an eviction policy is not sent to the managers until at least
   expect(plan({ ...see(SPEC), manager: { ...manager, status } }).desired).toBeDefined();
 });
 
-test("a user's readFrom waits for feature level 6, delays no new password, and causes no request meanwhile", () => {
+test("a user's `readFrom` is not sent to the managers below feature level 6, but a password change still is", () => {
   const spec = { ...SPEC, users: [user("ann", { readFrom: "Local" }), user("bob", { readFrom: "Leader" })] };
   const scene = { known: store(see(SPEC)), featureLevel: "5" };
   expect(plan(see(spec, scene))).toMatchObject({ desired: undefined, blocker: { reason: "WaitingForFeatureLevel" } });

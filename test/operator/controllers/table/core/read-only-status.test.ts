@@ -79,7 +79,7 @@ test("the ReadOnly condition turns True only once the nodes refuse writes, and i
   expect(eventsOfSpec(store(ON).spec, store({}).spec)).toMatchObject([{ reason: "WritesAllowed" }]);
 });
 
-test("after readOnly is toggled off and on, ReadOnly stays False until the managers have the new generation", () => {
+test("after `readOnly` is turned off and on again, the ReadOnly condition stays False until the managers have the latest spec", () => {
   const known = { ...store(ON, "Enforced"), generation: 0 };
   // The request of the generation in between may still arrive and lift it.
   const off = statusOf(see({}, { known }));
@@ -96,7 +96,7 @@ test("spec.readOnly is not sent below feature level 4, and the condition says wh
   expect(conditionOf(statusOf(observation))).toMatchObject({ status: "False", message, observedGeneration: 2 });
 });
 
-test("a pending readOnly does not hide the progress of a restore", () => {
+test("a `readOnly` that waits for a restore to finish is not reported as a blocker, so the restore's progress stays visible", () => {
   const known = { ...store(ON, "Applying"), restore: { state: "restoring" } } as const;
   expect(plan(see(ON, { known })).blocker).toBeUndefined();
 });

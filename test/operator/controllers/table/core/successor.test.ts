@@ -32,7 +32,7 @@ test.each<[string, boolean, LiveTable, object]>([
   ["another table name", false, table("b", { tableName: "u" }), {}],
   ["a deletion timestamp", false, table("b", {}, DELETED), {}],
 ])(
-  "a deleted PikaTable leaves its data only to a compatible PikaTable: one with %s (compatible: %s)",
+  "a waiting PikaTable takes over a deleted PikaTable's data only if it is compatible: it has %s (compatible: %s)",
   (_, isSuccessor, waiting, stored) => {
     const known = { name: "t", spec: { slots: 2 }, ...stored } as TableReply;
     expect(findSuccessor(old, [old, waiting], known)).toBe(isSuccessor ? waiting : undefined);

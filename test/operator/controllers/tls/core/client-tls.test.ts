@@ -132,7 +132,7 @@ test.each([
   ["Required", "Required", 2, "required", "required", "Required"],
   ["Required", "Disabled", 3, "required", "disabled", "Disabled"],
 ] as const)(
-  "TLS becomes mandatory only after all nodes have restarted: %s → %s, %i of 3 restarted (current %s, sent %s, status %s)",
+  "TLS is required only after all nodes restart: %s → %s, %i of 3 restarted (managers have %s, are sent %s, status shows %s)",
   (...row) => {
     const [before, mode, count, tlsMode, told, shown] = row;
     const { cluster, ...leading } = leads(3);
@@ -172,7 +172,7 @@ const clientCaOf = (copy: unknown) =>
     .toString()
     .trim();
 
-test("enabling client certificates restarts the nodes with the CA flag, and needs version 0.3.0", () => {
+test("enabling client certificates restarts the nodes with --tls-client-ca-file, and is refused before version 0.3.0", () => {
   const observation = seenMutual(MUTUAL, { ca: authority.ca });
   const { plan, copy, status } = look(observation, "0.3.0");
   expect(clientCaOf(copy)).toBe(authority.ca);
@@ -208,7 +208,7 @@ test.each([
   },
 );
 
-test("after clientCertificates is removed, the client CAs stay as long as a pod needs the file", () => {
+test("after `clientCertificates` is removed, client-ca.crt stays in the operator's TLS Secret until no pod needs it", () => {
   const plain = { mode: "Required", secretRef };
   const observation = seenMutual(plain, { kept: authority.ca });
   expect(clientCaOf(look(observation, "0.3.0").copy)).toBe(authority.ca);

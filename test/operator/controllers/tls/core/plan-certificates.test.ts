@@ -82,7 +82,7 @@ describe("the CA", () => {
     expect(stepsOf({ roles })).toEqual(ROLES.map((name) => [name, "current", "there was none"]));
   });
 
-  test("is replaced without a gap in trust if its Secret was lost", () => {
+  test("is replaced if its Secret was lost, and the certificates that it issued stay trusted meanwhile", () => {
     const lost = { kind: "Absent", version: "9" } as const;
     expect(plan({ ca: lost }).ca).toEqual({ kind: "adopt", version: "9", fingerprint: "a1" });
     expect(plan({ ca: lost }).result).toEqual({ kind: "Complete" });
@@ -92,7 +92,7 @@ describe("the CA", () => {
     expect(plan({ ca: lost, roles: strange }).ca).toEqual({ kind: "create", version: "9" });
   });
 
-  test("renews no certificate once its private key is lost; the replacement CA issues only missing certificates", () => {
+  test("renews no certificate after its private key is lost, and the CA that will replace it issues only missing certificates", () => {
     const ca = known({ current: { ...A1, hasKey: false }, next: A2 });
     const bundle = { bundle: [A1, A2], bundleSinceMs: NOW_MS };
     expect(stepsOf({ ca })).toEqual(ROLES.map((name) => [name, undefined, "the CA bundle changed"]));
@@ -169,7 +169,7 @@ describe("the CA", () => {
     expect(plan(observation, isBundleLoaded).ca?.kind).toBe(kind);
   });
 
-  test("stays trusted for one certificate lifetime plus a day after the switch to its successor", () => {
+  test("stays trusted for one certificate lifetime plus a day after a new CA takes over", () => {
     expect(plan({ ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) }).ca).toEqual({
       kind: "switch",
       version: "7",
@@ -225,7 +225,7 @@ describe("reissuing a certificate", () => {
     ]);
   });
 
-  test("limits the new expiry to the CA's expiry, and skips a certificate that already expires with the CA", () => {
+  test("never extends it beyond the CA's expiry, and is skipped if the certificate already expires with the CA", () => {
     const current = caOf("a1", 3640);
     const ca = known({ current, next: A2 });
     const bundle = { bundle: [current, A2], bundleSinceMs: NOW_MS };

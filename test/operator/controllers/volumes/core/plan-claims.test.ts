@@ -35,7 +35,7 @@ const plan = (claims: object[], spec: object = {}, nodeCount = 3) =>
     leaving: new Map(),
   }).map(({ body }) => body);
 
-test("volumes grow with the spec once they are bound, and never shrink", () => {
+test("a bound PVC is expanded to the size in the spec, and a pending or larger PVC is left unchanged", () => {
   const spec = { nodes: { storage: { size: "20Gi" } } };
   expect(plan([claim("10Gi")], spec)).toEqual([{ spec: { resources: { requests: { storage: "20Gi" } } } }]);
   expect(plan([claim("10Gi", { phase: "Pending" }), claim("30Gi"), claim("20480Mi")], spec)).toEqual([]);
@@ -46,7 +46,7 @@ test("volumes grow with the spec once they are bound, and never shrink", () => {
   expect(judgeClaims(observation("20Gi"), CLUSTER_ID, nodes(3))).toEqual({ kind: "Complete" });
 });
 
-test("the retained volume of a removed node is neither expanded nor awaited until a node uses it again", () => {
+test("a removed node's retained volume is not expanded, and does not hold up a resize, until a node uses it again", () => {
   const spec = { nodes: { storage: { size: "20Gi" } } };
   const small = claim("10Gi");
   const kept = { ...small, metadata: { ...small.metadata, name: "data-demo-nodes-2" } };
@@ -76,7 +76,7 @@ test.each([
   ["Retain beside what nobody understands", { deletionPolicy: "Retain", nodes: 7, shape: "round" }, 1],
   ["Delete", { deletionPolicy: "Delete", nodes: 7 }, 0],
 ])(
-  "claims lose their owner reference unless `deletionPolicy` is Delete, even if the spec is invalid: %s",
+  "the cluster's owner reference is removed from its PVCs unless `deletionPolicy` is Delete, even if the spec is invalid: %s",
   (_, spec, count) => {
     const { live } = observe();
     const other = { ...OWN, uid: "uid-2" };
@@ -135,7 +135,7 @@ describe("the volumes of nodes that are being removed", () => {
       .length;
   const members = (...more: readonly object[]) => ({ manager: { ...gone, nodes: [...gone.nodes, ...more] } });
 
-  test("are deleted once the manager has the node as retired and its pod is gone", () => {
+  test("are deleted once the manager reports the node as retired and the node's pod is gone", () => {
     expect(removed(DELETE)).toBe(1);
   });
 

@@ -81,7 +81,7 @@ test("a StorageClass edit after the volumes are bound can be reverted, because t
   expect(planUnbound(observation).result).toMatchObject({ message: expect.stringContaining('set it back to "typo"') });
 });
 
-test("the diagnosis names the StorageClass when the scheduler reports only unbound claims", () => {
+test("if the scheduler says only that a pod has unbound PVCs, the diagnosis names the StorageClass that does not exist", () => {
   const message = "0/3 nodes are available: pod has unbound immediate PersistentVolumeClaims.";
   const conditions = [{ type: "PodScheduled", status: "False", reason: "Unschedulable", message }];
   const pods = [{ ...running, status: { phase: "Pending", conditions } }];
@@ -91,7 +91,7 @@ test("the diagnosis names the StorageClass when the scheduler reports only unbou
   });
 });
 
-test("an unbound claim that is too small is reported, and replaced unless a volume was ever bound", () => {
+test("an unbound PVC that is too small is recreated in a new cluster, but only reported once any volume has been bound", () => {
   const claims = [claim("typo", { spec: { resources: { requests: { storage: "2Gi" } } } })];
   expect(planUnbound(edited("typo", { claims })).claims).toEqual(claims);
   const late = edited("typo", { claims }, true);

@@ -159,7 +159,7 @@ test("a volume does not grow until its node has applied the spec's disk watermar
   expect(sizes({ ...observation, manager: { ...manager, cluster: { ...manager.cluster, spec: null } } })).toEqual([]);
 });
 
-test("an unmanaged claim is reported with the label or annotation that it lacks", () => {
+test("if a PVC cannot grow because it lacks the cluster's label or annotation, the condition gives the kubectl command to add it", () => {
   const observation = cluster([{ ...FULL, annotations: { "pika.io/cluster-id": "" } }]);
   const messageOf = (claims: readonly Claim[]) => reportGrowth({ ...observation, claims }).conditions[0]?.message;
   const annotate = `kubectl annotate pvc data-demo-nodes-0 pika.io/cluster-id=${CLUSTER_ID}`;
@@ -250,7 +250,7 @@ test("under random delays, a volume grows by at least half per step until maxSiz
   );
 });
 
-test("SharedFileSystem is reported only once other files leave the node short of disk space", () => {
+test("a volume that shares its file system with other data is reported as SharedFileSystem only once space runs short", () => {
   const reasonsAt = (usedShare: number) =>
     reportGrowth(cluster([{ fileSystem: "1Ti", data: "1Gi", usedShare }])).conditions.map(({ reason }) => reason);
   expect([reasonsAt(0.79), reasonsAt(0.9999)]).toEqual([[], ["SharedFileSystem"]]);

@@ -129,7 +129,7 @@ describe("followers of a standby that lag behind their leader's copy", () => {
     return explainBlocker({ ...state, tables }, { node: ABSENT, isRestarted: true }, change(view));
   }
 
-  test("may replace the leader while the table is being filled", () => {
+  test("may replace the leader while the standby's initial copy is still running", () => {
     expect(obstacleOf("filling")).toBeUndefined();
   });
 

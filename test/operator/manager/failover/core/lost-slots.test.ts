@@ -21,7 +21,7 @@ function afterLoss(positions: readonly (ObservedPosition | undefined)[], away: r
   return { state, observed, expectedEpoch: state.epoch };
 }
 
-test("a lost leader with an empty log is replaced automatically, preferably by a follower that has log entries", () => {
+test("a leader that lost its disk is replaced automatically if its log was empty, preferably by a follower with log entries", () => {
   expect(leaderOf(afterLoss([at(0), at(0)]).state)).toBe(nodeIdOf(1));
   expect(leaderOf(afterLoss([at(0), at(0, 2), at(5)]).state)).toBe(nodeIdOf(2));
 });
@@ -31,7 +31,7 @@ test.each([
   ["has an empty follower", [at(5), at(0, 3)]],
   ["has an empty follower and a leader that this manager never heard", [undefined, at(0)]],
 ])(
-  "after its leader's data is lost, a slot has no leader until accept-loss is run: the slot %s",
+  "a slot whose leader lost its data stays leaderless until `accept-loss` is run, if the slot %s",
   (_name, positions) => {
     const { state, ...input } = afterLoss(positions);
     expect(leaderOf(state)).toBeUndefined();
@@ -52,12 +52,12 @@ test.each([
   ["is away", afterLoss([at(0), at(0), at(0)], [2])],
   ["has not reported", afterLoss([at(0), at(0), undefined])],
   ["takes a copy", afterLoss([at(5), at(0), { ...at(0), state: REPLICA_COPYING }])],
-])("even accept-loss does not promote an empty replica while another replica %s", (_name, { state, ...input }) => {
+])("`accept-loss` does not make an empty replica the leader while another replica %s", (_name, { state, ...input }) => {
   expect(leaderOf(state)).toBeUndefined();
   expect(acceptLoss(state, "t", input)).toEqual({ ok: true, state });
 });
 
-test("accept-loss is refused for an unknown table, at another epoch, and if no node can take the slot", () => {
+test("accept-loss is refused if the table is unknown, the epoch has changed, or no node can take the slot", () => {
   const { state, ...input } = afterLoss([at(5)], [1, 2, 9]);
   expect(acceptLoss(state, "u", input)).toMatchObject({ fault: { message: "there is no table u" } });
   expect(acceptLoss(state, "t", { ...input, expectedEpoch: 99 })).toMatchObject({ fault: { code: "EpochChanged" } });

@@ -22,7 +22,7 @@ async function restartBesideDeath(): Promise<[ScriptedNodes, LossView, LossView]
   return [play, view, { ...view, reportOf }];
 }
 
-test("if a suspect leader waits for a dead follower's log, a finding gives the failover command that ends the wait", async () => {
+test("if a leader that may have lost writes waits for a dead follower, a finding suggests the `pika failover` command to run", async () => {
   const [{ state }, trusting, suspecting] = await restartBesideDeath();
   expect(explainWaitingLeaders(state, trusting)).toEqual([]);
   expect(explainWaitingLeaders(state, suspecting).map(describeFinding)).toEqual([

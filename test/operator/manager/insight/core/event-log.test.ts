@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { MAX_EVENT_TABLES, MAX_EVENTS } from "../../../../../node/meta/api/insight-api.ts";
 import { EventLog, type EventStep } from "../../../../../operator/manager/insight/core/event-log.ts";
 
-test("a burst of events over a thousand tables is merged into one, and a later event is separate", () => {
+test("similar events from a thousand tables in quick succession are merged into one event, but a later event stays separate", () => {
   const log = new EventLog();
   const step = (table: number): EventStep => ({
     kind: "Election",
@@ -32,7 +32,7 @@ test("an event log that is repeatedly reloaded from its stored pages keeps the l
   expect(ids).toEqual(Array.from({ length: Math.max(ids.length, MAX_EVENTS - 31) }, (_, i) => 1199 - i));
 });
 
-test("an event that nodes report again to the next manager is recorded once", () => {
+test("an event is not duplicated when a node reports it again to a newly elected manager", () => {
   const step: EventStep = { kind: "LostWrites", atMs: 5, text: "lost" };
   const log = new EventLog();
   log.add(step, 10);

@@ -39,7 +39,7 @@ function divide(drawn: Drawn, splitKeys: readonly string[]): Drawn[] {
   return ranges.all.map(({ slot }) => bySlot.get(slot) ?? []);
 }
 
-test("a proposal for any sample has valid split keys, no empty range, and accurate shares", () => {
+test("for random key samples, a split proposal has valid split keys, no empty range, and the correct share for each range", () => {
   const piece = fc.constantFrom("a", "b", ":", "/", "\0", "\xc3\xa9", "\xc3", "\xff", "\xed\xa0\x80", "p".repeat(127));
   const key = fc.array(piece, { maxLength: 5 }).map((pieces) => pieces.join("").slice(0, 256));
   const size = fc.oneof(fc.integer({ min: 1, max: 100 }), fc.constant(1e9));
@@ -61,7 +61,7 @@ test("a proposal for any sample has valid split keys, no empty range, and accura
   fc.assert(property, { numRuns: budget(200) });
 });
 
-test("proposed ranges are even, and keys with the same user prefix stay together", () => {
+test("proposed ranges have similar sizes, and keys with the same `user:<id>:` prefix stay in one range", () => {
   const users = fc.uniqueArray(fc.tuple(fc.nat(9999), fc.integer({ min: 1, max: 5 })), {
     minLength: 300,
     maxLength: 400,
@@ -80,7 +80,7 @@ test("proposed ranges are even, and keys with the same user prefix stay together
   fc.assert(property, { numRuns: budget(10) });
 });
 
-test("proposed split keys are short, and a prefix group that is too large for one range is split", () => {
+test("proposed split keys are short, and keys with a common prefix are split up if they do not fit into one range", () => {
   const drawn = sized([...numbered("order:", 2990), ...numbered("user:", 1010)]);
   expect(propose(drawn, 4).splitKeys).toEqual(["order:1", "order:2", "u"]);
 });
@@ -97,7 +97,7 @@ test("a split proposal balances keys or bytes, and weights each slot's sample by
   });
 });
 
-test("a huge key gets a range of its own, and the other keys share the rest", () => {
+test("a huge key gets its own range, and the other keys are divided among the remaining ranges", () => {
   const small = slotOf(0, sized([...numbered("a", 2000), ...numbered("z", 1000)]), 100);
   const slots = [{ ...small, keys: small.keys + 1, bytes: small.bytes + 1e9, large: sized(["huge"], 1e9) }];
   const { splitKeys, notes } = proposeFrom({ slots, unanswered: [], ranges: [] }, 4, "bytes");
@@ -111,7 +111,7 @@ test.each([
   ["three keys", ["a", "b", "c"], "3 ranges instead of 4: there are only 3 keys"],
   ["a long common prefix", Array(9).fill("p".repeat(256)), "differ only after 256 bytes"],
   ["a binary prefix", numbered("\xfe", 9), "not UTF-8"],
-])("a split proposal explains why it has too few ranges with %s", (_, keys, note) => {
+])("a split proposal with fewer ranges than requested explains the reason: %s", (_, keys, note) => {
   expect(propose(sized(keys), 4).notes).toEqual([expect.stringContaining(note)]);
 });
 

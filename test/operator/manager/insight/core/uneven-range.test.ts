@@ -30,7 +30,7 @@ test.each<[string, UnevenKind, number[], number | undefined]>([
   ["an idle table", "RangeTooHot", [499, 0], undefined],
   ["a range that is colder than the others", "RangeTooHot", [9000, 9000, 0], undefined],
 ])(
-  "a range is flagged only if it is above a minimum and far above the other ranges: %s (%s, values %j, slot %s)",
+  "a range is too large or hot only if it exceeds a minimum and dwarfs the other ranges: %s (%s, values %j, slot %s)",
   (_, kind, figures, slot) => {
     expect(play(kind, Array(20).fill(figures)).at(-1)).toBe(slot);
   },

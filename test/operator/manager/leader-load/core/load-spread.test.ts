@@ -60,7 +60,7 @@ test.each(SEEDS)("leader balancing converges under a steady load, and never rais
   expect(cluster.elect().run(40 * MINUTE_MS).handOvers).toHaveLength(count);
 });
 
-test.each(SEEDS)("load noise causes no extra hand-over of a busy slot, seed %i", (seed) => {
+test.each(SEEDS)("random fluctuations of the load do not cause repeated hand-overs of a busy slot: seed %i", (seed) => {
   const random = seededRandom(seed);
   const cluster = new LoadedCluster(SMALL, (slot) => (twoOnOneNode(slot) + 1) * (0.5 + random()));
   for (let hour = 0; hour < 2; hour++) cluster.run(HOUR_MS).elect();
@@ -69,7 +69,7 @@ test.each(SEEDS)("load noise causes no extra hand-over of a busy slot, seed %i",
 });
 
 test.each([12, 45])(
-  "a slot is handed over for load at most six times a day, even if the load shifts every %i minutes",
+  "load balancing moves a slot's leader at most six times a day, even if the load shifts every %i minutes",
   (minutes) => {
     // On two nodes no placement suits all three phases.
     const load = (slot: number, ms: number) =>

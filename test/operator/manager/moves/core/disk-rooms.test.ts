@@ -5,7 +5,7 @@ import { emptyState } from "../../../../../operator/manager/core/cluster-state.t
 import { bookRooms } from "../../../../../operator/manager/moves/core/disk-rooms.ts";
 import { CLUSTER, nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
-test("a node's free space is reserved for moves first, and then for added replicas in ascending order of size", () => {
+test("a node's free disk space is reserved first for incoming moves, and then for newly added replicas, smallest first", () => {
   const [table, node] = [tableId(1), nodeIdOf(1)];
   const missingBytes = [40, 30, 50, 10];
   const slots = missingBytes.map((_, index): SlotAssignment => {

@@ -64,7 +64,7 @@ describe("draining", () => {
     expect(done(drain(grown, "demo-nodes-2", { isDraining: false, expectedEpoch: 99 }))).toBe(grown);
   });
 
-  test("is refused at another epoch, and for an unknown or retired node", () => {
+  test("is refused if the epoch has changed, or if the node is unknown or retired", () => {
     expect(faultOf(drain(grown, "demo-nodes-2", { expectedEpoch: grown.epoch + 1 }))?.code).toBe("EpochChanged");
     expect(faultOf(drain(grown, "demo-nodes-9"))?.code).toBe("NotFound");
     const retired = done(retire(done(drain(grown, "demo-nodes-2")), nodeIdOf(2)));
@@ -72,7 +72,7 @@ describe("draining", () => {
     expect(faultOf(drain(retired, nodeIdOf(2), { isDraining: false }))?.code).toBe("NodeRetired");
   });
 
-  test("survives the node's restart, and passes to a new node of the same name after a disk loss", () => {
+  test("continues after the node restarts, and also if the node loses its disk and rejoins under the same name", () => {
     const drained = done(drain(grown, "demo-nodes-2"));
     expect(stateOf(recordStart(drained, registerRequest(2, { startId: "6".repeat(32) })), 2)).toBe("draining");
     const renewed = recordStart(drained, registerRequest(9, { name: "demo-nodes-2" }));
@@ -80,7 +80,7 @@ describe("draining", () => {
     expect(renewed.nodes.get(nodeIdOf(9))?.drainedBy).toBe("me");
   });
 
-  test("is named as the cause if it leaves no node on which to place a new table", () => {
+  test("is reported as the reason why a new table cannot be placed if every node is draining", () => {
     const all = ["demo-nodes-0", "demo-nodes-1"].reduce((state, name) => done(drain(state, name)), placed);
     const waiting = planState(withTable(all, "u"), planContext({ nowMs: 60_000 }));
     expect([...waiting.assignments.keys()]).toHaveLength(1);
@@ -177,7 +177,7 @@ test("a damaged node's request to be retired is accepted only if other nodes can
 });
 
 describe("the summary of a node's replicas", () => {
-  test("counts the slots that no other node has, ignoring retired nodes", () => {
+  test("counts the slots whose only replica is on this node, ignoring replicas on retired nodes", () => {
     const single = planState(withTable(clusterWith(["", ""]), "one", { slots: 4, replicas: 1 }), planContext());
     expect(holdingsOf(single, nodeIdOf(0))).toEqual([{ table: "one", leads: 2, replicas: 2, only: 2 }]);
     expect(findUnsafeSlots(placed, nodeIdOf(0), planContext())).toEqual([]);

@@ -59,7 +59,7 @@ test("Together tables are distributed over new nodes", () => {
   expect(holdsOf(settled(withNodes(state, plain(2))))).toEqual([16, 16, 16, 16]);
 });
 
-test("a single slot of a few hundred MiB causes no move, but a slot of a few GiB does", () => {
+test("in an otherwise empty table, a slot of 0.3 GiB causes no rebalancing, but a slot of 3 GiB does", () => {
   const state = placedCluster(plain(3), [{ slots: 16, replicas: 2 }]);
   const movesAt = (bytes: number) => planMoves(state, weighing("bytes", [bytes, ...Array(15).fill(0)])).moves;
   expect(movesAt(0.3 * GiB)).toEqual([]);
@@ -137,7 +137,7 @@ function reportsOf(state: ClusterState, unready: NodeId): FailoverView {
 }
 
 test.each([2, 4, 8].flatMap((slots) => [2, 3].map((replicas) => [slots, replicas] as const)))(
-  "a Together table gathers on one set of nodes after a stuck move target is excluded: %i slots × %i replicas",
+  "all slots of a Together table end up on the same nodes once a target that accepts no moves is excluded: %i slots × %i replicas",
   (slots, replicas) => {
     for (const refusing of [0, 1, 2, 3, 4].map(nodeIdOf)) {
       const waiting = movedExceptTo(gathering(slots, replicas), refusing, ALL_WELL);

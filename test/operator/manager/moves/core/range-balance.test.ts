@@ -70,7 +70,7 @@ test.each<[string, ClusterState, number[], number[]]>([
   expect(planMoves(state, view).moves.length).toBeLessThanOrEqual(10);
 });
 
-test("balancing separates two busy ranges, but leaves a dominant range and tiny ranges where they are", () => {
+test("balancing puts two busy ranges on different nodes, but moves neither tiny ranges nor a range that dwarfs all others", () => {
   const busy = [5, 0, 0, 5, 0, 0];
   expect(sumByNode(settle(place(3, 6), weighing("opsPerSecond", busy)), busy)).toEqual([0, 5, 5]);
   const moved = (sizes: number[]) => planMoves(place(3, 6), weighing("bytes", sizes)).moves.map(({ slot }) => slot);

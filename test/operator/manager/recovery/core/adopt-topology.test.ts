@@ -76,7 +76,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     expect(findTable(put(state, "alpha"), "alpha")).toMatchObject({ owner: "o" });
   });
 
-  test("merges a recovered table with its new declaration, and keeps the declared password", () => {
+  test("recovers a table that was declared again after the restore, and keeps the password of the new declaration", () => {
     const { lost, found, restored } = lose((state) => put(state, "alpha", { passwordHashes: PASSWORDS.old }));
     const wished = put(restored, "alpha", { passwordHashes: PASSWORDS.new });
     const state = adopt(wished, found, { wasDeclared: (name) => name === "alpha" });
@@ -176,7 +176,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     expect(replicasOf(adopt(placed, found, { positionOf }))).toEqual(replicasOf(lost));
   });
 
-  test("retires a node whose name a newer node has taken, unless the old node is still reporting", () => {
+  test("retires the older of two nodes with the same name, unless the older node still sends heartbeats", () => {
     const twin = registerRequest(7, { name: "demo-nodes-0" });
     const { found, restored } = lose((state) => recordStart(state, twin));
     const stateOf = (state: ClusterState, number: number) => state.nodes.get(nodeIdOf(number))?.node.state;
@@ -186,7 +186,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     expect([stateOf(heard, 0), stateOf(heard, 7)]).toEqual(["active", "retired"]);
   });
 
-  test("recovers the admin password, even before the cluster is declared", () => {
+  test("recovers the admin password, even if the managers have not received the cluster's spec yet", () => {
     const spec = { nodes: 2, adminPasswordHashes: PASSWORDS.new, nodeConfig: { maxClients: "9" } };
     const { found, restored } = lose((state) => {
       const result = putCluster(state, { owner: "o", generation: 2, spec });
@@ -196,7 +196,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     for (const state of [restored, empty]) expect(adopt(state, found).settings.desired?.spec).toEqual(spec);
   });
 
-  test("marks the node's epoch as known only in the last transaction, after all tables are stored", () => {
+  test("records the topology as adopted only in the last transaction, so that an interrupted adoption is repeated", () => {
     const names = Array.from({ length: 130 }, (_, i) => `t-${i}`);
     const { found, restored } = lose((state) => names.reduce((all, name) => put(all, name), state));
     const adopted = adopt(restored, found);
@@ -211,7 +211,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     expect(again.assignments.size).toBe(adopted.assignments.size);
   });
 
-  test("assigns terms above those that nodes reached while no manager ran", () => {
+  test("gives each slot a term above the highest term that the nodes reached while the managers were down", () => {
     const { found, restored } = lose((state) => plan(put(put(state, "alpha"), "old", { replicas: 2 })));
     const placed = plan(put(restored, "old", { replicas: 2 }));
     const moved = new Map([...placed.assignments].map(([id, slots]) => [id, slots.map(withOtherLeader)]));
@@ -235,7 +235,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     expect([isTooLarge(withMore("retired")), isTooLarge(withMore("active"))]).toEqual([false, true]);
   });
 
-  test("changes nothing if the topology is from the same history or was already adopted", () => {
+  test("changes nothing if the topology was already adopted, or if it came from the restored metadata itself", () => {
     const { found, restored } = lose((state) => put(state, "alpha"));
     const state = adopt(restored, found);
     expect(adopt(state, found)).toBe(state);
@@ -244,7 +244,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
   });
 });
 
-test("restored metadata recovers the nodes' external addresses", () => {
+test("after a metadata restore, the manager recovers the nodes' external addresses from a node's topology", () => {
   const copy = plan(withLevel(clusterWith([""]), 3));
   const external = { port: 9224, addresses: { n: { host: "lb", port: 6379 } } };
   const found = { ...toTopology(copy, []), epoch: copy.epoch + 1, external };

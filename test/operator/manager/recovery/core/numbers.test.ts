@@ -13,7 +13,7 @@ const DAY_MS = 24 * 3600 * 1000;
 const copy = { ...emptyState(CLUSTER), epoch: 17, counters: { nextTableId: 3, nextReplicaId: 200 } };
 
 describe("epochs and ids after an election", () => {
-  test("are higher than those of any earlier manager that started from the same metadata backup", () => {
+  test("are higher than any that an earlier manager issued, even if the metadata was restored from an old backup", () => {
     const lost = beginNumbers(copy, NUMBERS_BEGIN_MS + DAY_MS);
     const restored = beginNumbers(copy, NUMBERS_BEGIN_MS + DAY_MS + 10_000);
     expect(restored.epoch - lost.epoch).toBe(10_000);
@@ -39,7 +39,7 @@ describe("epochs and ids after an election", () => {
     expect(counters.nextReplicaId).toBeLessThanOrEqual(REPLICA_ID_LIMIT / 2);
   });
 
-  test("record at most MAX_GAPS ranges of skipped numbers", () => {
+  test("skip ahead, and the metadata remembers at most MAX_GAPS of the skipped ranges", () => {
     let state = { ...copy, gaps: NO_GAPS };
     for (let day = 1; day < 2 * MAX_GAPS; day++) state = beginNumbers(state, NUMBERS_BEGIN_MS + day * DAY_MS);
     expect(state.gaps.epochs).toHaveLength(MAX_GAPS);

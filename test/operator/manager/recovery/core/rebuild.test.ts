@@ -107,11 +107,11 @@ test("a rebuild that was interrupted after any transaction ends with the same ta
   }
 });
 
-test("after a metadata rebuild, the feature level does not rise until the cluster is declared again", () => {
+test("after a metadata rebuild, the feature level does not rise until the managers receive the cluster's spec again", () => {
   expect(reachableLevel(rebuildFrom(registered(ALL), lose(undefined, 2), inputAt(LOST_MS)), [3])).toBe(2);
 });
 
-test("a table that is being restored stays closed after a metadata rebuild", () => {
+test("a table that is being restored is still marked `isRestoring` after a metadata rebuild", () => {
   const newest = lose((state) => withTable(state, "clone", { slots: 1, restore: true }));
   expect(findTable(rebuildFrom(registered(ALL), newest, inputAt(LOST_MS)), "clone")?.table.isRestoring).toBe(true);
 });

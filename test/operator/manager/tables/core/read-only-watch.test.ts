@@ -124,7 +124,7 @@ test("the removal of readOnly shows as Lifting until every live node has applied
   expect(scene.plan()).toBe("writable");
 });
 
-test("readOnly is confirmed for a table that was never written", () => {
+test("`readOnly` becomes Enforced even for a table that has never had a write", () => {
   const scene = new Scene();
   scene.leader.index = 0;
   scene.follower.index = 1;

@@ -70,7 +70,7 @@ class Metadata {
 }
 
 test.each(["-PKPATTERNMATCHDEL", "(~* +pkpatternmatchdel)"])(
-  "the ACL rule %s needs feature level 6, and delays no other rule",
+  "an ACL rule that needs feature level 6 is refused at level 5, while the table's other users can still be applied: %s",
   (rules) => {
     const metadata = new Metadata();
     metadata.state = withLevel(metadata.state, 5);
@@ -206,7 +206,7 @@ describe("the size limits of users", () => {
   }
   const largest = Array.from({ length: 64 }, (_, i) => user(`u${i}`, longPattern(3900)));
 
-  test("let a table with the largest allowed set of users fit into one store transaction", () => {
+  test("are low enough that a table with the maximum of users fits into one store transaction", () => {
     const metadata = new Metadata();
     metadata.put("t");
     metadata.put("many");
@@ -222,7 +222,7 @@ describe("the size limits of users", () => {
     expect(decodeTopology(encodeTopology(toTopology(metadata.state, []))).ok).toBe(true);
   });
 
-  test("keep the topology bounded, and still allow changes that shrink it", () => {
+  test("cap the size of the topology, but a change that shrinks the users is accepted even at the limit", () => {
     const metadata = new Metadata();
     for (let i = 0; i < 4; i++) expect(metadata.put(`d${i}`, { users: largest })).toBeUndefined();
     expect(metadata.put("over", { users: largest })?.message).toContain("all tables");
