@@ -72,8 +72,8 @@ describe.runIf(hasEtcd())("with a proxy in the environment", () => {
   const elsewhere = "http://etcd.elsewhere.invalid:2379";
 
   test.each([
-    { what: "an etcd on the loopback is asked directly", isProxied: false },
-    { what: "one elsewhere through the proxy", endpoint: elsewhere, isProxied: true },
+    { what: "the manager connects directly to an etcd on loopback", isProxied: false },
+    { what: "the manager connects to any other etcd through the proxy", endpoint: elsewhere, isProxied: true },
   ])("$what", async ({ endpoint = etcd.url, isProxied }) => {
     proxy.asked.length = 0;
     const port = await freePort();

@@ -24,7 +24,7 @@ async function mortal(send: () => Promise<never>, ...moments: ("before" | "after
 }
 
 test.each([
-  ["carried out", async () => ({}) as never],
+  ["successful", async () => ({}) as never],
   [
     "refused",
     async () => {

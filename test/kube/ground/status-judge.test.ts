@@ -27,19 +27,15 @@ test.each([
 });
 
 test.each([
-  ["both", statusWith(failed, reconciling, stalled), "Reconciling and Stalled are both there"],
-  ["ready and not", statusWith(ready, reconciling), "Ready is True beside Reconciling"],
-  ["ready and failed", statusWith(ready, stalled), "Ready is True beside Stalled"],
-  ["not ready, and no word more", statusWith(failed), "Ready is False, and nothing says what comes"],
-  ["no Ready", statusWith(reconciling), "Ready is missing"],
+  ["both Reconciling and Stalled", statusWith(failed, reconciling, stalled), "Reconciling and Stalled are both there"],
+  ["Ready=True with Reconciling", statusWith(ready, reconciling), "Ready is True beside Reconciling"],
+  ["Ready=True with Stalled", statusWith(ready, stalled), "Ready is True beside Stalled"],
+  ["Ready=False without Reconciling or Stalled", statusWith(failed), "Ready is False, and nothing says what comes"],
+  ["no Ready condition", statusWith(reconciling), "Ready is missing"],
+  ["Stalled=False", statusWith(failed, reconciling, condition("Stalled", "False")), "Stalled is there and False"],
+  ["no observedGeneration", { conditions: [ready] }, "it has no observedGeneration"],
   [
-    "Stalled that is False",
-    statusWith(failed, reconciling, condition("Stalled", "False")),
-    "Stalled is there and False",
-  ],
-  ["no generation", { conditions: [ready] }, "it has no observedGeneration"],
-  [
-    "no generation of Ready",
+    "a Ready condition without observedGeneration",
     statusWith({ ...ready, observedGeneration: undefined as never }),
     "Ready has no observedGeneration",
   ],

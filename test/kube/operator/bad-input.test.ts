@@ -28,7 +28,7 @@ const SECRETS: readonly (readonly [what: string, data: object | undefined, reaso
   ["a Secret without the key", { other: base64("x") }, "SecretNotFound", "has no value for the key k"],
   ["a Secret with an empty value", { k: "" }, "SecretNotFound", "has no value for the key k"],
   ["a Secret with a line break", { k: base64("pass\n") }, "SecretInvalid", "has a line break in it"],
-  ["a Secret with bytes that are no text", { k: base64(Buffer.from([0xff, 0x00])) }, "SecretInvalid", "not UTF-8"],
+  ["a Secret with invalid UTF-8", { k: base64(Buffer.from([0xff, 0x00])) }, "SecretInvalid", "not UTF-8"],
 ];
 
 const CHILD_KINDS = [
@@ -42,10 +42,10 @@ const CHILD_KINDS = [
 /** Options of nodes, and what is said of them. */
 const OPTIONS: readonly (readonly [what: string, config: object, words: string])[] = [
   ["an unknown option", { cashBytes: "1Gi" }, "spec.nodes.config.cashBytes"],
-  ["a size that is none", { cacheBytes: "lots" }, "spec.nodes.config.cacheBytes"],
+  ["a malformed size", { cacheBytes: "lots" }, "spec.nodes.config.cacheBytes"],
   ["a number out of range", { maxClients: -1 }, "spec.nodes.config.maxClients"],
-  ["a word that is none of the choices", { fsync: "sometimes" }, "spec.nodes.config.fsync"],
-  ["an option of the operator's own", { port: 1 }, "spec.nodes.config.port is set by what starts"],
+  ["an unknown enum value", { fsync: "sometimes" }, "spec.nodes.config.fsync"],
+  ["an option that the operator sets", { port: 1 }, "spec.nodes.config.port is set by what starts"],
 ];
 
 describe.runIf(hasControlPlane())("bad input", () => {

@@ -70,15 +70,15 @@ const inPod = (spec: object) => ({ spec: { template: { spec } } });
 
 const EDITS: readonly (readonly [what: string, child: Child, change: object])[] = [
   ["a label", SERVICE, { metadata: { labels: { "app.kubernetes.io/name": "mine" } } }],
-  ["the label that caches select by", CONFIG, { metadata: { labels: { "pika.io/cluster": null } } }],
+  ["removing the pika.io/cluster label", CONFIG, { metadata: { labels: { "pika.io/cluster": null } } }],
   ["another cluster's label", ACCOUNT, { metadata: { labels: { "pika.io/cluster": "other" } } }],
-  ["an annotation of ours", NODES, { metadata: { annotations: { "pika.io/cluster-id": "0".repeat(32) } } }],
+  ["editing the cluster-id annotation", NODES, { metadata: { annotations: { "pika.io/cluster-id": "0".repeat(32) } } }],
   ["all annotations", BUDGET, { metadata: { annotations: null } }],
   ["a Service's selector", SERVICE, { spec: { selector: { "pika.io/cluster": "other" } } }],
   ["a Service's selector by one more", SERVICE, { spec: { selector: { "example.com/canary": "yes" } } }],
   ["a Service's port", SERVICE, { spec: { ports: [{ name: "redis", port: 6379, targetPort: 1, protocol: "TCP" }] } }],
   ["a Service's type", SERVICE, { spec: { type: "NodePort" } }],
-  ["a headless Service's addresses", HEADLESS, { spec: { publishNotReadyAddresses: false } }],
+  ["turning off publishNotReadyAddresses", HEADLESS, { spec: { publishNotReadyAddresses: false } }],
   ["a ServiceAccount's token", ACCOUNT, { automountServiceAccountToken: true }],
   ["a ConfigMap's value", CONFIG, { data: { PIKA_CLUSTER_ID: "0".repeat(32) } }],
   ["a ConfigMap's key", CONFIG, { data: { PIKA_CLUSTER_ID: null } }],
@@ -94,7 +94,7 @@ const EDITS: readonly (readonly [what: string, child: Child, change: object])[] 
   ["a set's partition", NODES, { spec: { updateStrategy: { rollingUpdate: { partition: 9 } } } }],
   ["a set's strategy", ETCD, { spec: { updateStrategy: { type: "OnDelete", rollingUpdate: null } } }],
   [
-    "what becomes of a set's volumes",
+    "editing a StatefulSet's PVC retention policy",
     ETCD,
     { spec: { persistentVolumeClaimRetentionPolicy: { whenScaled: "Delete" } } },
   ],

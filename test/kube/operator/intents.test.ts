@@ -229,9 +229,9 @@ describe.runIf(hasControlPlane())("desired objects and the API server", () => {
 
   test.each<[string, object, RegExp]>([
     ["a field that pods do not have", { sidecars: [{ name: "x", image: "y", imag: "z" }] }, /imag/],
-    ["a field of another type", { volumes: [{ name: "x", emptyDir: "none" }] }, /emptyDir|volumes/],
-    ["a name that is taken", { sidecars: [{ name: "manager", image: "y" }] }, /manager/],
-    ["a value that is refused", { tolerations: [{ operator: "Often" }] }, /Often/],
+    ["a field of the wrong type", { volumes: [{ name: "x", emptyDir: "none" }] }, /emptyDir|volumes/],
+    ["a duplicate container name", { sidecars: [{ name: "manager", image: "y" }] }, /manager/],
+    ["an invalid toleration operator", { tolerations: [{ operator: "Often" }] }, /Often/],
   ])(
     "a pod template that the API server rejects is reported as InvalidSpec: %s",
     async (_, podTemplate, words) => {

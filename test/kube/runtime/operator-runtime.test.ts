@@ -107,7 +107,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
     };
 
     test.each(Object.entries(intents()))(
-      "an unchanged %s is not applied again, whatever fields the server adds",
+      "an unchanged object is not applied again, whatever fields the server adds: %s",
       async (_, [resource, spec]) => {
         await lead();
         const intent = { metadata: { namespace, name: "rest", labels: { app: "x" } }, ...spec };
@@ -320,7 +320,7 @@ function intents(): Readonly<Record<string, readonly [Resource, object]>> {
   ];
   return {
     "a StatefulSet": [STATEFUL_SETS, { spec: statefulSet }],
-    "a StatefulSet of none, without partition": [
+    "a StatefulSet with zero replicas and partition 0": [
       STATEFUL_SETS,
       {
         spec: {
@@ -339,7 +339,7 @@ function intents(): Readonly<Record<string, readonly [Resource, object]>> {
       DISRUPTION_BUDGETS,
       { spec: { maxUnavailable: 1, unhealthyPodEvictionPolicy: "AlwaysAllow", selector } },
     ],
-    "a budget of none": [DISRUPTION_BUDGETS, { spec: { maxUnavailable: 0, selector } }],
+    "a disruption budget with maxUnavailable 0": [DISRUPTION_BUDGETS, { spec: { maxUnavailable: 0, selector } }],
     "a network policy": [
       NETWORK_POLICIES,
       {

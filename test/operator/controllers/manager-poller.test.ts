@@ -108,9 +108,9 @@ test("a retryable manager outage counts as brief for 15 seconds after the first 
 });
 
 test.each<[string, Partial<Record<keyof ManagerPort, () => Promise<unknown>>>]>([
-  ["its status says so", { status: async () => ({ isSettling: true, notes: ["just elected"] }) }],
-  ["another one leads since its status", { tables: async () => [{}, { isSettling: true }] }],
-  ["another one leads since its status, and there are no tables", { nodes: async () => [{ isSettling: true }] }],
+  ["isSettling in the status", { status: async () => ({ isSettling: true, notes: ["just elected"] }) }],
+  ["isSettling only in the table list", { tables: async () => [{}, { isSettling: true }] }],
+  ["isSettling only in the node list", { nodes: async () => [{ isSettling: true }] }],
 ])(
   "a poll that reaches a newly elected manager fails with ManagerSettling and counts as a brief outage (%s)",
   async (_, over) => {

@@ -29,20 +29,24 @@ test.each<[string, Step<Context>[], string]>([
     [blocked, a, () => retry("Updating", ""), b],
     "a, b, status WaitingForNodes",
   ],
-  ["a group is skipped unless its condition holds", [when(() => false, [a]), b], "b, status Ready"],
+  ["a group of steps is skipped unless its condition holds", [when(() => false, [a]), b], "b, status Ready"],
   [
-    "a stop within a group ends the whole list, and its blocker is reported",
+    "stop() inside a group skips all remaining steps, and its blocker is reported",
     [blocked, when<Context>(() => true, [() => stop(retry("Terminating", "")), a]), b],
     "status Terminating",
   ],
-  ["a missing permission stops the list", [forbidden, a], "status Forbidden"],
-  ["an error outside a group leaves the status unchanged", [broken, a], "threw timeout"],
+  ["a missing permission skips the remaining steps, and is reported as Forbidden", [forbidden, a], "status Forbidden"],
+  ["an error outside a group of steps is thrown without a status write", [broken, a], "threw timeout"],
   [
-    "reportErrors reports an error, and throws it after the status",
+    "reportErrors puts an error in the status, and rethrows it after the status write",
     [blocked, reportErrors([broken, a]), b],
     "b, status Failed, threw timeout",
   ],
-  ["reportErrors does not throw a missing permission", [reportErrors([forbidden, a]), b], "b, status Forbidden"],
+  [
+    "reportErrors reports a missing permission without throwing",
+    [reportErrors([forbidden, a]), b],
+    "b, status Forbidden",
+  ],
   ["deferErrors keeps an error out of the status", [deferErrors([broken, a]), b], "b, status Ready, threw timeout"],
 ])("%s", async (_title, steps, expected) => {
   const log: string[] = [];

@@ -83,13 +83,17 @@ test("a manual edit is reverted, and fields that others add are kept", async () 
 
 describe("an object that isn't ours is left alone", () => {
   test.each([
-    ["made by somebody else", {}, /was created by somebody else/],
+    ["if it has no owner reference", {}, /was created by somebody else/],
     [
-      "controlled by an earlier owner of that name",
+      "if an earlier PikaCluster of the same name controls it",
       { ownerReferences: [{ ...owner, uid: "old", controller: true }] },
       /belongs to an earlier PikaCluster c \(.*\); waiting for Kubernetes to delete it/,
     ],
-    ["owned, not controlled", { ownerReferences: [owner] }, /was created by somebody else/],
+    [
+      "if our owner reference on it is not a controller reference",
+      { ownerReferences: [owner] },
+      /was created by somebody else/,
+    ],
   ])("%s", async (_, metadata, message) => {
     const live = api.put(PATH, { metadata: { namespace: "ns", name: "a", ...metadata } });
     const unseen = await writer.apply(intent({ k: "1" }), call());

@@ -78,12 +78,22 @@ test("a slot's count of housekeeping log entries excludes a no-op entry whose wr
 });
 
 test.each([
-  ["another order", "t", "1 1 9 0 0 0, 0 1 5 0 0 0", IDLE],
-  ["expired fields", "t", "0 1 7 0 2 0, 1 1 9 0 0 0", { ...IDLE, fieldExpiryCount: 2 }],
-  ["another table", "u", "0 1 6 0 0 0, 1 1 9 0 0 0", { ...IDLE, isComplete: false }],
+  ["the same rows in another order", "t", "1 1 9 0 0 0, 0 1 5 0 0 0", IDLE],
+  ["expired hash fields", "t", "0 1 7 0 2 0, 1 1 9 0 0 0", { ...IDLE, fieldExpiryCount: 2 }],
+  ["a different table id", "u", "0 1 6 0 0 0, 1 1 9 0 0 0", { ...IDLE, isComplete: false }],
   ["a missing slot", "t", "0 1 5 0 0 0", { ...IDLE, isComplete: false }],
-  ["a new term beside a write", "t", "0 2 6 0 0 0, 1 1 10 0 0 0", { ...IDLE, writeCount: 1, isComplete: false }],
-  ["a shorter log beside a write", "t", "0 1 4 0 0 0, 1 1 10 0 0 0", { ...IDLE, writeCount: 1, isComplete: false }],
+  [
+    "a new term in one slot and a write in another",
+    "t",
+    "0 2 6 0 0 0, 1 1 10 0 0 0",
+    { ...IDLE, writeCount: 1, isComplete: false },
+  ],
+  [
+    "a shorter log in one slot and a write in another",
+    "t",
+    "0 1 4 0 0 0, 1 1 10 0 0 0",
+    { ...IDLE, writeCount: 1, isComplete: false },
+  ],
 ])("compareLogs compares log positions slot by slot: %s", (_, tableId, rows, change) => {
   const parse = (text: string) => text.split(", ").map((row) => row.split(" ").map(Number)) as LogReading["slots"];
   const before = { tableId: "t", slots: parse("0 1 5 0 0 0, 1 1 9 0 0 0") };

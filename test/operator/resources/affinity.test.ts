@@ -46,11 +46,14 @@ describe("the user's affinity", () => {
   });
 
   test.each([
-    ["text", "none"],
-    ["terms that are no list", { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: "all" } }],
-    ["no terms", { requiredDuringSchedulingIgnoredDuringExecution: {} }],
-    ["a term that is text", required("all")],
-    ["expressions that are no list", required({ matchExpressions: "all" })],
+    ["nodeAffinity is a string", "none"],
+    [
+      "nodeSelectorTerms is not a list",
+      { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: "all" } },
+    ],
+    ["nodeSelectorTerms is missing", { requiredDuringSchedulingIgnoredDuringExecution: {} }],
+    ["a term is a string", required("all")],
+    ["matchExpressions is not a list", required({ matchExpressions: "all" })],
   ])("is left unchanged if it is malformed, so that the API server rejects it: %s", (_, nodeAffinity) => {
     expect(nodeAffinityOf(nodeAffinity)).toEqual(nodeAffinity);
   });

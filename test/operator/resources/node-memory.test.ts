@@ -20,9 +20,13 @@ test("a node's memory is derived from its cache size, including the default size
 
 test.each([
   ["nothing", undefined, { requests: { memory: "768Mi" }, limits: { memory: "768Mi" } }],
-  ["processors", { requests: { cpu: "1" } }, { requests: { cpu: "1", memory: "768Mi" }, limits: { memory: "768Mi" } }],
-  ["a limit", { limits: { memory: "2Gi" } }, { limits: { memory: "2Gi" } }],
-  ["a request", { requests: { memory: "1Gi" } }, { requests: { memory: "1Gi" } }],
+  [
+    "only a CPU request",
+    { requests: { cpu: "1" } },
+    { requests: { cpu: "1", memory: "768Mi" }, limits: { memory: "768Mi" } },
+  ],
+  ["a memory limit", { limits: { memory: "2Gi" } }, { limits: { memory: "2Gi" } }],
+  ["a memory request", { requests: { memory: "1Gi" } }, { requests: { memory: "1Gi" } }],
 ])(
   "a node's default memory request and limit apply only if the user sets neither (the user sets %s)",
   (_, user, resources) => {

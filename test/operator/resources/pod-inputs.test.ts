@@ -47,7 +47,7 @@ const CLUSTERS: readonly Yesterday[] = [
     },
   },
   {
-    what: "everything that restarts nothing",
+    what: "settings that need no restart",
     spec: {
       nodes: {
         replicas: 7,
@@ -82,7 +82,7 @@ const CLUSTERS: readonly Yesterday[] = [
     },
   },
   {
-    what: "parts that are there and say nothing",
+    what: "empty sections of the spec",
     spec: { nodes: {}, manager: {}, etcd: { managed: {} } },
     hashes: {
       etcd: "84ee192fb9f491c0ea5dd5a6e7c6f6068ff3d7ceba2e98f26e1aef020f89e615",
@@ -101,7 +101,7 @@ const CLUSTERS: readonly Yesterday[] = [
     },
   },
   {
-    what: "pods with templates, an etcd with a size, an image and two authorities",
+    what: "pod templates, and a managed etcd with a custom size, a custom image and two CAs",
     spec: {
       nodes: { podTemplate: POD_TEMPLATE },
       manager: { podTemplate: POD_TEMPLATE },
@@ -115,7 +115,7 @@ const CLUSTERS: readonly Yesterday[] = [
     },
   },
   {
-    what: "an etcd that somebody else runs, in the open",
+    what: "an external etcd without TLS",
     spec: { nodes: {}, etcd: { external: EXTERNAL } },
     hashes: {
       etcd: "84ee192fb9f491c0ea5dd5a6e7c6f6068ff3d7ceba2e98f26e1aef020f89e615",
@@ -124,7 +124,7 @@ const CLUSTERS: readonly Yesterday[] = [
     },
   },
   {
-    what: "one with a prefix, TLS without a client certificate, and a user",
+    what: "an external etcd with a prefix, a user, and TLS without a client certificate",
     spec: { nodes: {}, etcd: { external: { ...EXTERNAL, ...TLS, prefix: "/x", authSecretRef: { name: "login" } } } },
     over: { hasEtcdCertificate: false, etcdUser: "cGlrYQ==" },
     hashes: {
@@ -134,7 +134,7 @@ const CLUSTERS: readonly Yesterday[] = [
     },
   },
   {
-    what: "one with a client certificate",
+    what: "an external etcd with a client certificate",
     spec: { nodes: {}, etcd: { external: { ...EXTERNAL, ...TLS } } },
     hashes: {
       etcd: "84ee192fb9f491c0ea5dd5a6e7c6f6068ff3d7ceba2e98f26e1aef020f89e615",

@@ -41,11 +41,11 @@ test("no gap in the archive is reported for a table without log entries", async 
 });
 
 test.each<[string, LogEndsReply["ends"], ArchivedEnd[], string]>([
-  ["later entries", [at(300), at(210)], [stored(at(5), at(5))], "lacks 500 log entries"],
+  ["log entries that are newer than the archive", [at(300), at(210)], [stored(at(5), at(5))], "lacks 500 log entries"],
   ["an entry of a later term with a lower index", [at(4, 2)], [stored(at(9))], "lacks 1 log entry"],
   ["a slot without a base copy", [at(4)], [stored(undefined)], "lacks 4 log entries"],
   ["an empty archive", [at(4)], [], "has no restorable moment"],
-  ["a silent leader", [at(1), null], [stored(at(1), at(1))], "no leader of slot 1"],
+  ["a slot whose leader does not answer", [at(1), null], [stored(at(1), at(1))], "no leader of slot 1"],
 ])("a gap in the archive is reported for %s", async (_, ends, archived, text) => {
   expect(await findGap([ends], archived)).toContain(text);
 });

@@ -47,9 +47,9 @@ test("recreating a promoted table is refused if the manifest still has the repli
 });
 
 test.each<[string, Changes, VictimArchive, RegExp]>([
-  ["has left the backup", {}, LEFT, /spec.backup.tables/],
-  ["was created again outside the backup", {}, NEVER, /spec.backup.tables/],
-  ["is filled from another table", { restore: { ...RESTORE, table: "carts" } }, LEFT, /500 entries/],
+  ["was removed from spec.backup.tables", {}, LEFT, /spec.backup.tables/],
+  ["was recreated and has not been archived since", {}, NEVER, /spec.backup.tables/],
+  ["is to be restored from another table", { restore: { ...RESTORE, table: "carts" } }, LEFT, /500 entries/],
   ["has a stalled archiver", {}, { ...LEFT, isArchived: true }, /pika status/],
 ])("recreating a table with unarchived writes needs --overwrite if the table %s", (_, changes, archive, text) => {
   expect(() => refuseMistake(plan(changes, archive))).toThrow(text);
@@ -58,12 +58,12 @@ test.each<[string, Changes, VictimArchive, RegExp]>([
 });
 
 test.each<[string, Changes, VictimArchive]>([
-  ["a new standby", { replicaOf: REPLICA_OF }, LEFT],
-  ["an old standby", { table: { ...TABLE, standby: { state: "Following" } } }, NEVER],
-  ["another cluster's moment", { preview: STAGING, restore: { ...RESTORE, clusterId: "bb" } }, LEFT],
-  ["lost slots", { table: { ...TABLE, slots: { ...SLOTS, lost: 1 } } }, LEFT],
-  ["an unfinished restore", { table: { ...TABLE, restore: { state: "restoring" } } }, NEVER],
-  ["a copy that was never archived", { restore: { ...RESTORE, table: "carts" } }, NEVER],
+  ["the table is recreated as a standby", { replicaOf: REPLICA_OF }, LEFT],
+  ["the existing table is a standby", { table: { ...TABLE, standby: { state: "Following" } } }, NEVER],
+  ["the backup is from another cluster", { preview: STAGING, restore: { ...RESTORE, clusterId: "bb" } }, LEFT],
+  ["the table has lost slots", { table: { ...TABLE, slots: { ...SLOTS, lost: 1 } } }, LEFT],
+  ["the table has an unfinished restore", { table: { ...TABLE, restore: { state: "restoring" } } }, NEVER],
+  ["the table is a clone that was never archived", { restore: { ...RESTORE, table: "carts" } }, NEVER],
 ])(
   "writes that are missing from the archive cause a warning but do not block recreating the table: %s",
   (_, changes, archive) => {

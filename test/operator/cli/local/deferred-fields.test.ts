@@ -51,7 +51,7 @@ test.each([
 test.each([
   ["a new table", WANTED, undefined, "notCreated"],
   ["a table whose stored value is refused too", WANTED, WANTED, "unchanged"],
-  ["a table whose reduced spec is refused", { password: "", colour: "red" }, STORED, "unchanged"],
+  ["a table whose spec is also refused without that field", { password: "", colour: "red" }, STORED, "unchanged"],
 ])(
   "putOrDefer stores nothing if one field needs a higher feature level and the rest cannot be applied alone: %s",
   async (_what, wanted, stored, rest) => {

@@ -258,7 +258,7 @@ describe("LocalCluster", () => {
 
   test.each([
     ["lacks the table", 20, undefined],
-    ["has a lower limit", 2000, { maxBytes: 20, evictionPolicy: "volatile-lru" } as const],
+    ["has a lower maxBytes than the nodes", 2000, { maxBytes: 20, evictionPolicy: "volatile-lru" } as const],
   ])(
     "after a metadata restore, waits for the nodes' reports before it checks a quota: the metadata %s",
     async (_, maxBytes, restored) => {
@@ -351,8 +351,8 @@ describe("LocalCluster", () => {
   });
 
   test.each([
-    ["goes on for an hour while a new replica is copied", 3_600_000, "ready"],
-    ["gives up a minute after a copy has stopped", 120_000, "not ready after 180 s"],
+    ["keeps waiting for an hour while the copy of a new replica makes progress", 3_600_000, "ready"],
+    ["gives up a minute after the copy of a replica stops making progress", 120_000, "not ready after 180 s"],
   ])("%s", async (_what, copyMs, end) => {
     const clock = new VirtualClock();
     const startMs = clock.monotonicMs();

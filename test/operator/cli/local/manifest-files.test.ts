@@ -30,10 +30,10 @@ const big = Buffer.from(`\uFEFF${secret("a", "grün")}`, "utf16le").swap16();
 
 test.each([
   ["UTF-8", Buffer.from(secret("a", "grün"))],
-  ["UTF-8 with a mark", `\uFEFF${secret("a", "grün")}`],
-  ["UTF-8 with a mark in the middle", `\uFEFF# nothing yet\r\n---\r\n\uFEFF${secret("a", "grün")}`],
-  ["UTF-16 of Windows", Buffer.from(`\uFEFF${secret("a", "grün").replaceAll("\n", "\r\n")}`, "utf16le")],
-  ["UTF-16, high byte first", big],
+  ["UTF-8 with a BOM", `\uFEFF${secret("a", "grün")}`],
+  ["UTF-8 with a BOM before each document", `\uFEFF# nothing yet\r\n---\r\n\uFEFF${secret("a", "grün")}`],
+  ["UTF-16LE with CRLF line endings", Buffer.from(`\uFEFF${secret("a", "grün").replaceAll("\n", "\r\n")}`, "utf16le")],
+  ["UTF-16BE", big],
 ])("manifest files are decoded: %s", (_what, content) => {
   expect(passwordsOf([write("a.yaml", content)])).toEqual(["grün"]);
 });

@@ -10,9 +10,9 @@ const takeLast = async (_: string, { candidates }: RestartBatchRequest) =>
 const refuse = () => Promise.reject(new OperatingError("ManagerSettling", "just elected"));
 
 test.each([
-  ["the first node goes alone, and the others as the manager chooses", 2, takeLast, ["a", "be", "cd"]],
-  ["the manager is not asked for single nodes", 1, () => expect.unreachable(), [..."abcde"]],
-  ["nodes go alone while the manager refuses", 2, refuse, [..."abcde"]],
+  ["the first node restarts alone, and the manager chooses the later batches", 2, takeLast, ["a", "be", "cd"]],
+  ["with maxUnavailable 1, the manager is not asked", 1, () => expect.unreachable(), [..."abcde"]],
+  ["nodes restart one at a time if the manager refuses a batch", 2, refuse, [..."abcde"]],
 ])("listBatches groups the nodes to restart: %s", async (_, maxUnavailable, restartBatch, wanted) => {
   const deps = { manager: { restartBatch }, report: () => {} };
   const batches = await Array.fromAsync(listBatches(due, maxUnavailable, deps));

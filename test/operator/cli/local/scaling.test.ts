@@ -33,13 +33,13 @@ async function stepsOf(members: readonly object[], { onScaleIn = "Retain", isAli
 }
 
 test.each([
-  ["drains all that leave at once", [ACTIVE, ACTIVE, { ...ACTIVE, replicas: 0 }], ["drain 1", "drain 2"]],
-  ["stops no node that holds something", [ACTIVE, DRAINING], []],
-  ["takes out the last node first", [ACTIVE, EMPTY, EMPTY], ["stop node-2", "retire 2"]],
-  ["lifts its drain from a node that is wanted again", [DRAINING], ["lift 0", "done"]],
-  ["leaves a person's drain", [{ ...DRAINING, drainedBy: "cli" }], ["done"]],
+  ["drains all surplus nodes at once", [ACTIVE, ACTIVE, { ...ACTIVE, replicas: 0 }], ["drain 1", "drain 2"]],
+  ["does not stop a node that still holds replicas", [ACTIVE, DRAINING], []],
+  ["removes the node with the highest ordinal first", [ACTIVE, EMPTY, EMPTY], ["stop node-2", "retire 2"]],
+  ["cancels its drain of a node that is no longer surplus", [DRAINING], ["lift 0", "done"]],
+  ["does not cancel a drain that a user started", [{ ...DRAINING, drainedBy: "cli" }], ["done"]],
   [
-    "stops a process that is no member, and leaves a stranger",
+    "stops a surplus process that never joined, and ignores a member that it did not start",
     [ACTIVE, { ...ACTIVE, name: "x-nodes-1" }],
     ["stop node-1"],
   ],

@@ -5,22 +5,31 @@ import { logPart, MAX_LOG_CHARS } from "../../../../operator/cli/report/log-part
 import { redactData, redactLogLine } from "../../../../operator/cli/report/redaction.ts";
 
 test.each<[string, unknown]>([
-  ["a variable", { env: [{ name: "kept", value: "PLANTED" }] }],
+  ["an environment variable's value", { env: [{ name: "kept", value: "PLANTED" }] }],
   ["a probe's header", { httpHeaders: [{ name: "kept", value: "PLANTED" }] }],
   ["a sidecar's arguments", { name: "kept", args: ["PLANTED"], lifecycle: { exec: { command: ["PLANTED"] } } }],
-  ["a URL in our own arguments", { name: "restore", args: ["redis://orders:PLANTED@kept:6379"] }],
-  ["a signed URL", { endpoint: "https://kept/?X-Amz-Signature=PLANTED" }],
   [
-    "annotations",
+    "the password of a URL in a Pika container's arguments",
+    { name: "restore", args: ["redis://orders:PLANTED@kept:6379"] },
+  ],
+  ["the signature of a presigned URL", { endpoint: "https://kept/?X-Amz-Signature=PLANTED" }],
+  [
+    "the last-applied-configuration annotation",
     { annotations: { "kubectl.kubernetes.io/last-applied-configuration": "PLANTED", "pika.io/zone": "kept" } },
   ],
   ["the hash of credentials", { annotations: { "pika.io/credentials-hash": "PLANTED" }, name: "kept" }],
   ["hashes of passwords", { adminPasswordHashes: ["PLANTED"], passwordSecretRef: { name: "kept", key: "password" } }],
-  ["last words", { terminated: { exitCode: 1, reason: "kept", message: "PLANTED" } }],
+  ["a container's termination message", { terminated: { exitCode: 1, reason: "kept", message: "PLANTED" } }],
   ["split keys", { spec: { splitKeys: ["PLANTED"] }, table: { firstKeys: ["", "PLANTED"] }, name: "kept" }],
-  ["a refusal of split keys", { message: 'kept: spec.splitKeys[1]: "\u2028PLANTED" must come before "PLANTED"' }],
-  ["the spec of an orphaned table", { message: 'distribution: Range, splitKeys: ["PLANTED","PLANTED"]\nkept' }],
-  ["a key in a condition", { message: 'the key "PLANTED" of database 0 is kept' }],
+  [
+    "split keys in an error message",
+    { message: 'kept: spec.splitKeys[1]: "\u2028PLANTED" must come before "PLANTED"' },
+  ],
+  [
+    "split keys in the message about an orphaned table",
+    { message: 'distribution: Range, splitKeys: ["PLANTED","PLANTED"]\nkept' },
+  ],
+  ["a key name in a condition's message", { message: 'the key "PLANTED" of database 0 is kept' }],
   ["a log line in a condition", { message: 'kept: {"level":"warn","text":"PLA\\"PLANTED' }],
 ])("redactData removes %s", (_, data) => {
   const text = JSON.stringify(redactData(data));

@@ -89,7 +89,7 @@ test.each([
     /not undone.*to \{backup: "b"\}, or remove/,
   ],
   ["deleted", { tables: [] }, /^$/],
-  ["left out", { plan: planOf(clusterText("")) }, /has no replicator while the manifests lack it/],
+  ["removed from the manifests", { plan: planOf(clusterText("")) }, /has no replicator while the manifests lack it/],
 ])("the replicator is stopped when its table is %s", async (_, change, text) => {
   const { standbys, supervisor, world, said } = setUp();
   await standbys.reconcile();

@@ -11,9 +11,9 @@ const list = (store: ObjectStore): void => store.beginList({ isRollback: false }
 test.each<[string, (store: ObjectStore) => void, object]>([
   ["are not listed yet", () => {}, { declared: [], reason: undefined }],
   ["are listed", list, { declared: [[]], reason: undefined }],
-  ["have no definition", (store) => store.markUndefined(), { declared: [[]], reason: "DefinitionMissing" }],
+  ["have no CRD", (store) => store.markUndefined(), { declared: [[]], reason: "DefinitionMissing" }],
   [
-    "may no longer be listed",
+    "can no longer be listed for lack of permission",
     (store) => {
       list(store);
       store.forbid("no");

@@ -3,9 +3,9 @@ import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import { failOnSchema } from "../../../../operator/controllers/core/spec-fault.ts";
 
 test.each<[string, object, RegExp]>([
-  ["a field", { later: 1 }, /^spec: .*"later"; the CRD comes from a newer operator: upgrade/],
-  ["a field within another", { clusterRef: { name: "demo", zone: "a" } }, /^spec\.clusterRef: .*"zone"; /],
-  ["a value", { clientRouting: "Auto" }, /^spec\.clientRouting: .*"Forward"\|"Redirect"\|"Standalone"; /],
+  ["a top-level field", { later: 1 }, /^spec: .*"later"; the CRD comes from a newer operator: upgrade/],
+  ["a nested field", { clusterRef: { name: "demo", zone: "a" } }, /^spec\.clusterRef: .*"zone"; /],
+  ["an enum value", { clientRouting: "Auto" }, /^spec\.clientRouting: .*"Forward"\|"Redirect"\|"Standalone"; /],
 ])("an unknown part of a spec is reported with its path and the remedy: %s", (_, over, message) => {
   const parsed = tableSpec.safeParse({ clusterRef: { name: "demo" }, slots: 4, ...over });
   if (parsed.success) throw new Error("it is understood");

@@ -36,11 +36,11 @@ function setUp(nodes: Record<string, string | number>, maxFeatureLevel = 3) {
 }
 
 test.each([
-  ["both are labelled", { old: "a", new: "b" }, { old: "a", new: "b" }],
+  ["both Nodes have a zone label", { old: "a", new: "b" }, { old: "a", new: "b" }],
   ["a label was removed", { old: "", new: "b" }, { new: "b" }],
   ["a Node is gone", { new: "b" }, { old: "stored", new: "b" }],
   ["the API server fails", { old: 500, new: 500 }, { old: "stored" }],
-  ["the right is missing", { old: 403, new: 403 }, undefined],
+  ["the operator may not read Nodes", { old: 403, new: 403 }, undefined],
 ])("zones are read from the labels of Nodes: %s", async (_what, nodes, zones) => {
   expect(await setUp(nodes).read()).toEqual(zones);
 });

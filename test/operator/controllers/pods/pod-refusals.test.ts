@@ -31,16 +31,20 @@ const QUOTA =
   'pods "p" is forbidden: exceeded quota: q, requested: limits.memory=1Gi, used: limits.memory=1Gi, limited: limits.memory=1Gi';
 
 test.each<[string, Error | undefined, string | undefined]>([
-  ["it would be taken", undefined, undefined],
-  ["all but its name is free", refuse(409, 'pods "demo-nodes-1" already exists'), undefined],
-  ["the operator may not ask", refuse(403, 'User "o" cannot create resource "pods" in API group ""'), undefined],
-  ["a webhook takes no dry run", refuse(400, 'admission webhook "w" does not support dry run'), undefined],
+  ["the dry run succeeds", undefined, undefined],
+  ["a pod with that name exists", refuse(409, 'pods "demo-nodes-1" already exists'), undefined],
   [
-    "Pod Security",
+    "the operator may not create pods",
+    refuse(403, 'User "o" cannot create resource "pods" in API group ""'),
+    undefined,
+  ],
+  ["a webhook does not support dry runs", refuse(400, 'admission webhook "w" does not support dry run'), undefined],
+  [
+    "a Pod Security violation",
     refuse(403, 'pods "p" is forbidden: violates PodSecurity "restricted"'),
     'pods "p" is forbidden: violates PodSecurity "restricted"',
   ],
-  ["a quota", refuse(403, QUOTA), QUOTA],
+  ["an exceeded ResourceQuota", refuse(403, QUOTA), QUOTA],
 ])(
   "findRefusal returns a dry run's error only if the real pod would be rejected too (case: %s)",
   async (_, refusal, words) => {

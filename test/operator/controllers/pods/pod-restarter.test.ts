@@ -109,9 +109,9 @@ test("a refused eviction is reported as EvictionBlocked, unless the cluster's ow
 });
 
 test.each([
-  ["two budgets for one pod", 500, "This pod has more than one PodDisruptionBudget", "EvictionBlocked"],
-  ["a webhook that denies it", 403, 'admission webhook "w" denied the request', "EvictionBlocked"],
-  ["no right to", 403, 'User "u" cannot create resource "pods/eviction"', "Forbidden"],
+  ["two PodDisruptionBudgets for one pod", 500, "This pod has more than one PodDisruptionBudget", "EvictionBlocked"],
+  ["a denial by a webhook", 403, 'admission webhook "w" denied the request', "EvictionBlocked"],
+  ["no permission to evict", 403, 'User "u" cannot create resource "pods/eviction"', "Forbidden"],
 ])(
   "a refused eviction blocks the restart, and the blocker quotes the API server: %s",
   async (_, status, words, reason) => {
@@ -152,9 +152,9 @@ test("no pod is evicted if the spec was edited after the restart was planned", a
 });
 
 test.each([
-  ["gone", undefined],
-  ["gone, and another one has its name", { metadata: { ...pod.metadata, uid: "q" } }],
-  ["ending", { metadata: { ...pod.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } }],
+  ["deleted", undefined],
+  ["deleted and recreated with a new UID", { metadata: { ...pod.metadata, uid: "q" } }],
+  ["terminating", { metadata: { ...pod.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } }],
 ])("no eviction is sent for a pod that is already deleted or terminating: %s", async (_, found) => {
   expect(await renew({ isSafe: true, allowInterruption: true, found })).toEqual({
     evicted: 0,

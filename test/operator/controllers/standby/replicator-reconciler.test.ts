@@ -101,13 +101,13 @@ class Reconciles {
 
 describe("the plan", () => {
   test.each<[string, object, Scene, string]>([
-    ["an older cluster", FOLLOW, { version: "0.3.0", level: 3 }, "NotSupported"],
-    ["a lower feature level", FOLLOW, { level: 3 }, "WaitingForFeatureLevel"],
-    ["a table that names itself", FOLLOW, { cluster: { backup: { url } } }, "InvalidSpec"],
-    ["an existing table", FOLLOW, { known: store({}) }, "Immutable"],
-    ["a promoted table that is to follow again", FOLLOW, { known: store(PROMOTE, PROMOTED) }, "Immutable"],
+    ["a cluster on version 0.3.0", FOLLOW, { version: "0.3.0", level: 3 }, "NotSupported"],
+    ["a cluster at feature level 3", FOLLOW, { level: 3 }, "WaitingForFeatureLevel"],
+    ["a table that is its own source", FOLLOW, { cluster: { backup: { url } } }, "InvalidSpec"],
+    ["an existing table that is not a standby", FOLLOW, { known: store({}) }, "Immutable"],
+    ["a promoted table whose spec makes it a standby again", FOLLOW, { known: store(PROMOTE, PROMOTED) }, "Immutable"],
     ["a standby that a PikaTable without replicaOf would adopt", {}, { known: store(FOLLOW, FOLLOWING) }, "Immutable"],
-    ["other slots after the promotion", { slots: 4 }, { known: store(PROMOTE, PROMOTED) }, "Immutable"],
+    ["a changed slot count after the promotion", { slots: 4 }, { known: store(PROMOTE, PROMOTED) }, "Immutable"],
   ])("reports a blocker and does not send the standby to the managers for %s", (_what, spec, scene, reason) => {
     expect(plan(spec, scene)).toMatchObject({ desired: undefined, blocker: { reason } });
   });

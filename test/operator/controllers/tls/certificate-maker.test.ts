@@ -199,10 +199,10 @@ describe("manual changes to the certificate Secrets", () => {
   });
 
   test.each<[string, Record<string, string | undefined>]>([
-    ["a certificate that is no PEM", { "tls.crt": "rubbish" }],
-    ["a key that does not belong", { "tls.key": "rubbish" }],
-    ["no key", { "tls.key": undefined }],
-    ["no authorities", { "ca.crt": "" }],
+    ["a certificate that is not PEM", { "tls.crt": "rubbish" }],
+    ["an invalid private key", { "tls.key": "rubbish" }],
+    ["a missing private key", { "tls.key": undefined }],
+    ["an empty CA bundle", { "ca.crt": "" }],
   ])("a damaged Secret is repaired: %s", async (_, data) => {
     edit("demo-tls-manager", data);
     expect(await settle()).toMatchObject({ result: { kind: "Complete" }, isInPlace: true });
@@ -227,9 +227,9 @@ describe("manual changes to the certificate Secrets", () => {
   });
 
   test.each<[string, Record<string, string | undefined>, RegExp]>([
-    ["rubbish", { "ca.crt": "rubbish" }, /demo-ca: ca.crt: it has no certificate/],
-    ["no key", { "ca.key": undefined }, /ca.key is missing/],
-    ["a key of another", { "ca.key": "rubbish" }, /ca.crt: /],
+    ["an invalid certificate", { "ca.crt": "rubbish" }, /demo-ca: ca.crt: it has no certificate/],
+    ["a missing private key", { "ca.key": undefined }, /ca.key is missing/],
+    ["an invalid private key", { "ca.key": "rubbish" }, /ca.crt: /],
   ])(
     "a damaged CA Secret is reported, not replaced, and works again once it is restored: %s",
     async (_, data, message) => {

@@ -34,7 +34,7 @@ const refuse = (status: number, fields: readonly string[] = []) => new ApiError(
 test.each([
   ["changed meanwhile", refuse(409)],
   ["is gone", refuse(404)],
-  ["is another one by now", refuse(422, ["metadata.uid"])],
+  ["was recreated with a new UID", refuse(422, ["metadata.uid"])],
 ])(
   "a claim patch that loses a race is left for the next reconcile without an error: the claim %s",
   async (_, refusal) => {

@@ -65,7 +65,7 @@ test("a claim is not deleted without a fresh Lease, while its pod exists, or if 
 });
 
 test.each([
-  ["was changed since", { metadata: { ...cluster.metadata, generation: 3 } }],
+  ["has a newer generation", { metadata: { ...cluster.metadata, generation: 3 } }],
   ["is being deleted", { metadata: { ...cluster.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } }],
   ["is gone", undefined],
 ])("no claim is deleted on the basis of a stale PikaCluster: the live object %s", async (_, found) => {

@@ -29,8 +29,8 @@ test("a volume that was created while its cluster was being deleted is deleted w
 });
 
 test.each<[string, LiveCluster, Claim, LiveCluster | undefined]>([
-  ["whose cluster keeps its volumes", cluster("Retain"), late, undefined],
-  ["that was there before", cluster("Delete"), claim("2026-01-01T00:08:00Z"), undefined],
+  ["whose cluster had deletionPolicy Retain", cluster("Retain"), late, undefined],
+  ["that was created well before the cluster was deleted", cluster("Delete"), claim("2026-01-01T00:08:00Z"), undefined],
   ["of another cluster", cluster("Delete", "c9"), late, undefined],
   [
     "that was restored from a backup once the cluster was gone",
@@ -39,7 +39,7 @@ test.each<[string, LiveCluster, Claim, LiveCluster | undefined]>([
     undefined,
   ],
   [
-    "that is made from a snapshot right away",
+    "that was created from a VolumeSnapshot",
     cluster("Delete"),
     { ...late, spec: { dataSource: { kind: "VolumeSnapshot", name: "s" } } } as Claim,
     undefined,
@@ -56,7 +56,7 @@ test.each<[string, LiveCluster, Claim, LiveCluster | undefined]>([
     claim("2026-01-01T00:09:59Z", { ownerReferences: [{ uid: "x" }] }),
     undefined,
   ],
-  ["that a cluster of now goes on with", cluster("Delete"), late, cluster("Retain", "c1", "u2")],
+  ["that a recreated cluster has adopted", cluster("Delete"), late, cluster("Retain", "c1", "u2")],
 ])("the orphan cleanup keeps a volume %s", (_, gone, volume, live) => {
   expect(plan(gone, [volume], live)).toEqual([]);
 });

@@ -80,35 +80,45 @@ async function run(scene: Scene) {
 const RETAINED = ["patch persistentvolumes", "delete persistentvolumeclaims"];
 
 test.each<[string, Scene, string[]]>([
-  ["a node's volume is retained before its claim goes", {}, RETAINED],
-  ["an etcd member's too", { role: "etcd" }, RETAINED],
-  ["a CSI driver's own label names a machine", { terms: [termOf("lvm.example/node", "m")] }, RETAINED],
+  ["a node's PV is set to Retain before its PVC is deleted", {}, RETAINED],
+  ["an etcd member's PV is set to Retain before its PVC is deleted", { role: "etcd" }, RETAINED],
+  ["the PV is tied to the machine by a CSI driver's own label", { terms: [termOf("lvm.example/node", "m")] }, RETAINED],
   [
     "onScaleIn Delete leaves the volume to its reclaim policy",
     { spec: { ...FAILOVER, nodes: { storage: { onScaleIn: "Delete" } } } },
     ["delete persistentvolumeclaims"],
   ],
-  ["a pending pod without a claim is created again", { hasClaim: false }, ["evict pods"]],
+  ["a pending pod without a PVC is evicted so that it is recreated", { hasClaim: false }, ["evict pods"]],
 ])("the volume of a lost machine is replaced: %s", async (_, scene, writes) => {
   expect((await run(scene)).writes).toEqual(writes);
 });
 
 test.each<[string, Scene, string?]>([
-  ["without the field", { spec: {} }],
+  ["without replaceAfterSeconds", { spec: {} }],
   ["during a suspension", { spec: { ...FAILOVER, suspend: true } }],
   ["while the Node exists", { machines: ["m"] }],
-  ["while a Node of another name has the hostname", { machines: ["kubernetes.io/hostname=m"] }],
-  ["while another of its machines exists", { terms: [termOf("kubernetes.io/hostname", "m", "n")], machines: ["n"] }],
+  ["while another Node has the machine's hostname label", { machines: ["kubernetes.io/hostname=m"] }],
+  [
+    "while another machine in the PV's node affinity exists",
+    { terms: [termOf("kubernetes.io/hostname", "m", "n")], machines: ["n"] },
+  ],
   ["for a zonal volume", { terms: [termOf("topology.kubernetes.io/zone", "a")] }],
-  ["for a volume that is also zonal", { terms: [termOf("kubernetes.io/hostname", "m"), termOf("zone", "a")] }],
-  ["for a volume without an affinity", { terms: [] }],
-  ["for a person's drain", { seen: { drainedBy: "cli" } }],
+  [
+    "if the PV's node affinity also allows a whole zone",
+    { terms: [termOf("kubernetes.io/hostname", "m"), termOf("zone", "a")] },
+  ],
+  ["if the PV has no node affinity", { terms: [] }],
+  ["if a user started the drain", { seen: { drainedBy: "cli" } }],
   ["while the node has data that others lack", { seen: { isDiskDispensable: undefined } }, "MachineLost"],
-  ["if the manager has changed its mind", { now: { isDiskDispensable: undefined } }, "MachineLost"],
+  [
+    "if the manager no longer reports the disk as dispensable",
+    { now: { isDiskDispensable: undefined } },
+    "MachineLost",
+  ],
   ["if the spec has changed meanwhile", { generation: 2 }, "MachineLost"],
-  ["for an etcd member before its time", { role: "etcd", waitedMs: 59_000 }],
-  ["for an etcd member without a quorum of others", { role: "etcd", readyCount: 1 }, "MachineLost"],
-  ["without the rights", { isForbidden: true }, "Forbidden"],
+  ["for an etcd member before replaceAfterSeconds has passed", { role: "etcd", waitedMs: 59_000 }],
+  ["for an etcd member if the other members have no quorum", { role: "etcd", readyCount: 1 }, "MachineLost"],
+  ["if the operator lacks the permissions", { isForbidden: true }, "Forbidden"],
 ])("no volume is replaced %s", async (_, scene, reason = undefined) => {
   const { writes, result } = await run(scene);
   expect([writes, result?.reason]).toEqual([[], reason]);

@@ -18,13 +18,13 @@ const delayOf = (outcome: RequestOutcome, isRepeatable: boolean, tries = 1) =>
 
 describe("a request is sent again", () => {
   test.each([
-    ["too many requests", answered(429, 2000), false, 2000],
-    ["too many requests, no pause named", answered(429), false, 1000],
-    ["unavailable with a pause named: it was not carried out", answered(503, 1000), false, 1000],
-    ["an inner error of a request that may be repeated", answered(500), true, 50],
-    ["a token that was refused", answered(401), false, 0],
-    ["no connection was made", { kind: "unanswered", wasSent: false } as const, false, 50],
-    ["no answer to what may be repeated", { kind: "unanswered", wasSent: true } as const, true, 50],
+    ["after a 429 with Retry-After", answered(429, 2000), false, 2000],
+    ["after a 429 without Retry-After", answered(429), false, 1000],
+    ["after a 503 with Retry-After, even if it is not idempotent", answered(503, 1000), false, 1000],
+    ["after a 500 if it is idempotent", answered(500), true, 50],
+    ["immediately after a first 401", answered(401), false, 0],
+    ["if no connection was established", { kind: "unanswered", wasSent: false } as const, false, 50],
+    ["if it got no response and is idempotent", { kind: "unanswered", wasSent: true } as const, true, 50],
   ])("%s", (_, outcome, isRepeatable, wanted) => {
     expect(delayOf(outcome, isRepeatable)).toBe(wanted);
   });
@@ -32,13 +32,13 @@ describe("a request is sent again", () => {
 
 describe("a request is not sent again", () => {
   test.each([
-    ["a write whose outcome is unknown", { kind: "unanswered", wasSent: true } as const, false, 1],
-    ["an inner error of a write that may not be repeated", answered(500), false, 1],
-    ["a conflict", answered(409), true, 1],
-    ["gone", answered(410), true, 1],
-    ["a token refused twice", answered(401), true, 2],
-    ["a pause that a worker must not wait out", answered(429, MAX_PAUSE_MS + 1), true, 1],
-    ["after the last try", answered(429, 1), true, MAX_TRIES],
+    ["if it got no response and is not idempotent", { kind: "unanswered", wasSent: true } as const, false, 1],
+    ["after a 500 if it is not idempotent", answered(500), false, 1],
+    ["after a 409 Conflict", answered(409), true, 1],
+    ["after a 410 Gone", answered(410), true, 1],
+    ["after a second 401", answered(401), true, 2],
+    ["if Retry-After exceeds MAX_PAUSE_MS", answered(429, MAX_PAUSE_MS + 1), true, 1],
+    ["after MAX_TRIES attempts", answered(429, 1), true, MAX_TRIES],
   ])("%s", (_, outcome, isRepeatable, tries) => {
     expect(delayOf(outcome, isRepeatable, tries)).toBeUndefined();
   });

@@ -90,9 +90,9 @@ describe.each(NEW_FIELDS)("the table field %j", (fields) => {
 
   test.each<[string, Partial<ClusterSpec>, number | undefined, number]>([
     ["no node has registered", {}, undefined, 3],
-    ["a new node has registered", {}, 3, 3],
+    ["a node that supports level 3 has registered", {}, 3, 3],
     ["a node of 0.2.0 has registered", {}, 2, 1],
-    ["the level is held", { featureLevel: 2 }, undefined, 1],
+    ["spec.featureLevel is 2", { featureLevel: 2 }, undefined, 1],
   ])(
     "is accepted by a new cluster only if the cluster can rise to feature level 3: %s",
     async (_, cluster, nodeLevel, level) => {

@@ -51,14 +51,17 @@ test.each<[string, Partial<TableSpec>, number?]>([
   ["has ordered keys", { orderedKeys: true }],
   ["has ordered keys", { splitKeys: ["m"] }],
   ["has minInSyncReplicas", { minInSyncReplicas: 1 }],
-])("a restore target cannot adopt its source's hash seed if the target %s", async (text, table, level) => {
-  const cluster = await start(table, level);
-  const before = cluster.sent("clone");
-  expect(await offer(cluster)).toMatchObject({
-    error: { code: "RestoreRefused", message: expect.stringContaining(text) },
-  });
-  expect(cluster.sent("clone")).toEqual(before);
-});
+])(
+  "a table that cannot take its restore source's hash seed is refused with the reason: %s",
+  async (text, table, level) => {
+    const cluster = await start(table, level);
+    const before = cluster.sent("clone");
+    expect(await offer(cluster)).toMatchObject({
+      error: { code: "RestoreRefused", message: expect.stringContaining(text) },
+    });
+    expect(cluster.sent("clone")).toEqual(before);
+  },
+);
 
 test("a table may take its source's hash seed only during a restore that `spec.restore` started", async () => {
   const cluster = await start({});

@@ -356,9 +356,9 @@ describe.each(LAYOUTS)("an election (spec.leaders = %s)", (leaders) => {
   });
 
   test.each<[string, number[], string]>([
-    ["no failover if no node has failed", [], "Election"],
-    ["no failover if all nodes are back from a restart", [0, 1, 2], "Election"],
-    ["a failover if only the leader is back from a restart", [0], "Failover"],
+    ["Election if no node has failed", [], "Election"],
+    ["Election if all nodes have restarted", [0, 1, 2], "Election"],
+    ["Failover if only the leader has restarted", [0], "Failover"],
   ])("is reported according to its cause: %s", async (_, restarted, kind) => {
     const play = await start(3, { ...CONSISTENT, leaders });
     for (const number of restarted) await restart(play, number);
@@ -466,8 +466,8 @@ describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (
 
   test.each<[string, (play: ScriptedNodes) => unknown]>([
     ["returns", (play) => setPulse(play, "running", [0])],
-    ["is replaced", (play) => wipe(play, [0])],
-    ["is given up", (play) => failOver(play, 0, ACCEPTED)],
+    ["rejoins with an empty disk", (play) => wipe(play, [0])],
+    ["is failed over with --accept-data-loss", (play) => failOver(play, 0, ACCEPTED)],
   ])("waits if a leader dies while its followers are behind, and completes once that leader %s", async (_, resolve) => {
     const play = await start(3, { leaders, replicas: 3 });
     const [count] = play.leads;
@@ -484,7 +484,7 @@ describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (
 
   test.each<[string, (play: ScriptedNodes) => unknown, number]>([
     ["a voter goes down", (play) => setPulse(play, "gone", [2]), 1000],
-    ["a voter cannot write the mark", () => {}, LEAVING_LIMIT_MS + 1000],
+    ["a voter cannot persist the change in time", () => {}, LEAVING_LIMIT_MS + 1000],
     ["the spec is changed back", (play) => declare(play, { ...CONSISTENT, leaders }), 100],
   ])("is abandoned, and the table stays consistent, if %s", async (_, disturb, durationMs) => {
     const play = await start(3, { ...CONSISTENT, leaders });

@@ -149,9 +149,9 @@ describe("planning", () => {
   });
 
   test.each([
-    ["a follower that lost its leader, and with it its being in sync", { own: 3, others: 9 }, 0],
-    ["not one that holds nothing where the leader held something", { own: 3, others: 0 }, 1],
-    ["one that holds nothing where the leader held nothing", { own: 0, others: 0 }, 0],
+    ["a follower with data, even though it no longer reports being in sync", { own: 3, others: 9 }, 0],
+    ["no follower if the followers are empty and the leader had data", { own: 3, others: 0 }, 1],
+    ["an empty follower if the leader was empty too", { own: 0, others: 0 }, 0],
   ])("as the new leader of a lost node's slots, chooses %s", (_, indices, leaderlessShare) => {
     const state = planState(withTable(clusterWith(["", "", ""]), "t", { slots: 8, replicas: 2 }), planContext());
     const own = new Set(

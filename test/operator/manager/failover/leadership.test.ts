@@ -23,8 +23,8 @@ async function writeAlone(play: ScriptedNodes, durationMs: number): Promise<void
 
 describe("a failover", () => {
   test.each<[string, object, (play: ScriptedNodes) => Promise<void>]>([
-    ["lacks nothing", {}, (play) => play.pass(20_000)],
-    ["lacks only the last moments", {}, (play) => writeAlone(play, 800)],
+    ["has all writes", {}, (play) => play.pass(20_000)],
+    ["lacks only the last 800 ms of writes", {}, (play) => writeAlone(play, 800)],
     ["lacks only writes that were never acknowledged", { minInSyncReplicas: 1 }, (play) => writeAlone(play, 3000)],
   ])(
     "is not delayed by a follower that is cut off from its leader, if that follower %s",
@@ -80,11 +80,11 @@ describe("a failover", () => {
   });
 
   test.each<[string, (play: ScriptedNodes) => unknown]>([
-    ["all is well", () => {}],
+    ["all nodes are healthy", () => {}],
     ["a node is busy", (play) => Object.assign(play.node(0), { pulse: "busy" })],
-    ["only the manager misses a node", (play) => Object.assign(play.node(0), { reachesManager: false })],
-    ["one link is cut", (play) => play.cut(0, 1)],
-    ["all links are cut", (play) => [0, 1, 2].map((number) => play.cut(number, (number + 1) % 3))],
+    ["a node is cut off only from the manager", (play) => Object.assign(play.node(0), { reachesManager: false })],
+    ["the link between two nodes is cut", (play) => play.cut(0, 1)],
+    ["all links between nodes are cut", (play) => [0, 1, 2].map((number) => play.cut(number, (number + 1) % 3))],
   ])("does not happen, and the epoch is unchanged, when %s", async (_, arrange) => {
     const play = await ScriptedNodes.start(3);
     const { epoch } = play.state;
@@ -180,12 +180,18 @@ describe("a manual failover", () => {
   const farBehind = (play: ScriptedNodes) => writeAlone(play, 2000);
   test.each([
     ["followers lag", 3, {}, lagging, "last writes"],
-    ["a follower lost its leader long before", 3, {}, cutFor(20_000), "last writes"],
+    ["a follower was cut off for 20 s before its leader died", 3, {}, cutFor(20_000), "last writes"],
     ["a follower lacks 5.5 s of writes", 3, {}, cutFor(5500), "last writes"],
     ["the only other node lacks 1.5 s of writes", 2, {}, cutFor(1500), "last writes"],
-    ["followers hear their leader but lack 2 s of writes", 3, {}, farBehind, "last writes"],
+    ["followers are connected but lack 2 s of writes", 3, {}, farBehind, "last writes"],
     ["two of three nodes are dead", 3, { replicas: 3 }, secondDead, "too few nodes"],
-    ["the one follower with a write may be dead", 5, { replicas: 5, minInSyncReplicas: 1 }, secondDead, "last writes"],
+    [
+      "the only follower that confirmed a write may be dead",
+      5,
+      { replicas: 5, minInSyncReplicas: 1 },
+      secondDead,
+      "last writes",
+    ],
   ] as const)("needs --accept-data-loss when %s", async (...[, count, table, arrange, reason]) => {
     const play = await ScriptedNodes.start(count, table);
     await arrange(play);

@@ -36,8 +36,8 @@ describe.each<[string, FitnessReports]>([
   });
 
   test.each([
-    ["as many writes as another", 0, false],
-    ["more writes than the other", 1, true],
+    ["the same writes", 0, false],
+    ["more writes", 1, true],
   ])("is chosen in a failover only if it is ahead of the healthy follower (it has %s)", async (_, more, isChosen) => {
     const play = await ScriptedNodes.start(3, { replicas: 3 });
     play.node(0).health = health;
@@ -97,10 +97,10 @@ describe.each<[string, FitnessReports]>([
 
 test.each<[string, FitnessReports[], object]>([
   ["all disks are full", [FULL, FULL, FULL], {}],
-  ["the others have wrong clocks", [FULL, AHEAD, AHEAD], {}],
-  ["only two machines compare their clocks", [{ clock: { ...AHEAD.clock, machines: 2 } }], {}],
-  ["disk space is only low", [{ disk: { ...FULL.disk, state: "Low" } }], {}],
-  ["no majority could log its votes", [FULL_TO_THE_BYTE, FULL_TO_THE_BYTE], CONSISTENT],
+  ["one node's disk is full and the other nodes have wrong clocks", [FULL, AHEAD, AHEAD], {}],
+  ["a clock looks wrong, but only two machines were compared", [{ clock: { ...AHEAD.clock, machines: 2 } }], {}],
+  ["a disk is low on space but not full", [{ disk: { ...FULL.disk, state: "Low" } }], {}],
+  ["a majority of voters has no disk space to persist a vote", [FULL_TO_THE_BYTE, FULL_TO_THE_BYTE], CONSISTENT],
 ])("no leader changes when %s", async (_, healths, table) => {
   const play = await ScriptedNodes.onMachines(MACHINES, table);
   await play.pass(STEADY_MS);

@@ -159,8 +159,13 @@ describe("moves towards the desired state", () => {
 
 describe("a replica is removed", () => {
   test.each([
-    ["the leader knows that it must not count on it", { writesTopology: false }, { writesTopology: true }, [0, 1, 2]],
-    ["the new one has what the leader had", { index: 9, stepsDown: false }, { index: 10 }, [3]],
+    [
+      "the leader has persisted a topology that no longer counts that replica",
+      { writesTopology: false },
+      { writesTopology: true },
+      [0, 1, 2],
+    ],
+    ["its replacement has caught up with the leader's log", { index: 9, stepsDown: false }, { index: 10 }, [3]],
   ])("only when %s", async (_, before, after, numbers) => {
     const play = await ScriptedNodes.start(3, {}, MANUAL);
     await scale(play, 4);
@@ -467,7 +472,7 @@ test.each([
   ["never returns", ["a", "b", "c", "d"], 2, undefined],
   ["gets a new disk", ["a", "b", "c", "d"], 2, "demo-nodes-2"],
   ["gets a new disk, with three replicas", ["a", "b", "c", "d"], 3, "demo-nodes-2"],
-  ["shares its machine", ["a", "b", "c", "c", "d"], 2, undefined],
+  ["dies together with another node on its machine", ["a", "b", "c", "c", "d"], 2, undefined],
 ])("replacing a dead node never reports a blocked move: the node %s", async (_, machines, replicas, successor) => {
   const play = await ScriptedNodes.onMachines(machines, { replicas }, 4);
   const failover = { mode: "Automatic", detectionSeconds: 2, replaceAfterSeconds: 10 } as const;

@@ -39,24 +39,55 @@ interface Case {
 }
 
 const CASES: readonly Case[] = [
-  { name: "an even table", tables: [SPREAD] },
-  { name: "a replica on each of three nodes", tables: [{ slots: 16, replicas: 3 }] },
-  { name: "a slot that is twice the others", tables: [{ slots: 16, replicas: 3 }], firstSlot: 2 },
-  { name: "one hot slot", tables: [{ slots: 16, replicas: 3 }], firstSlot: 100, disk: "OneSlot", thread: "OneSlot" },
-  { name: "a table of one slot", tables: [{ slots: 1, replicas: 3 }], disk: "OneSlot", thread: "OneSlot" },
-  { name: "a Together table", nodes: 2, tables: [TOGETHER], disk: "Together", thread: "Together" },
-  { name: "several Together tables", nodes: 2, tables: [TOGETHER, TOGETHER, TOGETHER], thread: "Together" },
-  { name: "a Together table beside a Spread one", nodes: 2, tables: [TOGETHER, SPREAD] },
+  { name: "they help an evenly loaded table", tables: [SPREAD] },
+  { name: "they help a table with a replica on each of three nodes", tables: [{ slots: 16, replicas: 3 }] },
   {
-    name: "default replicas on one node",
+    name: "they help if one slot has twice the load of each other slot",
+    tables: [{ slots: 16, replicas: 3 }],
+    firstSlot: 2,
+  },
+  {
+    name: "they do not help with one hot slot",
+    tables: [{ slots: 16, replicas: 3 }],
+    firstSlot: 100,
+    disk: "OneSlot",
+    thread: "OneSlot",
+  },
+  {
+    name: "they do not help a single-slot table",
+    tables: [{ slots: 1, replicas: 3 }],
+    disk: "OneSlot",
+    thread: "OneSlot",
+  },
+  {
+    name: "they do not help a single Together table",
+    nodes: 2,
+    tables: [TOGETHER],
+    disk: "Together",
+    thread: "Together",
+  },
+  {
+    name: "they relieve the disks of several Together tables, but not the thread",
+    nodes: 2,
+    tables: [TOGETHER, TOGETHER, TOGETHER],
+    thread: "Together",
+  },
+  { name: "they help if there is a Spread table besides a Together table", nodes: 2, tables: [TOGETHER, SPREAD] },
+  {
+    name: "they do not help a single node whose table has the default replica count",
     nodes: 1,
     tables: [{ slots: 16, replicas: null }],
     disk: "Everywhere",
     thread: "Everywhere",
   },
-  { name: "one replica on one node", nodes: 1, tables: [{ slots: 16, replicas: 1 }] },
-  { name: "one busy leader of three", tables: [SPREAD], busyCount: 1, thread: "FewBusy" },
-  { name: "two busy leaders of three", tables: [SPREAD], busyCount: 2 },
+  { name: "they help a single node whose table has `replicas: 1`", nodes: 1, tables: [{ slots: 16, replicas: 1 }] },
+  {
+    name: "they do not relieve the thread if only one of three nodes is busy",
+    tables: [SPREAD],
+    busyCount: 1,
+    thread: "FewBusy",
+  },
+  { name: "they help if two of three nodes are busy", tables: [SPREAD], busyCount: 2 },
 ];
 
 describe("whether more nodes help", () => {

@@ -167,9 +167,9 @@ describe("a leading manager", () => {
   });
 
   test.each([
-    ["a person", () => ({}), true],
+    ["a user", () => ({}), true],
     ["the stopping node", (startId: string) => ({ startId }), true],
-    ["an earlier start of the node", () => ({ startId: "f".repeat(32) }), false],
+    ["an earlier process of the node", () => ({ startId: "f".repeat(32) }), false],
   ])(
     "keeps a node's leaders evicted after its restart batch expires only if a valid hand-over was requested: from %s",
     async (_who, bodyOf, isKept) => {

@@ -136,9 +136,12 @@ describe.runIf(hasEtcd())("on an etcd with TLS and users", () => {
     ["a wrong password", () => ({ ...credentials, user: { name: "pika", password: "wrong" } })],
     ["no user", () => ({ tls: credentials.tls ?? {} })],
     ["no client certificate", () => ({ ...credentials, tls: { ca: Buffer.from(tls.ca) } })],
-    ["a stranger's certificate", () => ({ ...credentials, tls: { ...credentials.tls, client: pair(stranger) } })],
-    ["another authority", () => ({ ...credentials, tls: { ...credentials.tls, ca: Buffer.from(stranger.cert) } })],
-    ["Node's authorities", () => ({ ...credentials, tls: { client: pair(tls.client) } })],
+    [
+      "an untrusted client certificate",
+      () => ({ ...credentials, tls: { ...credentials.tls, client: pair(stranger) } }),
+    ],
+    ["the wrong CA", () => ({ ...credentials, tls: { ...credentials.tls, ca: Buffer.from(stranger.cert) } })],
+    ["only the default CAs of Node.js", () => ({ ...credentials, tls: { client: pair(tls.client) } })],
   ])("a write with invalid credentials is refused: %s", async (_what, given) => {
     const store = open(given());
     await expect(store.commit(put("/t/refused"))).rejects.toMatchObject({ code: "StoreUnavailable" });

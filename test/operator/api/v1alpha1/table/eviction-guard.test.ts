@@ -23,19 +23,19 @@ function judge(
 }
 
 test.each<[string, TableQuota | undefined, TableQuota | undefined, boolean]>([
-  ["a new quota", undefined, all(2047), true],
+  ["a new quota that evicts more than half", undefined, all(2047), true],
   ["a new quota that evicts exactly half", undefined, all(2048), false],
   ["a lower limit", all(9000), all(20), true],
-  ["a lower limit for keys with an expiry", all(9000), expiring(20), true],
-  ["a policy under an existing limit", { maxBytes: 20 }, expiring(20), true],
-  ["a policy with a higher limit", { maxBytes: 20 }, all(30), true],
-  ["a wider policy", expiring(20), all(20), true],
-  ["the limit in force", all(20), { ...all(20), maxOpsPerSecond: 5 }, false],
+  ["a lower limit with a volatile policy", all(9000), expiring(20), true],
+  ["a policy added to an existing limit", { maxBytes: 20 }, expiring(20), true],
+  ["a policy added with a higher limit", { maxBytes: 20 }, all(30), true],
+  ["a switch from a volatile to an allkeys policy", expiring(20), all(20), true],
+  ["an unchanged limit and policy", all(20), { ...all(20), maxOpsPerSecond: 5 }, false],
   ["a higher limit while the table shrinks", all(20), all(30), false],
-  ["another order of the same keys", all(20), { maxBytes: 20, evictionPolicy: "allkeys-lfu" }, false],
-  ["a narrower policy", all(20), expiring(20), false],
+  ["a switch from LRU to LFU", all(20), { maxBytes: 20, evictionPolicy: "allkeys-lfu" }, false],
+  ["a switch from an allkeys to a volatile policy", all(20), expiring(20), false],
   ["a limit without a policy", all(9000), { maxBytes: 20 }, false],
-  ["no quota", all(20), undefined, false],
+  ["a removed quota", all(20), undefined, false],
 ])(
   "a quota change needs confirmation only if it could evict most of the table: %s (from %j to %j, needs it: %s)",
   (_, stored, wanted, waits) => {

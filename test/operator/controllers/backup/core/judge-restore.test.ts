@@ -46,34 +46,44 @@ const crashing = (terminated: object) =>
   });
 
 test.each<[string, Pod[], RestoreStatus, RegExp]>([
-  ["an eviction", [EVICTED], said(30, "Stopped"), /^Retry Restoring: .*replacing its pod old.*low on memory$/],
-  ["a preemption", [PREEMPTED], said(1, "Stopped"), /^Retry Restoring: .*replacing its pod old.*preempting$/],
-  ["a replacement that starts", [RUNNING, EVICTED], said(30, "Stopped"), /^Retry Restoring: Job j is starting$/],
-  ["a replacement that works", [RUNNING, EVICTED], said(1), /^Retry Restoring: restoring the moment/],
+  ["the pod was evicted", [EVICTED], said(30, "Stopped"), /^Retry Restoring: .*replacing its pod old.*low on memory$/],
+  ["the pod was preempted", [PREEMPTED], said(1, "Stopped"), /^Retry Restoring: .*replacing its pod old.*preempting$/],
+  ["a replacement pod is starting", [RUNNING, EVICTED], said(30, "Stopped"), /^Retry Restoring: Job j is starting$/],
+  ["a replacement pod reports progress", [RUNNING, EVICTED], said(1), /^Retry Restoring: restoring the moment/],
   [
-    "a replacement that fits nowhere",
+    "a replacement pod is unschedulable",
     [EVICTED, next({ phase: "Pending", conditions: [NO_ROOM] })],
     said(30, "GaveUp"),
     /^Retry PodUnschedulable: new: no room; .*spec.restore$/,
   ],
-  ["a pod above its storage limit", [OVERFLOWN, RUNNING], said(30), /^Retry RestoreFailed: .*scratch.size/],
-  ["too little scratch space", [RUNNING], said(1, "ScratchFull"), /^Retry RestoreFailed: .*spec.restore.scratch.size/],
+  ["the pod exceeded its storage limit", [OVERFLOWN, RUNNING], said(30), /^Retry RestoreFailed: .*scratch.size/],
+  ["the scratch space is full", [RUNNING], said(1, "ScratchFull"), /^Retry RestoreFailed: .*spec.restore.scratch.size/],
   [
-    "too little memory",
+    "the pod was OOM-killed",
     [crashing({ exitCode: 137, reason: "OOMKilled" })],
     said(6),
     /^Retry RestoreFailed: .*OOMKilled/,
   ],
-  ["refused keys", [crashing({ exitCode: 2 })], said(6, "KeyRefused"), /^Fail RestoreFailed/],
-  ["a dead machine", [old(CUT_OFF)], said(60), /^Retry PodUnreachable: old runs on .* m1.*the Job replaces it/],
+  ["the target refused a key", [crashing({ exitCode: 2 })], said(6, "KeyRefused"), /^Fail RestoreFailed/],
   [
-    "a replacement that waits for a volume",
+    "the pod's machine is dead",
+    [old(CUT_OFF)],
+    said(60),
+    /^Retry PodUnreachable: old runs on .* m1.*the Job replaces it/,
+  ],
+  [
+    "the old pod is stuck on a dead machine and its replacement is pending",
     [STUCK, next({ phase: "Pending" })],
     said(200),
     /^Retry PodUnreachable: old/,
   ],
-  ["a dead machine's pod that was replaced", [STUCK, RUNNING], said(1), /^Retry Restoring: restoring the moment/],
-  ["a pod that is cut off and goes on", [STUCK, crashing({ exitCode: 1 })], said(1), /^Retry Restoring: restoring/],
+  ["the pod on a dead machine was replaced", [STUCK, RUNNING], said(1), /^Retry Restoring: restoring the moment/],
+  [
+    "an unreachable pod still reports progress",
+    [STUCK, crashing({ exitCode: 1 })],
+    said(1),
+    /^Retry Restoring: restoring/,
+  ],
 ])("judgeRestore reports the state of a restore: %s", (_what, pods, report, expected) => {
   const { kind, reason, message } = judgeRestore(report, { job: JOB, pods }, NOW_MS);
   expect(`${kind} ${reason}: ${message}`).toMatch(expected);

@@ -15,7 +15,7 @@ const given = (previous: string) => {
 
 test.each([
   ["generated", generated],
-  ["given", given],
+  ["user-provided", given],
 ])("the managers get both the current and the previous password from the %s admin Secret", (_, see) => {
   expect(plan(see("")).desired).toBeUndefined();
   const { desired } = plan(see("old"));

@@ -106,7 +106,7 @@ describe("members of the cluster's etcd", () => {
       /http:\/\/x:2379/,
     ],
     [
-      "is another cluster's",
+      "belongs to another cluster",
       { pods: [...readyPods("etcd", 3), endedManager(wrongClusterText("/p", "b".repeat(32), "a".repeat(32)))] },
       "Wait",
       "AdoptionMismatch",
@@ -119,7 +119,7 @@ describe("members of the cluster's etcd", () => {
       "MetadataLost",
       /are gone, but cluster a{32}/,
     ],
-    ["has no room", { manager: leads(3, { storeFault: "etcd's room is used up" }) }, "Retry", "EtcdNoSpace", /used up/],
+    ["is full", { manager: leads(3, { storeFault: "etcd's room is used up" }) }, "Retry", "EtcdNoSpace", /used up/],
   ])("the plan reports a metadata store that %s", (_what, over, kind, reason, message) => {
     expect(chooseBlocker(plan("+++", over).outcomes)).toMatchObject({
       kind,

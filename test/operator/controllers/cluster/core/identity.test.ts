@@ -42,12 +42,32 @@ const kept = (count: number) => [
 ];
 
 test.each<[string, object, readonly Claim[], RegExp]>([
-  ["fewer members of etcd", etcd(1), kept(3), /data-demo-etcd-0 belongs to an etcd of 3 members, .* is 1: .* with 3$/],
-  ["more", {}, kept(1), /data-demo-etcd-0 belongs to an etcd of 1 members, .* is 3: .* with 1$/],
-  ["zones", zones("a"), kept(3), /data-demo-nodes-0 has no zone, but spec.nodes.zones is not empty: .* with none$/],
-  ["no zones", {}, [inZone("a")], /data-demo-nodes-of-a-0 has zone "a", but spec.nodes.zones is empty: .* its zones$/],
-  ["another class of nodes", ofClass("fast"), kept(3), /data-demo-nodes-0 has StorageClass "slow", .* is "fast": /],
-  ["another class of etcd", etcd(3, { storageClassName: "fast" }), kept(3), /data-demo-etcd-0 has StorageClass "slow"/],
+  ["fewer etcd members", etcd(1), kept(3), /data-demo-etcd-0 belongs to an etcd of 3 members, .* is 1: .* with 3$/],
+  ["more etcd members", {}, kept(1), /data-demo-etcd-0 belongs to an etcd of 1 members, .* is 3: .* with 1$/],
+  [
+    "zones were added",
+    zones("a"),
+    kept(3),
+    /data-demo-nodes-0 has no zone, but spec.nodes.zones is not empty: .* with none$/,
+  ],
+  [
+    "zones were removed",
+    {},
+    [inZone("a")],
+    /data-demo-nodes-of-a-0 has zone "a", but spec.nodes.zones is empty: .* its zones$/,
+  ],
+  [
+    "another StorageClass for nodes",
+    ofClass("fast"),
+    kept(3),
+    /data-demo-nodes-0 has StorageClass "slow", .* is "fast": /,
+  ],
+  [
+    "another StorageClass for etcd",
+    etcd(3, { storageClassName: "fast" }),
+    kept(3),
+    /data-demo-etcd-0 has StorageClass "slow"/,
+  ],
 ])(
   "a recreated cluster reports AdoptionMismatch if its spec does not match the retained volumes: %s",
   (_, spec, claims, message) => {
@@ -59,10 +79,10 @@ test.each<[string, object, readonly Claim[], RegExp]>([
 );
 
 test.each<[string, object, readonly Claim[]]>([
-  ["as many members of etcd, of which one is lost,", etcd(3), kept(3).slice(0, -1)],
-  ["another zone", zones("b"), [inZone("a")]],
-  ["the class that they have", ofClass("slow"), kept(3)],
-  ["another etcd", { etcd: { external: { endpoints: ["https://etcd.example:2379"] } } }, kept(5)],
+  ["the same etcd member count, with one volume lost", etcd(3), kept(3).slice(0, -1)],
+  ["a different zone", zones("b"), [inZone("a")]],
+  ["the volumes' own StorageClass", ofClass("slow"), kept(3)],
+  ["a switch to an external etcd", { etcd: { external: { endpoints: ["https://etcd.example:2379"] } } }, kept(5)],
 ])("a cluster that is recreated on its retained volumes keeps its id: %s", (_, spec, claims) => {
   expect(identifyAgain(spec, claims)).toEqual({ clusterId: OLD, result: { kind: "Complete" } });
 });

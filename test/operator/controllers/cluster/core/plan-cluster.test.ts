@@ -175,9 +175,9 @@ const tlsSecret = (texts: Readonly<Record<string, string>>): ClusterObservation[
 
 describe("blockers of a cluster", () => {
   test.each<[string, object, Partial<ClusterObservation>, string[]]>([
-    ["TLS for clients of 0.1.0", { tls: { mode: "Preferred" } }, {}, ["Fail", "NotSupported"]],
-    ["an unknown option", { nodes: { config: { cashBytes: 1 } } }, {}, ["Fail", "InvalidSpec"]],
-    ["an option of the operator", { nodes: { config: { port: 1 } } }, {}, ["Fail", "InvalidSpec"]],
+    ["client TLS on version 0.1.0", { tls: { mode: "Preferred" } }, {}, ["Fail", "NotSupported"]],
+    ["an unknown node option", { nodes: { config: { cashBytes: 1 } } }, {}, ["Fail", "InvalidSpec"]],
+    ["a node option that the operator sets itself", { nodes: { config: { port: 1 } } }, {}, ["Fail", "InvalidSpec"]],
     ["a missing Secret", { auth: { adminSecretRef: { name: "s", key: "k" } } }, {}, ["Wait", "SecretNotFound"]],
     [
       "a password with a line break",
@@ -186,8 +186,13 @@ describe("blockers of a cluster", () => {
       ["Wait", "SecretInvalid"],
     ],
     ["a version that is newer than the operator", { version: "0.2.0" }, {}, ["Fail", "UnsupportedVersion"]],
-    ["no authority of etcd", ON_ETCD, { userSecrets: tlsSecret({ "tls.crt": "a" }) }, ["Wait", "SecretNotFound"]],
-    ["an authority that is no PEM", ON_ETCD, { userSecrets: tlsSecret({ "ca.crt": "a" }) }, ["Wait", "SecretInvalid"]],
+    [
+      "an etcd TLS Secret without a CA",
+      ON_ETCD,
+      { userSecrets: tlsSecret({ "tls.crt": "a" }) },
+      ["Wait", "SecretNotFound"],
+    ],
+    ["an etcd CA that is not PEM", ON_ETCD, { userSecrets: tlsSecret({ "ca.crt": "a" }) }, ["Wait", "SecretInvalid"]],
     [
       "a client certificate without its key",
       ON_ETCD,
@@ -195,22 +200,22 @@ describe("blockers of a cluster", () => {
       ["Wait", "SecretInvalid"],
     ],
     [
-      "a client certificate in the place of its key",
+      "a certificate in place of the client's private key",
       ON_ETCD,
       { userSecrets: tlsSecret({ "ca.crt": PEM, "tls.crt": PEM, "tls.key": PEM }) },
       ["Wait", "SecretInvalid"],
     ],
     [
-      "nothing in etcd's Secret",
+      "only the missing managers if etcd's TLS Secret is valid",
       ON_ETCD,
       { userSecrets: tlsSecret({ "ca.crt": PEM }) },
       ["Wait", "ManagerUnavailable"],
     ],
-    ["etcd", {}, {}, ["Wait", "EtcdUnavailable"]],
-    ["managers", {}, { pods: readyPods("etcd", 3) }, ["Wait", "ManagerUnavailable"]],
-    ["nodes", {}, { pods: pods(2), manager: leads(3) }, ["Wait", "WaitingForNodes"]],
+    ["that etcd is not running", {}, {}, ["Wait", "EtcdUnavailable"]],
+    ["that no manager is running", {}, { pods: readyPods("etcd", 3) }, ["Wait", "ManagerUnavailable"]],
+    ["that a node pod is missing", {}, { pods: pods(2), manager: leads(3) }, ["Wait", "WaitingForNodes"]],
     [
-      "slots",
+      "a slot without a leader",
       {},
       { pods: pods(3), manager: leads(3, { slots: { total: 8, withLeader: 7, underReplicated: 0, lost: 0 } }) },
       ["Retry", "SlotsWithoutLeader"],
@@ -372,8 +377,8 @@ describe("volumes that are being deleted with an earlier cluster", () => {
   });
 
   test.each([
-    ["are its own, and not marked yet", { ownerReferences: [gone] }],
-    ["are marked", { deletionTimestamp: "2026-01-02T03:04:06Z" }],
+    ["are owned by the deleted cluster, but not yet terminating", { ownerReferences: [gone] }],
+    ["are terminating", { deletionTimestamp: "2026-01-02T03:04:06Z" }],
   ])("make a new cluster wait instead of adopting them: the volumes %s", (_, over) => {
     const observation = observe({}, { claims: [claim(over)] as never });
     const unnamed = { ...observation, live: { ...observation.live, status: {} } };

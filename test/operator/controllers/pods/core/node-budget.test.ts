@@ -30,12 +30,12 @@ const NONE_READY = observe().manager;
 test.each<[string, number | undefined, ClusterObservation["manager"], number]>([
   ["is not ready yet", undefined, members(), 0],
   ["is ready, and one peer still has its old address", 5, members({ unreachablePeers: [NEW] }), 0],
-  ["is ready, and the managers have not heard it", 5, members({}, {}, { isAlive: false }), 0],
+  ["is ready, but the managers have no heartbeat from it", 5, members({}, {}, { isAlive: false }), 0],
   ["is reached by all peers", 5, members(), 1],
-  ["is reached by all peers that live", 5, members({ isAlive: false, unreachablePeers: [NEW] }), 1],
-  ["has not been reached for five minutes", 300, members({ unreachablePeers: [NEW] }), 1],
-  ["has just become ready without a manager", 30, NONE_READY, 0],
-  ["has been ready for a minute without a manager", 60, NONE_READY, 1],
+  ["is reached by all live peers", 5, members({ isAlive: false, unreachablePeers: [NEW] }), 1],
+  ["is still unreachable after the five-minute limit", 300, members({ unreachablePeers: [NEW] }), 1],
+  ["has just become ready while no manager answers", 30, NONE_READY, 0],
+  ["has been ready for a minute while no manager answers", 60, NONE_READY, 1],
 ])(
   "the nodes' PodDisruptionBudget allows the next eviction only once the last evicted pod is reachable: the pod %s",
   (_, readySeconds, manager, allowed) => {

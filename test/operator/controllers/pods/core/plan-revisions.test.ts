@@ -30,8 +30,8 @@ test.each<[string, Partial<typeof settled>, number]>([
   ["a pod needs a restart", {}, 1],
   ["a pod of another role is missing", { pods: [etcd] }, 0],
   ["a pod of another role is not ready", { pods: [etcd, { ...node, status: {} }] }, 0],
-  ["a pod has other inputs than its template", { pods: [pod("etcd", "r1", { annotations: {} }), node] }, 0],
-  ["the status predates the template", { sets: [set("etcd", 1), set("nodes")] }, 0],
+  ["a pod's settings hash differs from its template's", { pods: [pod("etcd", "r1", { annotations: {} }), node] }, 0],
+  ["a StatefulSet's status is older than its template", { sets: [set("etcd", 1), set("nodes")] }, 0],
 ])("no pod's revision label is updated while %s", (_, change, outdatedCount) => {
   expect(planRevisions({ ...settled, ...change }, outdatedCount)).toEqual([]);
 });

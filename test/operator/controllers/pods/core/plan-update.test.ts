@@ -297,8 +297,8 @@ describe("update.maxUnavailable", () => {
   });
 
   test.each<[string, Changes]>([
-    ["without the field", { old }],
-    ["as the first of a new version", { spec, old: [...old, "demo-nodes-2"] }],
+    ["if maxUnavailable is unset", { old }],
+    ["if it is the first to get the new version", { spec, old: [...old, "demo-nodes-2"] }],
     ["if it is broken", { spec, old, unready: ["demo-nodes-1"] }],
     ["while a scale-in stops an empty node", { ...scalingIn, old }],
     ["if it is a manager", { spec, old: ["demo-manager-0", "demo-manager-1"] }],

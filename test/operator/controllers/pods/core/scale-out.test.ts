@@ -192,7 +192,7 @@ describe("the automatic scale-out of a three-node cluster", () => {
       4,
       "DisksFilling",
     ],
-    ["a burst on empty disks", (c) => Object.assign(c, { over: () => FORECAST }), 3, ""],
+    ["a write burst on nearly empty disks", (c) => Object.assign(c, { over: () => FORECAST }), 3, ""],
     [
       "half-full disks that fill within a day",
       (c) => Object.assign(fill(c, 50), { over: () => FORECAST }),
@@ -200,17 +200,17 @@ describe("the automatic scale-out of a three-node cluster", () => {
       "DisksFilling",
     ],
     ["no maxReplicas", (c) => Object.assign(fill(c).nodes, { maxReplicas: undefined }), 3, ""],
-    ["the limit", (c) => Object.assign(fill(c).nodes, { maxReplicas: 3 }), 3, "MaxReplicasReached"],
+    ["maxReplicas is reached", (c) => Object.assign(fill(c).nodes, { maxReplicas: 3 }), 3, "MaxReplicasReached"],
     ["a suspension", (c) => Object.assign(fill(c), { spec: { suspend: true } }), 3, ""],
     ["no manager", (c) => Object.assign(fill(c), { hasManager: false }), 3, ""],
-    ["a manager that reports no pressure", (c) => Object.assign(fill(c), { pressure: undefined }), 3, ""],
-    ["a node without the options", (c) => fill(c).behind.push("demo-nodes-0"), 3, ""],
-    ["old reports", (c) => Object.assign(fill(c), { over: () => ({ silentMs: 60_000 }) }), 3, ""],
+    ["a manager without a pressure report", (c) => Object.assign(fill(c), { pressure: undefined }), 3, ""],
+    ["a node has not applied the options", (c) => fill(c).behind.push("demo-nodes-0"), 3, ""],
+    ["stale node reports", (c) => Object.assign(fill(c), { over: () => ({ silentMs: 60_000 }) }), 3, ""],
     ["a node that is down", (c) => fill(c).members.set("demo-nodes-1", { isAlive: false }), 3, ""],
     ["a node that is being replaced", (c) => fill(c).members.set("demo-nodes-1", { state: "draining" }), 3, ""],
-    ["moves", (c) => Object.assign(fill(c), { moves: moveSummary({ running: 1 }) }), 3, ""],
+    ["running moves", (c) => Object.assign(fill(c), { moves: moveSummary({ running: 1 }) }), 3, ""],
     [
-      "moves that wait for a person",
+      "moves that need a manual rebalance",
       (c) => Object.assign(fill(c), { moves: moveSummary({}), spec: { placement: { rebalance: "Manual" } } }),
       3,
       "RebalanceNeeded",
@@ -229,13 +229,13 @@ describe("the automatic scale-out of a three-node cluster", () => {
     ],
     ["an empty node", (c) => fill(c).members.set("demo-nodes-2", { replicas: 0 }), 3, "NothingToMove"],
     [
-      "a Together table on the disks",
+      "a Together table fills the disks",
       (c) => Object.assign(fill(c), { pressure: forAll({ diskBlocker: { kind: "Together", table: "t" } }) }),
       3,
       "LeadersTogether",
     ],
     [
-      "a blocker of a later version",
+      "an unknown blocker from a newer manager",
       (c) => Object.assign(fill(c), { pressure: forAll({ diskBlocker: { kind: "New", table: "t" } }) }),
       3,
       "NothingToMove",
@@ -372,8 +372,8 @@ describe("while a volume may still grow", () => {
   }
 
   test.each([
-    ["a step that was refused earlier", { maxSize: "20Gi" }, REFUSED],
-    ["a larger size", { size: "20Gi" }, {}],
+    ["an automatic expansion that was refused before", { maxSize: "20Gi" }, REFUSED],
+    ["a larger size in the spec", { size: "20Gi" }, {}],
   ])("a node is added only after a new attempt to expand the volume is refused: %s", (_, storage, annotations) => {
     const cluster = fill(new Growing(3, 8));
     cluster.nodes.storage = storage;
@@ -384,8 +384,8 @@ describe("while a volume may still grow", () => {
   });
 
   test.each([
-    ["a late step", { maxSize: "20Gi" }, LATE],
-    ["a person's expansion", {}, {}],
+    ["an overdue automatic expansion", { maxSize: "20Gi" }, LATE],
+    ["a manual expansion", {}, {}],
   ])(
     "a pending volume expansion delays the scale-out, unless it stalls while disk space is low: %s",
     (_, storage, annotations) => {
@@ -444,7 +444,7 @@ describe("a cluster that scaled out automatically from three to five nodes", () 
 
   test.each<[string, (cluster: Growing) => unknown]>([
     ["the status is lost", (c) => Object.assign(c, { status: { clusterID: CLUSTER_ID } })],
-    ["older metadata are restored", (c) => Object.assign(c, { told: 3 })],
+    ["an older copy of the metadata is restored", (c) => Object.assign(c, { told: 3 })],
   ])("keeps five nodes if %s", (_, change) => {
     const cluster = grownCluster();
     change(cluster);

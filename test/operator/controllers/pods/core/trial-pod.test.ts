@@ -57,16 +57,16 @@ const exceeded = (requested: string, used: string, limited: string) =>
   `pods "demo-nodes-2" is forbidden: exceeded quota: team, requested: ${requested}, used: ${used}, limited: ${limited}`;
 
 test.each([
-  ["as much as before", "limits.memory=1Gi", "limits.memory=3Gi", "limits.memory=3Gi", true],
-  ["more than is free then", "limits.memory=2Gi", "limits.memory=3Gi", "limits.memory=3Gi", false],
-  ["more, and there is room", "limits.memory=2Gi", "limits.memory=3Gi", "limits.memory=4096Mi", true],
-  ["a quota that was lowered since", "limits.memory=1Gi", "limits.memory=3Gi", "limits.memory=2Gi", false],
-  ["one pod of as many as may be", "pods=1", "pods=9", "pods=9", true],
-  ["two resources, of which one lacks", "memory=1Gi,pods=1", "memory=3Gi,pods=9", "memory=2Gi,pods=9", false],
-  ["processors", "requests.cpu=150m", "requests.cpu=300m", "requests.cpu=350m", true],
-  ["too many processors", "requests.cpu=151m", "requests.cpu=300m", "requests.cpu=350m", false],
+  ["the same memory as the old pod", "limits.memory=1Gi", "limits.memory=3Gi", "limits.memory=3Gi", true],
+  ["more memory than the quota has left", "limits.memory=2Gi", "limits.memory=3Gi", "limits.memory=3Gi", false],
+  ["more memory, within the quota", "limits.memory=2Gi", "limits.memory=3Gi", "limits.memory=4096Mi", true],
+  ["a quota that was lowered below the usage", "limits.memory=1Gi", "limits.memory=3Gi", "limits.memory=2Gi", false],
+  ["a pod count at its limit", "pods=1", "pods=9", "pods=9", true],
+  ["two resources, one over its limit", "memory=1Gi,pods=1", "memory=3Gi,pods=9", "memory=2Gi,pods=9", false],
+  ["CPU exactly at the limit", "requests.cpu=150m", "requests.cpu=300m", "requests.cpu=350m", true],
+  ["CPU just over the limit", "requests.cpu=151m", "requests.cpu=300m", "requests.cpu=350m", false],
 ])(
-  "checks whether a replacement pod fits the ResourceQuota once the old pod is gone: %s",
+  "fitsOnceGone checks whether a replacement pod fits the ResourceQuota once the old pod is gone: %s",
   (_, requested, used, limited, fits) => {
     expect(fitsOnceGone(exceeded(requested, used, limited), { containers: [container("1Gi")] })).toBe(fits);
   },
@@ -90,7 +90,7 @@ const sidecar = (memory: string) => ({ ...container(memory), restartPolicy: "Alw
 test.each([
   ["the main containers", [sidecar("1Gi"), sidecar("2Gi")], 4],
   ["a later init container", [sidecar("1Gi"), container("4Gi")], 5],
-  ["no earlier init container", [container("4Gi"), sidecar("1Gi")], 4],
+  ["the main containers, but not of an earlier init container", [container("4Gi"), sidecar("1Gi")], 4],
 ])("for a ResourceQuota, a native sidecar's memory is added to the memory of %s", (_what, initContainers, usedGiB) => {
   const fits = (gib: number) =>
     fitsOnceGone(exceeded(`memory=${gib}Gi`, "memory=9Gi", "memory=9Gi"), {

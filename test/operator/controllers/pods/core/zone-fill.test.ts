@@ -89,8 +89,8 @@ test("a change of `nodes.replicas` takes effect even while a newly added zone is
 });
 
 test.each([
-  ["growth gives it its share", "abc", 6, "a=2 b=2 c=2"],
-  ["it takes the place of another", "ac", 4, "a=2 b=2* c=2"],
+  ["a scale-out in the same edit provides its nodes", "abc", 6, "a=2 b=2 c=2"],
+  ["it replaces another zone", "ac", 4, "a=2 b=2* c=2"],
 ])("adding a zone does not temporarily raise the node count if %s", (_what, zones, replicas, sets) => {
   expect(new Zoned("ab", 4).reconcile(zones, replicas)).toBe(sets);
 });

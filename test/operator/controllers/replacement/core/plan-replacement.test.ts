@@ -105,7 +105,7 @@ test("random spec edits during a volume replacement lose no data, and a final `r
 
 test.each([
   ["is missing", { storageClassName: "new" }],
-  ["has another size", { ...request("new", "5Gi"), size: "6Gi" }],
+  ["has a size that differs from `storage.size`", { ...request("new", "5Gi"), size: "6Gi" }],
   ["asks for the default class", { size: "5Gi", replaceWith: { size: "5Gi" } }],
 ])("a change of the StorageClass is refused as Immutable if `replaceWith` %s", (_, storage) => {
   const world = new VolumeWorld(1);
@@ -169,11 +169,11 @@ test("etcd's quota rises only after all of its volumes have been replaced by lar
 
 test.each<[string, (world: VolumeWorld) => unknown, string]>([
   ["a paused update", (world) => (world.spec = { image: "other", update: { paused: true } }), "spec.update.paused"],
-  ["a retained claim", EDITS.scaleIn, "kubectl delete pvc data-demo-nodes-1"],
+  ["a PVC retained from a scale-in", EDITS.scaleIn, "kubectl delete pvc data-demo-nodes-1"],
   ["a smaller size for etcd", (world) => (world.etcdStorage = request("new", "1Gi")), "cannot shrink"],
-  ["a missing class for etcd", EDITS.etcdTypo, "has not mounted a trial volume"],
+  ["a nonexistent StorageClass for etcd", EDITS.etcdTypo, "has not mounted a trial volume"],
   [
-    "a restored claim",
+    "a PVC without the cluster's annotations",
     ({ claims }) => Object.assign(claims.get("demo-nodes-1")?.metadata ?? {}, { annotations: {} }),
     "is not marked",
   ],
@@ -187,7 +187,7 @@ test.each<[string, (world: VolumeWorld) => unknown, string]>([
 
 test.each<[string, (world: VolumeWorld) => unknown]>([
   ["a rolling update", (world) => (world.spec = { image: "localhost/other" })],
-  ["a blocked request for the nodes", EDITS.typo],
+  ["a blocked replacement of the nodes' volumes", EDITS.typo],
 ])("an etcd PVC with a nonexistent StorageClass is recreated once the class is corrected, despite %s", (_, disturb) => {
   const world = new VolumeWorld(1);
   const specOf = () => world.claims.get("demo-etcd-0")?.spec;

@@ -87,7 +87,7 @@ describe("a component that is not running", () => {
   test.each<[string, Partial<ClusterObservation>, string]>([
     ["etcd", {}, "WaitingForEtcd"],
     ["managers", etcd, "WaitingForManagers"],
-    ["leaders of slots", all, "WaitingForLeaders"],
+    ["slot leaders", all, "WaitingForLeaders"],
   ])("is reported as a wait, not a failure, while a cluster starts or resumes: %s", (_, over, reason) => {
     for (const before of [{}, ready("Unknown", "WaitingForEtcd"), ready("True", "Suspended")]) {
       const told = words({ ...before, ...over });
@@ -151,23 +151,27 @@ test("a removed zone without nodes is omitted from the status, so that the statu
 
 describe("CredentialsApplied", () => {
   test.each<[string, Partial<ClusterObservation>, string | undefined]>([
-    ["every node has them", { manager: leads(3) }, "True Applied: every node uses the current passwords"],
     [
-      "another one is told",
+      "all nodes have applied the passwords",
+      { manager: leads(3) },
+      "True Applied: every node uses the current passwords",
+    ],
+    [
+      "a new admin password is being sent",
       { manager: leads(3), adminSecret: base64("other") },
       "False Applying: sending the new administrator password",
     ],
     [
-      "nodes lack them",
+      "some nodes have not applied the passwords",
       { manager: leads(3, behind([], ["a", "b", "c", "d", "e", "f", "g"])) },
       "False Applying: the passwords are not applied yet on a, b, c, d, e and 2 more",
     ],
     [
-      "the Secret has too many lines",
+      "the cluster secret has too many lines",
       { secretIds: ["1", "2", "3"] },
       "False SecretMalformed: the cluster secret has 3 lines",
     ],
-    ["nobody can say", {}, "Unknown WaitingForManagers"],
+    ["no manager answers", {}, "Unknown WaitingForManagers"],
   ])("says whether all nodes use the current passwords (case: %s)", (_, over, expected) => {
     expect(look(observe({}, over)).condition("CredentialsApplied")).toContain(expected);
   });
@@ -246,7 +250,7 @@ describe("an unfinished update is not reported as done", () => {
   };
 
   test.each<[string, object]>([
-    ["the spec cannot be done", { nodes: { config: { nonsense: 1 } } }],
+    ["the spec is invalid", { nodes: { config: { nonsense: 1 } } }],
     ["a Secret is missing", { auth: { adminSecretRef: { name: "gone", key: "password" } } }],
   ])("while %s", (_, spec) => {
     const observation = observe(spec, { pods: readyPods("node", 3), sets: [{ metadata: { name: "demo-nodes" } }] });

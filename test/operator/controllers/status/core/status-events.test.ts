@@ -25,7 +25,7 @@ describe("a table's status change", () => {
       ["Warning NotSupported: NotSupported, in words"],
     ],
     ["emits no event if the reason is unchanged", starts("Creating"), starts("Creating"), []],
-    ["emits no event for the brief conflict of a rename", undefined, starts("Conflict"), []],
+    ["emits no event for the brief Conflict while a PikaTable is renamed", undefined, starts("Conflict"), []],
     [
       "emits a warning when a conflict lasts",
       starts("Conflict"),

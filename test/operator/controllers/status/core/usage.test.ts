@@ -45,17 +45,17 @@ const at = (keys: number, minutesAgo: number): Usage<{ keys: number }> => ({
 });
 
 test.each<[string, ReturnType<typeof at> | undefined, number | undefined, number | undefined]>([
-  ["the first time it is told at once", undefined, 123, 120],
-  ["nothing known, nothing told", undefined, undefined, undefined],
-  ["a change waits for twenty seconds", at(120, 0.3), 999, 120],
-  ["and is told then", at(120, 0.34), 999, 1000],
-  ["around the middle of two steps it is no news", at(120, 60), 114.5, 120],
-  ["beyond that it is", at(120, 60), 114, 110],
-  ["the first data are told at once", at(0, 0.1), 999, 1000],
-  ["that they are gone is not", at(999, 0.1), 0, 999],
-  ["what rounds to the same is no change", at(120, 60), 123, 120],
-  ["while nobody can say, the last word stays", at(120, 60), undefined, 120],
-  ["of a clock that was ahead nothing is waited for", at(120, -60), 999, 1000],
+  ["the first count is reported at once", undefined, 123, 120],
+  ["an unknown count is not reported", undefined, undefined, undefined],
+  ["a change within 20 seconds is held back", at(120, 0.3), 999, 120],
+  ["a change after 20 seconds is reported", at(120, 0.34), 999, 1000],
+  ["a count near a rounding boundary is ignored", at(120, 60), 114.5, 120],
+  ["a count well past the rounding boundary is reported", at(120, 60), 114, 110],
+  ["a rise from zero is reported at once", at(0, 0.1), 999, 1000],
+  ["a drop to zero within 20 seconds is held back", at(999, 0.1), 0, 999],
+  ["a count that rounds to the same value is ignored", at(120, 60), 123, 120],
+  ["the last count stays while the current one is unknown", at(120, 60), undefined, 120],
+  ["a timestamp in the future does not delay an update", at(120, -60), 999, 1000],
 ])("settleUsage limits how often the key count in the status changes: %s", (_, before, keys, told) => {
   const next = settleUsage(before, keys === undefined ? undefined : { keys }, NOW_MS);
   expect(next?.values.keys).toBe(told);

@@ -49,25 +49,25 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
     "Wait",
     "InsufficientCapacity",
   ],
-  ["a quota of nothing", { quota: { maxBytes: "0" } }, {}, "Fail", "InvalidSpec"],
+  ["a quota of zero bytes", { quota: { maxBytes: "0" } }, {}, "Fail", "InvalidSpec"],
   ["no cluster", {}, { cluster: undefined }, "Wait", "ClusterNotFound"],
   ["no Secret", { passwordSecretRef: { name: "s", key: "k" } }, {}, "Wait", "SecretNotFound"],
   [
-    "an empty key",
+    "a Secret without the password's key",
     { passwordSecretRef: { name: "s", key: "k" } },
     { password: { other: "" } },
     "Wait",
     "SecretNotFound",
   ],
   [
-    "a line break that echo made",
+    "a password with a trailing newline",
     { passwordSecretRef: { name: "s", key: "k" } },
     { password: { k: base64("p\n") } },
     "Wait",
     "SecretInvalid",
   ],
   [
-    "bytes that are no text",
+    "a password that is not UTF-8",
     { passwordSecretRef: { name: "s", key: "k" } },
     { password: { k: Buffer.from([0xff, 0xfe]).toString("base64") } },
     "Wait",
@@ -81,9 +81,9 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
     "Wait",
     "InsufficientCapacity",
   ],
-  ["level 1", { minInSyncReplicas: 1 }, {}, "Wait", "WaitingForFeatureLevel"],
+  ["minInSyncReplicas at feature level 1", { minInSyncReplicas: 1 }, {}, "Wait", "WaitingForFeatureLevel"],
   [
-    "the cluster's desired state",
+    "the managers do not have the cluster's spec yet",
     {},
     {
       manager: {
@@ -100,7 +100,7 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
   ],
   ["no manager", {}, { manager: { kind: "Unavailable", message: "m" } }, "Retry", "ManagerUnavailable"],
   [
-    "an older one",
+    "an older PikaTable with the same tableName",
     { tableName: "t" },
     { siblings: [live("first", { tableName: "t" }, "2025-01-01T00:00:00Z")] },
     "Wait",

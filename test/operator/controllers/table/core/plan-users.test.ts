@@ -161,10 +161,25 @@ test.each<[string, object, Secrets]>([
 });
 
 test.each<[string, object, Scene, string]>([
-  ["its Secret is missing", { passwordSecretRef: { name: "table", key: "typo" } }, {}, "SecretNotFound"],
-  ["it wants more replicas than there are nodes", { replicas: 7 }, {}, "InsufficientCapacity"],
-  ["a field needs a higher level", { orderedKeys: true, quota: { maxBytes: "1G" } }, {}, "WaitingForFeatureLevel"],
-  ["that level is held", { consistency: "Consistent" }, { cluster: { featureLevel: "2" } }, "NotSupported"],
+  [
+    "the password is missing from the Secret",
+    { passwordSecretRef: { name: "table", key: "typo" } },
+    {},
+    "SecretNotFound",
+  ],
+  ["more replicas than nodes", { replicas: 7 }, {}, "InsufficientCapacity"],
+  [
+    "a field needs a higher feature level",
+    { orderedKeys: true, quota: { maxBytes: "1G" } },
+    {},
+    "WaitingForFeatureLevel",
+  ],
+  [
+    "spec.featureLevel pins the cluster below the needed level",
+    { consistency: "Consistent" },
+    { cluster: { featureLevel: "2" } },
+    "NotSupported",
+  ],
 ])("a table field that cannot be applied does not block the other fields: %s", (_, change, over, reason) => {
   const base = { passwordSecretRef: SPEC.passwordSecretRef, connectionSecret: "app" };
   const known = store(see(base));

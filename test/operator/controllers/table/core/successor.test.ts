@@ -17,18 +17,23 @@ function table(name: string, spec: object = {}, metadata: object = {}): LiveTabl
 const old = table("a", {}, DELETED);
 
 test.each<[string, boolean, LiveTable, object]>([
-  ["the same shape", true, table("b"), {}],
-  ["other mutable fields", true, table("b", { replicas: 3, leaders: "Together", orderedKeys: true }), {}],
+  ["the same slot count", true, table("b"), {}],
+  ["different values in mutable fields", true, table("b", { replicas: 3, leaders: "Together", orderedKeys: true }), {}],
   ["a field of a later release", true, table("b", { later: true }), {}],
   ["the same ranges", true, table("b", { slots: 64, splitKeys: ["m"] }), RANGES],
-  ["no shape, for a promoted standby", true, table("b", { slots: 64 }), { ...RANGES, standby: { state: "Promoted" } }],
-  ["no replicaOf, for a standby", false, table("b"), { standby: { state: "Following" } }],
-  ["other slots", false, table("b", { slots: 64 }), {}],
+  [
+    "default slots, and the table is a promoted standby",
+    true,
+    table("b", { slots: 64 }),
+    { ...RANGES, standby: { state: "Promoted" } },
+  ],
+  ["no replicaOf, and the table is a standby", false, table("b"), { standby: { state: "Following" } }],
+  ["another slot count", false, table("b", { slots: 64 }), {}],
   ["other ranges", false, table("b", { splitKeys: ["n"] }), RANGES],
   ["another distribution", false, table("b"), RANGES],
-  ["restore", false, table("b", { restore: {} }), {}],
-  ["replicaOf", false, table("b", { replicaOf: { url: "s3://bucket" } }), {}],
-  ["another cluster", false, table("b", { clusterRef: { name: "other" } }), {}],
+  ["spec.restore", false, table("b", { restore: {} }), {}],
+  ["spec.replicaOf", false, table("b", { replicaOf: { url: "s3://bucket" } }), {}],
+  ["another clusterRef", false, table("b", { clusterRef: { name: "other" } }), {}],
   ["another table name", false, table("b", { tableName: "u" }), {}],
   ["a deletion timestamp", false, table("b", {}, DELETED), {}],
 ])(

@@ -119,15 +119,15 @@ describe("the CA", () => {
       true,
       undefined,
     ],
-    ["is not replaced while a bundle lacks its successor", { ca: known({ current: aged, next: A2 }) }, true, undefined],
+    ["is not replaced while a CA bundle lacks the new CA", { ca: known({ current: aged, next: A2 }) }, true, undefined],
     [
-      "is not replaced until every bundle has had its successor for a day",
+      "is not replaced until every CA bundle has contained the new CA for a day",
       { ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS - 1) },
       true,
       undefined,
     ],
     [
-      "is replaced once every bundle has had its successor for a day",
+      "is replaced once every CA bundle has contained the new CA for a day",
       { ca: known({ current: aged, next: A2 }), roles: bundled(DAY_MS) },
       true,
       "switch",
@@ -160,7 +160,7 @@ describe("the CA", () => {
       "drop",
     ],
     [
-      "is replaced when it has expired, even if bundles lack its successor",
+      "is replaced when it has expired, even if CA bundles lack the new CA",
       { ca: known({ current: caOf("a1", 3651), next: A2 }) },
       false,
       "switch",
@@ -184,8 +184,8 @@ describe("the CA", () => {
       { ca: known({ current: caOf("a1", 3651) }), roles: all({ certificate: certificateOf(95) }) },
       "expired at 2029-12-31",
     ],
-    ["of the future", { ca: known({ current: caOf("a1", -1) }) }, "not valid before 2030-01-02"],
-    ["not the one in use", { ca: known({ current: A2 }) }, "did not issue the certificates"],
+    ["not valid yet", { ca: known({ current: caOf("a1", -1) }) }, "not valid before 2030-01-02"],
+    ["not the issuer of the current certificates", { ca: known({ current: A2 }) }, "did not issue the certificates"],
   ])("is refused, not replaced, if it is %s", (_, observation, message) => {
     expect(plan(observation)).toMatchObject({
       ca: undefined,
@@ -204,13 +204,17 @@ describe("the CA", () => {
 
 describe("reissuing a certificate", () => {
   test.each<[string, Partial<KnownCertificate>, string | undefined]>([
-    ["two thirds over", { certificate: certificateOf(60) }, "two thirds of its lifetime had passed"],
-    ["just before", { certificate: certificateOf(59.9) }, undefined],
+    [
+      "two thirds of the lifetime have passed",
+      { certificate: certificateOf(60) },
+      "two thirds of its lifetime had passed",
+    ],
+    ["just under two thirds of the lifetime have passed", { certificate: certificateOf(59.9) }, undefined],
     ["expired", { certificate: certificateOf(91) }, "it was expired or not valid yet"],
-    ["of the future", { certificate: certificateOf(-1) }, "it was expired or not valid yet"],
+    ["not valid yet", { certificate: certificateOf(-1) }, "it was expired or not valid yet"],
     ["malformed", { certificate: undefined }, "it could not be read"],
-    ["of another authority", { certificate: { ...certificateOf(1), issuer: undefined } }, "another CA had issued it"],
-    ["other names", { certificate: certificateOf(1, "a1", "others") }, "its names changed"],
+    ["issued by another CA", { certificate: { ...certificateOf(1), issuer: undefined } }, "another CA had issued it"],
+    ["the certificate's names have changed", { certificate: certificateOf(1, "a1", "others") }, "its names changed"],
   ])("happens only when needed: %s", (_, over, why) => {
     expect(stepsOf({ roles: nodeIs(over) })).toEqual(why === undefined ? [] : [["node", "current", why]]);
   });

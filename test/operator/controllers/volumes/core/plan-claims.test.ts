@@ -72,9 +72,9 @@ test("the PikaCluster owns its volumes only with deletionPolicy Delete, and othe
 
 test.each([
   ["Retain", { deletionPolicy: "Retain" }, 1],
-  ["nothing", {}, 1],
-  ["Retain beside what nobody understands", { deletionPolicy: "Retain", nodes: 7, shape: "round" }, 1],
-  ["Delete", { deletionPolicy: "Delete", nodes: 7 }, 0],
+  ["no deletionPolicy", {}, 1],
+  ["Retain in an invalid spec", { deletionPolicy: "Retain", nodes: 7, shape: "round" }, 1],
+  ["Delete in an invalid spec", { deletionPolicy: "Delete", nodes: 7 }, 0],
 ])(
   "the cluster's owner reference is removed from its PVCs unless `deletionPolicy` is Delete, even if the spec is invalid: %s",
   (_, spec, count) => {
@@ -140,12 +140,12 @@ describe("the volumes of nodes that are being removed", () => {
   });
 
   test.each<[string, object, object]>([
-    ["the policy is Retain", RETAIN, {}],
+    ["onScaleIn is Retain", RETAIN, {}],
     ["the cluster is suspended", { ...DELETE, suspend: true }, {}],
-    ["it was never marked", DELETE, { claims: [marked(undefined)] }],
-    ["it is marked for another node", DELETE, { claims: [marked("y")] }],
+    ["the PVC is not marked for deletion", DELETE, { claims: [marked(undefined)] }],
+    ["the PVC is marked with another node's id", DELETE, { claims: [marked("y")] }],
     [
-      "it is another cluster's",
+      "the PVC belongs to another cluster",
       DELETE,
       {
         claims: [
@@ -160,7 +160,7 @@ describe("the volumes of nodes that are being removed", () => {
       },
     ],
     [
-      "it is being deleted",
+      "the PVC is already terminating",
       DELETE,
       {
         claims: [{ ...marked("x"), metadata: { ...marked("x").metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } }],
@@ -169,19 +169,27 @@ describe("the volumes of nodes that are being removed", () => {
     ["the pod is still there", DELETE, { pods: readyPods("node", 3) }],
     ["no manager leads", DELETE, { manager: { kind: "Unavailable", message: "" } }],
     [
-      "the manager is another cluster's",
+      "the manager belongs to another cluster",
       DELETE,
       { manager: { ...gone, cluster: { ...gone.cluster, clusterId: "f" } } },
     ],
     ["the node is only draining", DELETE, { manager: leads(2, { members: [{ ...x, state: "draining" }] }) }],
-    ["the node is not known", DELETE, { manager: leads(2, { members: [] }) }],
-    ["the id is of another name", DELETE, { manager: leads(2, { members: [{ ...x, name: "demo-nodes-1" }] }) }],
-    ["a new member has the name", DELETE, members(memberReply("demo-nodes-2", { id: "z" as never }))],
-    ["the StatefulSet has a place for it", DELETE, { sets: [set(3)] }],
-    ["a hand made the StatefulSet larger", DELETE, { sets: [set(3, { members: 2 })] }],
-    ["the StatefulSet has a place for it, suspended", DELETE, { sets: [set(0, { members: 3 })] }],
-    ["the StatefulSet's controller has not seen its change", DELETE, { sets: [set(2, { observed: 6 })] }],
-    ["the StatefulSet is not there", DELETE, { sets: [] }],
+    ["the manager does not know the node", DELETE, { manager: leads(2, { members: [] }) }],
+    [
+      "the marked id belongs to a node with another name",
+      DELETE,
+      { manager: leads(2, { members: [{ ...x, name: "demo-nodes-1" }] }) },
+    ],
+    [
+      "a new node has taken the removed node's name",
+      DELETE,
+      members(memberReply("demo-nodes-2", { id: "z" as never })),
+    ],
+    ["the StatefulSet still includes the node's ordinal", DELETE, { sets: [set(3)] }],
+    ["the StatefulSet is manually scaled back out", DELETE, { sets: [set(3, { members: 2 })] }],
+    ["a suspended StatefulSet still counts the node as a member", DELETE, { sets: [set(0, { members: 3 })] }],
+    ["the StatefulSet controller has not observed the scale-in", DELETE, { sets: [set(2, { observed: 6 })] }],
+    ["the StatefulSet is missing", DELETE, { sets: [] }],
   ])("stay while %s", (_, spec, over) => {
     expect(removed(spec, over)).toBe(0);
   });

@@ -37,33 +37,37 @@ function edited(storageClassName: string | undefined, over: Partial<ClusterObser
 const running: Pod = { metadata: { name: "demo-nodes-0", labels }, status: { phase: "Running" } };
 
 test.each<[string, ClusterObservation, string]>([
-  ["the StatefulSet goes first", edited("good", { sets: [set("typo")], claims: [claim("typo")] }), "Retry 1 0"],
-  ["then its claims", edited("good", { claims: [claim("typo")] }), "Retry 0 1"],
-  ["also for the default class", edited(undefined, { claims: [claim("typo")] }), "Retry 0 1"],
-  ["and one that came late", edited("good", { sets: [set("good")], claims: [claim("typo")] }), "Retry 0 1"],
+  ["the StatefulSet is deleted first", edited("good", { sets: [set("typo")], claims: [claim("typo")] }), "Retry 1 0"],
+  ["the PVCs are deleted once the StatefulSet is gone", edited("good", { claims: [claim("typo")] }), "Retry 0 1"],
+  ["a switch to the default class deletes the PVCs too", edited(undefined, { claims: [claim("typo")] }), "Retry 0 1"],
   [
-    "a claim of the default class stays",
+    "a leftover PVC of the old class is deleted",
+    edited("good", { sets: [set("good")], claims: [claim("typo")] }),
+    "Retry 0 1",
+  ],
+  [
+    "a PVC that got the default class is kept",
     edited(undefined, { sets: [set(undefined)], claims: [claim("standard")] }),
     "Complete 0 0",
   ],
   [
-    "a class that a webhook has set stays",
+    "a PVC whose class a webhook has set is kept",
     edited("typo", { sets: [set("forced")], claims: [claim("forced", { second: 30 })] }),
     "Complete 0 0",
   ],
   [
-    "one bound claim keeps all",
+    "nothing is deleted if one PVC is bound",
     edited("good", { sets: [set("typo")], claims: [claim("typo"), claim("typo", { phase: "Bound" })] }),
     "Fail 0 0",
   ],
   [
-    "so does a restore",
+    "nothing is deleted if a PVC names an existing volume",
     edited("good", { sets: [set("typo")], claims: [claim("typo", { spec: { volumeName: "v" } })] }),
     "Fail 0 0",
   ],
-  ["a running pod", edited("good", { sets: [set("typo")], pods: [running] }), "Fail 0 0"],
+  ["nothing is deleted if a pod is running", edited("good", { sets: [set("typo")], pods: [running] }), "Fail 0 0"],
   [
-    "and a claim that was bound once",
+    "nothing is deleted if a PVC was ever bound",
     edited("good", { sets: [set("typo")], claims: [claim("typo")] }, true),
     "Fail 0 0",
   ],

@@ -70,13 +70,13 @@ test.each<[string, Story, number]>([
 });
 
 test.each<[string, Story]>([
-  ["a disk at rest", { seconds: 7 * HOUR }],
+  ["an idle disk", { seconds: 7 * HOUR }],
   ["compactions", { seconds: 7 * HOUR, extra: compactions }],
   ["the first 55 s", { seconds: 55, data: (second) => second * 1e8 }],
   ["slow growth before six hours", { seconds: 5 * HOUR, data: perDay(GB) }],
   ["a burst of writes that is small for the disk", { seconds: HOUR, data: ramp(600, 120, GB) }],
   [
-    "a long copy",
+    "growth during a long replica copy",
     {
       seconds: 8 * HOUR,
       extra: ramp(HOUR, 5 * HOUR, 40 * GB),

@@ -69,10 +69,10 @@ test.each([
 });
 
 test.each([
-  ["is not settled", { elected: REPLICA_ELECTED }],
-  ["has older voters on disk", { keptEpoch: EPOCH - 1 }],
-  ["has a topology of lost history", { keptEpoch: EPOCH + 1 }],
-  ["leads in a term that is not recorded", { term: 2 }],
+  ["has not completed its previous change of voters", { elected: REPLICA_ELECTED }],
+  ["has not persisted the current voters", { keptEpoch: EPOCH - 1 }],
+  ["has persisted an epoch that the manager does not know", { keptEpoch: EPOCH + 1 }],
+  ["leads in a term that the manager has not recorded", { term: 2 }],
 ])("no voter changes while the leader %s", (_, leader) => {
   expect(arrange("vvl", leader).shown).toBe("vvl");
 });

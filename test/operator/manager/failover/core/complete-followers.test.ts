@@ -97,8 +97,14 @@ function restoreFromBeforeRestart(state: ClusterState): ClusterState {
 describe("a leader that does not return", () => {
   test.each<[string, Scene]>([
     ["its followers have a stop record", { evidence: "record" }],
-    ["its slots lead together", { evidence: "record", table: { leaders: "Together", replicas: 3 } }],
-    ["enough followers are intact, at feature level 3", { evidence: "intact", table: SYNCHRONOUS }],
+    [
+      "the followers of its Together table have a stop record",
+      { evidence: "record", table: { leaders: "Together", replicas: 3 } },
+    ],
+    [
+      "enough followers of a table with minInSyncReplicas report intact logs",
+      { evidence: "intact", table: SYNCHRONOUS },
+    ],
   ])("is replaced if %s", (_, scene) => {
     const { state, view } = setUp(scene);
     expect(findSlots(state, (slot) => slot.replicas[slot.leader]?.node === ABSENT)).not.toEqual([]);
@@ -106,14 +112,23 @@ describe("a leader that does not return", () => {
   });
 
   test.each<[string, Scene]>([
-    ["it has left no record", {}],
-    ["it has registered since", { evidence: "record", change: (state) => recordStart(state, NEXT_START) }],
-    ["restored metadata lack a start that a node knows of", { evidence: "record", change: restoreFromBeforeRestart }],
+    ["it has left no stop record", {}],
+    [
+      "it has registered again since its stop record",
+      { evidence: "record", change: (state) => recordStart(state, NEXT_START) },
+    ],
+    [
+      "a node knows of a restart that the restored metadata lacks",
+      { evidence: "record", change: restoreFromBeforeRestart },
+    ],
     ["a node may still report a newer topology", { evidence: "record", isSettled: false }],
-    ["intact followers belong to a table without minInSyncReplicas", { evidence: "intact", table: { replicas: 3 } }],
-    ["one of the intact followers is suspect", { evidence: "intact", table: SYNCHRONOUS, suspect: 1 }],
-    ["one of the followers with a record is suspect", { evidence: "record", table: SYNCHRONOUS, suspect: 1 }],
-    ["followers do not say that they are intact", { table: SYNCHRONOUS }],
+    [
+      "the followers' logs are intact, but the table has no minInSyncReplicas",
+      { evidence: "intact", table: { replicas: 3 } },
+    ],
+    ["a follower that reports an intact log is suspect", { evidence: "intact", table: SYNCHRONOUS, suspect: 1 }],
+    ["a follower with a stop record is suspect", { evidence: "record", table: SYNCHRONOUS, suspect: 1 }],
+    ["the followers do not report intact logs", { table: SYNCHRONOUS }],
   ])("keeps its slots and its data if %s", (_, scene) => {
     const { state, view } = setUp(scene);
     const remedy = "pika failover demo-nodes-0 --accept-data-loss";

@@ -29,7 +29,7 @@ test("a leader that lost its disk is replaced automatically if its log was empty
 test.each([
   ["had no follower", [at(5)]],
   ["has an empty follower", [at(5), at(0, 3)]],
-  ["has an empty follower and a leader that this manager never heard", [undefined, at(0)]],
+  ["has an empty follower, and its leader never reported to this manager", [undefined, at(0)]],
 ])(
   "a slot whose leader lost its data stays leaderless until `accept-loss` is run, if the slot %s",
   (_name, positions) => {
@@ -49,9 +49,9 @@ test.each([
 );
 
 test.each([
-  ["is away", afterLoss([at(0), at(0), at(0)], [2])],
+  ["is down", afterLoss([at(0), at(0), at(0)], [2])],
   ["has not reported", afterLoss([at(0), at(0), undefined])],
-  ["takes a copy", afterLoss([at(5), at(0), { ...at(0), state: REPLICA_COPYING }])],
+  ["is receiving a snapshot", afterLoss([at(5), at(0), { ...at(0), state: REPLICA_COPYING }])],
 ])("`accept-loss` does not make an empty replica the leader while another replica %s", (_name, { state, ...input }) => {
   expect(leaderOf(state)).toBeUndefined();
   expect(acceptLoss(state, "t", input)).toEqual({ ok: true, state });

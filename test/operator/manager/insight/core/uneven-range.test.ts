@@ -23,10 +23,10 @@ function play(kind: UnevenKind, readings: readonly (readonly number[])[]): (numb
 }
 
 test.each<[string, UnevenKind, number[], number | undefined]>([
-  ["one of two ranges", "RangeTooLarge", [16 * MIB, 64 * MIB], 1],
-  ["two ranges just within the ratio", "RangeTooLarge", [17 * MIB, 64 * MIB], undefined],
+  ["one range four times the size of the other", "RangeTooLarge", [16 * MIB, 64 * MIB], 1],
+  ["one range just under four times the other", "RangeTooLarge", [17 * MIB, 64 * MIB], undefined],
   ["a small table", "RangeTooLarge", [63 * MIB, 0, 0], undefined],
-  ["two of many ranges", "RangeTooHot", [10, 900, 10, 1000, 10, 10, 10, 10], 3],
+  ["two hot ranges among many", "RangeTooHot", [10, 900, 10, 1000, 10, 10, 10, 10], 3],
   ["an idle table", "RangeTooHot", [499, 0], undefined],
   ["a range that is colder than the others", "RangeTooHot", [9000, 9000, 0], undefined],
 ])(

@@ -22,10 +22,13 @@ describe("load balancing makes no hand-over", () => {
     ["in an idle cluster", () => 0],
     ["under an even load", () => 20],
     ["for one hot slot", (slot) => (slot === 0 ? 90 : 0.5)],
-    ["for a node that is not busy", (slot) => twoOnOneNode(slot) / 2],
-    ["for a small gain", (slot) => (slot === 0 ? 70 : slot === 4 ? 8 : 0)],
+    ["if the most loaded node is not busy", (slot) => twoOnOneNode(slot) / 2],
+    ["if the gain would be small", (slot) => (slot === 0 ? 70 : slot === 4 ? 8 : 0)],
     ["for a burst of four minutes", (slot, ms) => (ms % (20 * MINUTE_MS) < 4 * MINUTE_MS ? twoOnOneNode(slot) : 0)],
-    ["for two slots that take turns", (slot, ms) => (slot === 4 * (Math.floor(ms / MINUTE_MS) % 2) ? 80 : 0)],
+    [
+      "for two slots that are busy in alternate minutes",
+      (slot, ms) => (slot === 4 * (Math.floor(ms / MINUTE_MS) % 2) ? 80 : 0),
+    ],
   ])("%s", (_, load) => {
     expect(new LoadedCluster(SMALL, load).run(25 * MINUTE_MS).handOvers).toEqual([]);
   });

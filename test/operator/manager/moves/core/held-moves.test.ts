@@ -43,9 +43,9 @@ describe("after the metadata is restored from a backup", () => {
   });
 
   test.each([
-    ["the drain is declared again", (play: ScriptedNodes) => drain(play, 1), 0],
+    ["the drain is requested again, which keeps it empty", (play: ScriptedNodes) => drain(play, 1), 0],
     ["the drain is cancelled", (play: ScriptedNodes) => drain(play, 1, false), 10],
-    ["a rebalance", (play: ScriptedNodes) => play.post("/v1/moves/rebalance"), 10],
+    ["a rebalance is requested", (play: ScriptedNodes) => play.post("/v1/moves/rebalance"), 10],
   ])("a node that was drained after the backup gets no replicas until %s", async (_, order, count) => {
     const play = await restoredAfter((play) => drain(play, 1));
     await declareCluster(play);

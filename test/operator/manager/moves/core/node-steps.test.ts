@@ -107,22 +107,22 @@ describe("retiring", () => {
 
   test.each([
     [
-      "another epoch",
+      "the epoch has changed",
       () => retire(drained, "demo-nodes-2", { expectedEpoch: 99 }),
       "EpochChanged",
       "read the state again",
     ],
-    ["alive", () => retire(drained, "demo-nodes-2", { mayBeAlive: alive }), "NodeAlive", "stop it first"],
+    ["the node is alive", () => retire(drained, "demo-nodes-2", { mayBeAlive: alive }), "NodeAlive", "stop it first"],
     [
-      "alive, forced",
+      "the node is alive, even with force",
       () => retire(drained, "demo-nodes-2", { mayBeAlive: alive, isForced: true }),
       "NodeAlive",
       "stop",
     ],
-    ["not drained", () => retire(grown, "demo-nodes-2"), "NotDraining", "drain it first"],
-    ["unknown", () => retire(grown, "demo-nodes-9"), "NotFound", "demo-nodes-9"],
+    ["the node is not draining", () => retire(grown, "demo-nodes-2"), "NotDraining", "drain it first"],
+    ["the node is unknown", () => retire(grown, "demo-nodes-9"), "NotFound", "demo-nodes-9"],
     [
-      "holding replicas",
+      "the node still holds replicas",
       () => retire(done(drain(grown, "demo-nodes-1")), "demo-nodes-1"),
       "HoldsReplicas",
       "(t: 8 replicas)",

@@ -60,10 +60,15 @@ test.each([2, 3, 5, 7, 100, 1023, 1024])(
 );
 
 test.each<[string, ClusterState, number[], number[]]>([
-  ["one node has all", place(3, 12), listOf(12, (i) => (i % 3 === 0 ? 50 : 0)), [50, 50, 100]],
-  ["one node has none", place(3, 27), listOf(27, (i) => (i % 3 < 2 ? 50 : 0)), [300, 300, 300]],
-  ["nodes join", withNodes(place(2, 26), ["", ""]), listOf(26, (i) => (i < 4 ? 50 : 0)), [50, 50, 50, 50]],
-  ["five of 1,000", place(5, 1000, 2), listOf(1000, (i) => (i % 200 === 0 ? 100 : 0)), [200, 200, 200, 200, 200]],
+  ["one node has all large ranges", place(3, 12), listOf(12, (i) => (i % 3 === 0 ? 50 : 0)), [50, 50, 100]],
+  ["one node has no large range", place(3, 27), listOf(27, (i) => (i % 3 < 2 ? 50 : 0)), [300, 300, 300]],
+  ["two nodes join", withNodes(place(2, 26), ["", ""]), listOf(26, (i) => (i < 4 ? 50 : 0)), [50, 50, 50, 50]],
+  [
+    "five of 1,000 ranges are large",
+    place(5, 1000, 2),
+    listOf(1000, (i) => (i % 200 === 0 ? 100 : 0)),
+    [200, 200, 200, 200, 200],
+  ],
 ])("balancing moves large ranges, not empty ones: %s", (_what, state, sizes, sums) => {
   const view = weighing("bytes", sizes);
   expect(sumByNode(settle(state, view), sizes)).toEqual(sums);

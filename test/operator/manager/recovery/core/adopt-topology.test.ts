@@ -105,7 +105,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
 
   test.each([
     ["has replicas already", (state: ClusterState) => plan(put(state, "alpha"))],
-    ["has other slots", (state: ClusterState) => put(state, "alpha", { slots: 4 })],
+    ["has another slot count", (state: ClusterState) => put(state, "alpha", { slots: 4 })],
   ])("renames a recovered table to <name>-lost-<id> if another table of that name %s", (_what, change) => {
     const { lost, found, restored } = lose((state) => put(state, "alpha"));
     const wished = change(restored);
@@ -254,7 +254,7 @@ test("after a metadata restore, the manager recovers the nodes' external address
 test.each([
   ["the same ranges", { splitKeys: ["g"] }, "r"],
   ["other ranges", { splitKeys: ["h"] }, "r-lost"],
-  ["as many hashed slots", { slots: 2 }, "r-lost"],
+  ["a Hash table with the same slot count", { slots: 2 }, "r-lost"],
 ])("a recovered Range table merges with a newly declared table only if the ranges match: %s", (_what, spec, name) => {
   const { lost, found, restored } = lose((state) => put(withLevel(state, 3), "r", { splitKeys: ["g"] }));
   const state = adopt(put(withLevel(restored, 3), "r", spec), found);

@@ -42,12 +42,12 @@ const inputAt = (nowMs: number) => ({
 });
 
 test.each<[string, Parameters<typeof registered>[0], Record<number, number | undefined>, RegExp | undefined]>([
-  ["all members are there", ALL, {}, undefined],
+  ["all members have reported", ALL, {}, undefined],
   ["a member is down", [[0], [1]], {}, /1 of 3 nodes: demo-nodes-2; if a node's data is lost/],
-  ["only an earlier manager has heard a member", ALL, { 2: undefined }, /1 of 3 nodes: demo-nodes-2/],
+  ["a member has reported only to an earlier manager", ALL, { 2: undefined }, /1 of 3 nodes: demo-nodes-2/],
   ["a node has a newer topology", ALL, { 1: 2 ** 50 }, /newer topology of demo-nodes-1/],
-  ["an empty node has the name of a lost one", [[0], [1], [7, 2]], { 7: 0 }, undefined],
-  ["an empty node has another name", [[0], [1], [7]], { 7: 0 }, /1 of 3 nodes: demo-nodes-2/],
+  ["a node with an empty disk has a lost member's name", [[0], [1], [7, 2]], { 7: 0 }, undefined],
+  ["a node with an empty disk has a new name", [[0], [1], [7]], { 7: 0 }, /1 of 3 nodes: demo-nodes-2/],
   [
     "a retired node has a member's name",
     [[0], [1], [7, 2]],
@@ -69,7 +69,7 @@ test.each<[string, Parameters<typeof registered>[0], Record<number, number | und
 test.each([
   ["is right", LOST_MS + 60_000, 0],
   ["was set back", 0, 0],
-  ["was set back, and the new store has reached the lost epoch", 0, lose().epoch + 3],
+  ["was set back, and the new store's epoch has passed the lost store's", 0, lose().epoch + 3],
 ])("a metadata rebuild keeps the tables and reuses no epoch or id if the clock %s", (_, nowMs, epoch) => {
   const found = lose((state) => withTable(state, "ledger", { slots: 2, consistency: "Consistent" }));
   // Tables that were deleted had the highest ids.
