@@ -22,7 +22,10 @@ export interface ClusterFacts {
    * An example is why a failover is blocked.
    */
   readonly reported: readonly Finding[];
-  /** The findings of the last diagnosis, for hysteresis: a finding stays until the load is well below its threshold. */
+  /**
+   * The findings of the previous diagnosis. Rules keep such a finding until the load is well below its threshold, to avoid
+   * flapping.
+   */
   readonly previous: readonly PreviousFinding[];
   /**
    * Returns the nodes that hold a replica of `table`. The map goes from a node's name to the number of the table's slots that the

@@ -8,7 +8,7 @@ import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import { describeFinding } from "./finding.ts";
 import { rowOf } from "./reasons.ts";
 
-/** The limit on notes in the cluster's status. A table's own notes are not limited. */
+/** The maximum number of entries in the `notes` field of the manager's status reply. A table's `notes` have no limit. */
 export const MAX_NOTES = 100;
 
 const WRITE_FAULTS: ReadonlySet<string> = new Set(["DiskFull", "DiskWriteFailed", "DataDamaged", "PeerUnreachable"]);

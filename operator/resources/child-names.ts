@@ -76,9 +76,9 @@ export const MEMORY_LIMITED = "pika.io/memory-limited";
  */
 export const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
 /**
- * Annotation on StatefulSets: a value of `RESTARTED_AT` that causes no restart.
- * Earlier operators ignored `kubectl rollout restart`, so a StatefulSet may carry an old request.
- * The operator records that request here when it first sees the StatefulSet, so that upgrading the operator restarts no pods.
+ * Annotation on StatefulSets: the timestamp of a `kubectl rollout restart` (`RESTARTED_AT`) that must be ignored.
+ * Earlier operators did not support that command, so a StatefulSet may still carry an old request.
+ * The operator copies it here when it first sees the StatefulSet, so that upgrading the operator restarts no pods.
  */
 export const RESTARTS_SINCE = "pika.io/restarts-since";
 /**

@@ -15,7 +15,7 @@ export interface ClusterBlueprint {
   readonly clusterId: string;
   /** Whether the cluster's metadata have ever been written to etcd. If so, the managers must refuse an empty etcd. */
   readonly isBootstrapped: boolean;
-  /** Whether a user has asked to rebuild the metadata in an empty store from the nodes. */
+  /** Whether a user has asked the managers to rebuild their metadata from the nodes, because etcd has lost its data. */
   readonly isRebuilding?: boolean;
   /** Whether a PikaTable is being restored, so that its Job must reach the client port. */
   readonly hasRestores?: boolean | undefined;

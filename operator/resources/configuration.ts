@@ -67,10 +67,12 @@ export function readOnlyTokenSecret(
 }
 
 /**
- * Builds the ConfigMap from which managers read the cluster id at each start.
- * Before the bootstrap, it allows them to create a cluster with this id.
- * Afterwards, it requires etcd to contain that cluster already.
- * The setting is not in the pod template, because a pod of an old revision would start with an outdated value.
+ * Builds the ConfigMap from which managers read the cluster id at each start. The variable's name says what they may do:
+ * - `PIKA_NEW_CLUSTER_ID`, until the metadata are first written: create the cluster in an empty etcd.
+ * - `PIKA_CLUSTER_ID`, afterwards: require that etcd already contains this cluster.
+ * - `PIKA_REBUILD_CLUSTER_ID`, at the user's request: rebuild an empty etcd from the nodes.
+ *
+ * The variable is not in the pod template, because a pod of an old revision would then start with an outdated one.
  */
 export function managerConfig(blueprint: ClusterBlueprint): PlannedChild {
   const { name, clusterId, isBootstrapped, isRebuilding } = blueprint;

@@ -1,4 +1,4 @@
-/** What the objects of a cluster inherit: `spec.inheritedMetadata` without the keys that are reserved. Pure. */
+/** Computes the labels and annotations that a cluster's objects inherit: `spec.inheritedMetadata`, minus reserved keys. Pure. */
 
 import type { Metadata } from "../kube/core/inherited-keys.ts";
 import { labelsOf, RESTARTED_AT, REVISION_LABEL } from "./child-names.ts";

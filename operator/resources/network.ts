@@ -170,7 +170,7 @@ const OPERATOR = {
 
 interface IngressRule {
   readonly ports: readonly Fields[];
-  /** Absent: everybody. */
+  /** The sources that may connect. If absent, everybody may. */
   readonly from?: readonly unknown[];
 }
 

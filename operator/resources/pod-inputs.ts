@@ -15,7 +15,7 @@ import { type ClusterBlueprint, etcdIsManaged } from "./cluster-blueprint.ts";
 /** Increase this when the meaning of the hashed inputs changes. That restarts every pod. */
 const INPUT_FORMAT = 1;
 
-/** SHA-256 of a role's inputs, hex. */
+/** Returns the SHA-256, in hex, of the settings whose change must restart the role's pods. */
 export function inputHash(blueprint: ClusterBlueprint, role: Role): string {
   const inputs = { format: INPUT_FORMAT, role, ...inputsOf(blueprint, role) };
   return createHash("sha256").update(canonicalJson(inputs)).digest("hex");

@@ -33,7 +33,7 @@ export interface RestoreBlueprint extends ArchiveAccess {
   readonly clusterId?: string | undefined;
   readonly password: { readonly name: string; readonly key: string } | undefined;
   readonly tls: TargetTls | undefined;
-  /** The table's restore token; see restore-token.ts. */
+  /** The credential that lets the restore send whole slots to the nodes (node/base/auth/restore-token.ts). */
   readonly token?: string | undefined;
 }
 

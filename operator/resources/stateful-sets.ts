@@ -64,7 +64,7 @@ type Fields = Readonly<Record<string, unknown>>;
 export interface SetChoice {
   /** The number of pods to run. It is 0 while the cluster is suspended. */
   readonly replicas: number;
-  /** The number of members of the set, whether or not their pods run. Defaults to `replicas`. */
+  /** The StatefulSet's desired size. Unlike `replicas`, it is not 0 while the cluster is suspended. Defaults to `replicas`. */
   readonly members?: number;
   /** The size in the existing volume claim template, which is immutable. Defaults to the size in the spec. */
   readonly claimSize?: string;

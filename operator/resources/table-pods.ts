@@ -49,8 +49,8 @@ export function findEphemeral(template: UserTemplate, kind: "requests" | "limits
 }
 
 /**
- * Adds the default ephemeral-storage request, unless the user sets a request or a limit.
- * Kubernetes uses a lone limit as the request.
+ * Adds the default ephemeral-storage request, unless the user has set a request or a limit.
+ * If the user sets only a limit, Kubernetes uses it as the request too.
  */
 export function withScratchRequest(template: UserTemplate): UserTemplate {
   if (findEphemeral(template, "requests") ?? findEphemeral(template, "limits")) return template;

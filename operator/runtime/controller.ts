@@ -77,8 +77,9 @@ export class Controller implements Service {
   }
 
   /**
-   * Enqueues a key. An inactive controller ignores most keys, which is safe because `start` enqueues all of them.
-   * While inactive, it accepts a key only if `priority` is `edit` and the object exists.
+   * Enqueues a key. While the controller is inactive, only edits of existing objects are queued, so that they keep their
+   * priority.
+   * Ignoring the other keys is safe, because `start` enqueues all keys.
    */
   add(key: string, priority: Priority): void {
     if (!this.#isActive && !this.#deps.has(key)) this.#queue.drop(key);

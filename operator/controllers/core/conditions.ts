@@ -46,7 +46,7 @@ export interface ProgressInput {
   readonly progressedMs: number;
   /** The reason and message of `Ready` when there is no blocker. */
   readonly done: Why;
-  /** Reasons that count as failures even during the first start. */
+  /** Reasons that are reported unchanged even during the first start, instead of being softened by `FIRST_REASONS`. */
   readonly failures?: readonly string[];
   /** True for a PikaCluster that has never run, which means that its status has no `epoch` yet. */
   readonly isUnstarted?: boolean;
@@ -78,8 +78,9 @@ export function isBriefOutage(
 }
 
 /**
- * Builds `Ready` and, if there is a blocker, `Reconciling` or `Stalled`, all for `generation`.
- * The conditions in `aspects` follow them.
+ * Returns the resource's full list of conditions. It begins with `Ready`, plus `Reconciling` or `Stalled` if there is a blocker.
+ * These get `input.generation` as their `observedGeneration`.
+ * @param aspects all other conditions, which are appended.
  */
 export function progressConditions(input: ProgressInput, aspects: readonly Condition[] = []): Condition[] {
   const { blocker, generation, done } = input;

@@ -1,9 +1,8 @@
 /**
  * Sends the planned drain, undrain and retire requests to the manager.
- * Each request succeeds only if the topology still has the expected epoch.
- * The first expects the plan's epoch, and each later one expects the epoch from the previous reply.
- * Moves change the epoch many times a second, so a mismatch is retried with the current epoch.
- * If the node or the spec has changed, there is no retry, and the next reconcile plans again.
+ * Each request is conditional on a topology epoch: the plan's epoch for the first, and that of the previous reply for the others.
+ * Replica moves change the epoch many times a second, so after a mismatch the request is retried with the current epoch.
+ * If the node or the spec has changed meanwhile, there is no retry, and the next reconcile plans again.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";

@@ -34,8 +34,8 @@ export function clusterKeyOf(live: LiveTable): string {
 }
 
 /**
- * Wraps `ensure` as a step. `ensure` applies some of the table's children, and returns the plan with their state and blocker
- * added.
+ * Turns `ensure` into a reconcile step. `ensure` writes some of the objects that the PikaTable owns, such as its restore Job.
+ * It returns the plan with their state and any blocker added, and that result replaces `context.plan`.
  */
 export function amendPlan(
   ensure: (observation: TableObservation, plan: TablePlan, deps: TableChildDeps) => Promise<TablePlan>,

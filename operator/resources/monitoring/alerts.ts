@@ -35,7 +35,7 @@ export function clusterAlerts(select: Select): Alert[] {
   );
 }
 
-/** Alerts that keep the labels of the node's scrape target. */
+/** The alerts that fire per node. Their expressions do not aggregate, so they keep target labels such as `pod` and `instance`. */
 export function nodeAlerts(select: Select): Alert[] {
   return [servingAlerts, diskAlerts, clockAlerts, overloadAlerts].flatMap((list) => list(select));
 }

@@ -22,7 +22,7 @@ export type Deployment = KubeObject & Pick<Wire<V1Deployment>, "status">;
 export interface ArchiverFacts {
   /** Why the archiver cannot be created or updated. */
   readonly fault: Blocker | undefined;
-  /** Why the operator cannot declare the cluster's PikaBackups to the managers. */
+  /** Why the operator cannot send the managers the list of PikaBackups, which retention must keep. */
   readonly holdFault: Blocker | undefined;
   readonly deployment: Deployment | undefined;
   readonly pods: readonly Pod[];

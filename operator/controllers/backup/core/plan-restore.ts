@@ -67,9 +67,9 @@ export function restoreMarkOf(
 }
 
 /**
- * Returns the `RestoreSource` to send to the managers, or undefined if there is nothing to send.
- * Storing a source needs `RESTORE_SOURCE_LEVEL`, so an existing table's source is sent only from that feature level on.
- * A new table's source is always sent, because a new cluster raises its level on demand.
+ * Returns the record of where the table is restored from, if it has yet to be sent to the managers.
+ * Managers store it only from `RESTORE_SOURCE_LEVEL` on, so for an existing table it is not sent below that feature level.
+ * For a new table it is always sent, because a new cluster raises its level on demand.
  */
 export function findUnsentSource(
   { live, spec, cluster }: TableObservation,

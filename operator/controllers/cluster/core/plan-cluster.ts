@@ -174,8 +174,8 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const desired = planDesired(input, clusterId, spread);
   const removals = planClaimRemovals(observation, clusterId);
   outcomes.push(...judge(observation, blueprint, { spread, desired, update, removals, replacement }));
-  // Apply StatefulSets only once the certificates exist. Pods need them to start, and the input hash of etcd's pods depends on
-  // the CAs.
+  // Apply StatefulSets only once the internal certificates exist, because pods cannot start without them.
+  // Also, a change of the CAs restarts etcd's pods, so the CAs must be known before those pods are created.
   const isDue = ({ resource, object }: PlannedChild): boolean =>
     resource !== STATEFUL_SETS || (certificates.isInPlace && !isHeld(unbound, object));
   const children = [...forClients, ...guardSavedSets(observation, planned.filter(isDue))];
@@ -196,8 +196,9 @@ function isUpkeep({ resource }: PlannedChild): boolean {
 }
 
 /**
- * Plans the StatefulSets that a replacement of volumes has deleted, while a Secret or a foreign volume blocks the spec.
- * They add, stop and restart no pod. Invalid fields yield no StatefulSet, because no pod may start with them.
+ * Recreates the StatefulSets that a volume replacement has deleted, even though the rest of the spec is blocked by a bad Secret
+ * or by another cluster's volume. The StatefulSets are planned so that no pod is added, stopped or restarted.
+ * Returns nothing if a spec field is invalid, because no pod may be started from such a spec.
  */
 function planDeletedSets(input: PlanInput, blueprint: ClusterBlueprint, plan: SpreadPlan): PlannedChild[] {
   const names = listPlaceholders(input.observation);

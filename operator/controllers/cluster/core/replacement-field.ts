@@ -6,8 +6,10 @@ import { type Blocker, waitForLevel } from "../../core/task.ts";
 import { findConverting } from "../../pods/core/plan-engine.ts";
 
 /**
- * Removes `replaceAfterSeconds` from the spec while the feature level is too low for it, and during planned long downtime (a
- * suspension or an engine conversion).
+ * Returns the spec to send to the managers. It omits `failover.replaceAfterSeconds` in two cases:
+ * - The feature level is too low for that field.
+ * - Nodes are down on purpose, for a suspension or an engine conversion.
+ *   The managers must not replace them as if they had failed.
  */
 export function withholdReplacement(observation: ClusterObservation): ClusterSpec {
   const { spec } = observation;

@@ -77,7 +77,7 @@ export function findSecretFault(observation: ClusterObservation): SpecFault | un
 
 export interface Validity {
   readonly result: TaskResult;
-  /** Whether the observed spec can be applied. Even if it can, `result` may report a refused part. */
+  /** Whether the spec can be applied. This can be true while `result` reports a refused edit, because the rest is still applied. */
   readonly isUsable: boolean;
 }
 

@@ -41,9 +41,9 @@ export async function observeAndPlan(context: ClusterContext): Promise<StepResul
 }
 
 /**
- * Observes the cluster. If an edit of the spec names an unusable Secret, reverts that edit and calls itself again.
- * @param issuing in a recursive call, the observation from before the revert.
- * It keeps the edit's cert-manager Certificate in place, so that cert-manager can still create the missing Secret.
+ * Observes the cluster. If an edit of the spec names an unusable Secret, calls itself again with that edit reverted.
+ * @param issuing set only in that recursive call: the earlier observation, whose cert-manager Certificate is left as it is.
+ * Reverting the Certificate too would keep cert-manager from ever creating the missing Secret.
  */
 async function observe(
   context: ClusterContext,
@@ -59,7 +59,8 @@ async function observe(
     if (!next) throw error;
     return observe(context, next, issuing);
   }
-  // Apply the Certificate before planning, because the plan has no children until the Certificate's Secret exists.
+  // Apply the cert-manager Certificate here, and not as part of the plan.
+  // The plan creates nothing until cert-manager has written the Certificate's Secret, so it would wait forever.
   const names = { clusterDomain: settings.clusterDomain, externalHosts: listCertifiedHosts(seen) };
   const issuance = issuing ? issuing.issuance : await ensureIssuance(seen, { runtime, ...names, signal });
   const observation = { ...seen, refused: settled.refused, issuance };

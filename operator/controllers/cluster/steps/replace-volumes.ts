@@ -16,7 +16,8 @@ export async function replaceVolumes(context: PlannedCluster): Promise<StepResul
   for (const action of context.plan.replacement?.actions ?? []) {
     const port = connectForWrites(context);
     if (!port || manager.kind !== "Leads") return;
-    // If Kubernetes refuses a child now, it might refuse to create the StatefulSet again.
+    // Delete a StatefulSet only if all of the cluster's objects were just applied successfully.
+    // If Kubernetes has refused one of them, it might also refuse to recreate the StatefulSet.
     if (action.kind === "orphanSet" && !context.areChildrenApplied) continue;
     try {
       const blocker = await carryOut(action, { ...context, port, spec, epoch: manager.status.epoch });

@@ -57,7 +57,7 @@ export function joinReports(reports: readonly Report[]): Required<Report> {
   };
 }
 
-/** Computes the new value of `status.reported`, the list of problems that have had their event. */
+/** Computes the new value of `status.reported`, which lists the current problems that have already caused a Warning event. */
 export function reportedPartOf(
   previous: ReportedStatus | undefined,
   { notices = [], kept = [] }: Report,

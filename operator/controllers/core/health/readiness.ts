@@ -18,7 +18,7 @@ export interface Readiness {
 
 /**
  * Derives the blockers of `Ready` from the findings.
- * @param isServing false while the resource starts for the first time. Slots without a leader do not affect any client then.
+ * @param isServing false during the resource's first start. It has no clients yet, so no finding is returned as `harm`.
  */
 export function judgeReadiness(health: Health, isServing: boolean): Readiness {
   const unplaced = new Set(health.flatMap(({ reason, tables }) => (reason === "TableNotPlaced" ? tables : [])));

@@ -54,8 +54,8 @@ export function warningsOfTable(
 ): Report {
   if (manager.kind === "Unavailable") return keepWarnings(live.status, manager.reason === SUSPENDED);
   if (known?.isSettling) return keepWarnings(live.status, false);
-  // Keep `NodeNearlyFull` while the table has no single leader. Otherwise each hand-over would clear it and then repeat its
-  // event.
+  // `NodeNearlyFull` is about the one node that leads a `Together` table. During a hand-over there is no such node, so keep the
+  // previous condition. Otherwise each hand-over would clear the warning, and then cause its event again.
   const isLeaderUnknown = spec.leaders === "Together" && !(known && findSoleLeader(known, manager.nodes));
   return reportWarnings(health, live.status, isLeaderUnknown ? NODE_NEARLY_FULL : undefined);
 }

@@ -1,4 +1,7 @@
-/** Whether the nodes' disruption budget lets a healthy pod be evicted, as by `kubectl drain`. Pure. */
+/**
+ * Decides whether the nodes' PodDisruptionBudget should allow the eviction of a healthy pod, for example by `kubectl drain`.
+ * Pure.
+ */
 
 import { type ClusterObservation, type Pod, weakSlots } from "../../core/cluster-observation.ts";
 import { memberNamed } from "./node-places.ts";

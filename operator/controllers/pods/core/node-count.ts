@@ -31,7 +31,7 @@ export function keptNodeCount({ status }: Pick<LiveCluster, "status">, replicas:
 function countExpected({ live, manager }: Observed): number {
   if (manager.kind === "Unavailable" || manager.cluster.clusterId !== live.status?.clusterID) return 0;
   if (manager.cluster.spec) return manager.cluster.spec.nodes;
-  // The managers have no spec, which means that their metadata were rebuilt. The node count then normally comes from the status.
-  // If the PikaCluster was recreated too, no stored count is left, so count the active nodes.
+  // The managers have no spec, so their metadata were rebuilt. Return 0, which makes the caller use the count in the status.
+  // If the PikaCluster was recreated too (no `epoch`), that count is also lost, so count the active nodes.
   return live.status.epoch === undefined ? manager.nodes.filter(({ state }) => state === "active").length : 0;
 }

@@ -41,8 +41,8 @@ function mayScaleInStop(observation: ClusterObservation, pods: readonly Pod[]): 
 }
 
 /**
- * Returns the reason why the rest of a batch must no longer restart.
- * The operator checks this because the managers do not notice a terminating pod until its node stops.
+ * Checks that the pods have not changed since a batch restart was planned. If they have, returns the reason to cancel the rest.
+ * The managers' safety check is not enough, because they do not notice a terminating pod until its node stops.
  * @param pods the current node pods, listed after the first pod was evicted.
  */
 export function findChangedPod(first: Pod, { peers }: BatchPlan, pods: readonly Pod[]): string | undefined {

@@ -1,12 +1,13 @@
 /**
- * Finds the pods that can be labelled with their StatefulSet's newest revision without a restart (docs/operator.md, "Revisions").
+ * Finds the pods that can get the label of their StatefulSet's newest revision without a restart (docs/operator.md, "Revisions").
  * Pure.
  *
- * Some template changes need no restart, such as inherited labels or the image of etcd's init container.
- * Kubernetes still reports an unfinished rollout until every pod has the newest revision's label.
+ * The operator restarts no pod for some template changes, such as inherited labels or the image of etcd's init container.
+ * But Kubernetes reports an unfinished rollout until every pod has the newest revision's label.
+ * So the operator relabels the pods.
  *
- * After the relabelling, Kubernetes creates new pods from that revision, so its image must work.
- * The operator therefore waits until the whole cluster is updated and ready.
+ * It does so only once the whole cluster is updated and ready, which shows that the new image works.
+ * That matters because Kubernetes creates all later pods from the newest revision.
  */
 
 import { controllerUidOf } from "../../../kube/core/api-object.ts";

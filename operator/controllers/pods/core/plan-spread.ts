@@ -55,7 +55,7 @@ export interface SpreadPlan {
   readonly progress?: string;
   /** The claims to mark for deletion because their nodes may now be removed. Maps the claim's name to the node's id. */
   readonly leaving: ReadonlyMap<string, string>;
-  /** Zones whose StatefulSets are marked as lacking their share of the nodes. */
+  /** The zones that have yet to get their share of the nodes. Their StatefulSets get the `UNFILLED` annotation. */
   readonly unfilled: ReadonlySet<string>;
 }
 

@@ -97,7 +97,7 @@ function usageOf({ containers, initContainers = [], overhead }: PodSpec, resourc
   }
   const running = containers.reduce((total, container) => total + amountOf(container), sidecars);
   const most = phases.reduce((max, amount) => (amount > max ? amount : max), running);
-  // The overhead is added to a limit only if the pod has that limit.
+  // Kubernetes adds the pod's `spec.overhead` to a limit only if some container sets that limit.
   if (kind === "limits" && most === 0n) return 0n;
   return most + (nanosOf((overhead as Readonly<Record<string, string>> | undefined)?.[name] ?? "0") ?? 0n);
 }

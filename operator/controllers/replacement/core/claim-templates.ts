@@ -66,8 +66,9 @@ function placeholderOf({ name, zone, annotations }: SavedSet, { observation, rol
 }
 
 /**
- * Keeps a saved StatefulSet from being created with its old template, if its deletion ends between the plan and the write.
- * A terminating set is left out, and an intact one is written only in the observed version.
+ * Guards the writes to StatefulSets that are being deleted to change their claim template.
+ * If the deletion completed just before such a write, the write would recreate the StatefulSet with its old template.
+ * So a terminating StatefulSet is dropped from `children`, and any other is written only if its resourceVersion is unchanged.
  */
 export function guardSavedSets(observation: ClusterObservation, children: readonly PlannedChild[]): PlannedChild[] {
   const saved = listSavedSets(observation);

@@ -1,9 +1,10 @@
 /**
- * Decides the next step in the replacement of one role's volumes (docs/decisions/0085-replacing-volumes.md). Pure.
+ * Decides the next step in replacing the volumes of the nodes or of etcd (docs/decisions/0085-replacing-volumes.md). Pure.
  * Invariants:
- * - A member's claim is deleted only after the status has named its UID, and only one member lacks its volume at a time.
- * - A claim that may hold data is deleted only under `replaceWith`, while all members are up and its node is drained.
- * - Once a claim is deleted, its pod gets a new one even if the request is withdrawn.
+ * - A claim is deleted only after its UID has been stored in the PikaCluster's status.
+ * - Only one member (a node, or an etcd server) is without its volume at a time.
+ * - A claim that may hold data is deleted only while `replaceWith` is set and all members are up. A node must also be drained.
+ * - Once a claim is deleted, its pod gets a new claim even if the user removes `replaceWith`.
  */
 
 import { assert } from "../../../../node/base/assert.ts";
@@ -93,7 +94,10 @@ function replacing({ name }: Member): ReturnType<typeof working> {
   return working(`${name} is getting its new volume`);
 }
 
-/** Evicts the pod of the deleted claim. Kubernetes keeps the claim until then, and creates the new claim with the new pod. */
+/**
+ * Plans the eviction of the pod whose claim was deleted. The claim stays Terminating for as long as that pod exists.
+ * The StatefulSet then creates the new claim together with the new pod.
+ */
 function planEviction(input: StepInput): Decision | undefined {
   const { role, current: member } = input;
   const pod = member?.pod;

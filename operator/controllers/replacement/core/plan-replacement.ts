@@ -43,7 +43,10 @@ export interface ReplacementPlan {
   readonly condition: Condition | undefined;
 }
 
-/** @param isUpdating whether any pod of the cluster needs a restart. */
+/**
+ * Returns the next actions of the volume replacement, with the status and the condition that describe it.
+ * @param isUpdating whether any pod of the cluster needs a restart. The replacement then lets the rolling update go first.
+ */
 export function planReplacement(
   observation: ClusterObservation,
   blueprint: ClusterBlueprint,

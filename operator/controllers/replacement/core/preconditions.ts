@@ -19,7 +19,7 @@ import { mayHoldData, requestedBytes, STORAGE_FIELDS } from "../../volumes/core/
 import { blocked, type Decision, isCreatedFor, isUp, type Member, type Survey, working } from "./survey.ts";
 
 const MIB = 1024 ** 2;
-/** The default watermark of a node that fills its volume is the larger of this and `WATERMARK_SHARE` of the volume. */
+/** The minimum of a node's default disk watermark. On a large, full volume, the default is `WATERMARK_SHARE` of the volume's size. */
 const LEAST_WATERMARK_BYTES = 512 * MIB;
 
 /**
@@ -55,7 +55,7 @@ function findMisfit({ observation, outdated, target }: Survey): Decision | undef
     Math.max(LEAST_WATERMARK_BYTES, (usableBytes * WATERMARK_SHARE) / (1 - WATERMARK_SHARE));
   const neededBytes = usableBytes + watermarkBytes;
   if (neededBytes <= sizeBytes) return undefined;
-  // The figure is coarse, so that the message does not change with every write.
+  // Round the suggested size up coarsely, so that the status message does not change whenever the data grow a little.
   const unit = Math.max(MIB, 2 ** (Math.floor(Math.log2(neededBytes)) - 3));
   const enough = formatSize(Math.ceil(neededBytes / unit) * unit);
   const remedy = `set size and replaceWith.size in ${STORAGE_FIELDS.node} to ${enough} or more, add nodes, or revert the edit`;

@@ -15,7 +15,7 @@ import { currentSpread, type NodeStep } from "../../pods/core/plan-spread.ts";
 import { findRequest, isToBeReplaced, keyOfShape, type VolumeShape } from "../../volumes/core/replacement-request.ts";
 import { mayHoldData, storageOf, storedStateOf, type VolumeRole } from "../../volumes/core/volume-roles.ts";
 
-/** One ordinal of a StatefulSet. Its pod, its claim and its node may each be missing. */
+/** A node or an etcd member, identified by its pod's name in the StatefulSet. `pod`, `claim` and `node` may each be missing. */
 export interface Member {
   /** The name of the pod. */
   readonly name: string;
@@ -38,7 +38,7 @@ export interface Survey {
   readonly accepted: VolumeShape;
   /** The StorageClass and size for new claims. They come from `replaceWith` if it is set, and otherwise from `accepted`. */
   readonly target: VolumeShape;
-  /** The record as the API server has stored it. */
+  /** The progress of this role's volume replacement, as stored in `status.volumes`. Undefined if none is in progress. */
   readonly record: ReplacementRecord | undefined;
   /** The cluster's nodes or its etcd members, depending on `role`. The temporary spare node is not included. */
   readonly members: readonly Member[];

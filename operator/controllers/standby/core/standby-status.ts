@@ -22,7 +22,7 @@ export const REPLICATING = "Replicating";
 export const PROMOTED = "Promoted";
 export const PROMOTED_WITH_SHORTFALL = "PromotedWithShortfall";
 
-/** A standby's `reachedTime` advances constantly. To save writes, the status follows it only at this interval. */
+/** The minimum time between status updates for a standby's `reachedTime`. It advances constantly, and each update costs a write. */
 const UPDATE_INTERVAL_MS = 20_000;
 const FILL_POLL_MS = 2000;
 

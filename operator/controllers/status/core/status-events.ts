@@ -169,8 +169,8 @@ function eventsOfIndex(before: ReportedStatus | undefined, after: ReportedStatus
   const [was, is] = [find(before, ORDERED_KEYS_READY), find(after, ORDERED_KEYS_READY)];
   const common = { type: "Normal", action: "Index" } as const;
   if (is === undefined) {
-    // A missing `OrderedKeysReady` normally means that the index was removed.
-    // If `Available` is missing too, the table's cluster may be gone instead, so emit no event.
+    // If the condition `OrderedKeysReady` has disappeared, the index was normally removed.
+    // But it also disappears, together with `Available`, if the table's cluster is gone. Emit no event in that case.
     const isKnown = find(after, "Available") !== undefined;
     return was && isKnown ? [{ ...common, reason: "IndexRemoved", message: "the ordered index is switched off" }] : [];
   }

@@ -21,11 +21,11 @@ export function judgeReadOnly(observation: TableObservation, plan: TablePlan): C
 function describeCondition(observation: TableObservation, { known, blocker }: TablePlan): Condition {
   const { live, manager } = observation;
   const before = live.status?.conditions?.find(({ type }) => type === READ_ONLY);
-  // Keep `ReadOnly=True` while no manager answers. It is still correct, because the nodes enforce `readOnly` themselves.
-  // The operator always removes the condition before it makes the table writable again.
+  // Keep `ReadOnly=True` while no manager answers, because the nodes enforce `readOnly` without one.
+  // The stored condition cannot be outdated, since the operator removes it before it makes the table writable again.
   if (manager.kind === "Unavailable" && before?.status === "True") return before;
-  // Wait until the managers have this generation. Until then, a delayed request from an earlier generation could still switch
-  // readOnly off.
+  // Report `ReadOnly=True` only once the managers have the PikaTable's current generation.
+  // Until then, they could still accept a delayed request from an earlier generation, which switches `readOnly` off.
   const isSettled = before?.status === "True" || (known?.generation ?? 0) >= (live.metadata.generation ?? 0);
   const status = isOwn(observation, known) && isSettled && known.spec.readOnly ? known.readOnly : undefined;
   if (status === undefined) {

@@ -141,7 +141,8 @@ export function tableProgressOf(observation: TableObservation, { blocker, known 
     done: isSuspended(manager)
       ? { reason: SUSPENDED, message: `${manager.message}; the data is kept` }
       : { reason: "Ready", message: "every slot has a leader, and every follower is in sync" },
-    // `EtcdUnavailable` is a failure even for a new table, because it means that etcd refused a request of the leading manager.
+    // Never present `EtcdUnavailable` as a normal wait of a new table.
+    // Here it means that etcd refused the leading manager's request.
     failures: ["EtcdUnavailable"],
   };
   if (blocker?.reason !== "Conflict") return progress;

@@ -41,7 +41,8 @@ async function deleteData(context: ParsedTable, cluster: LiveCluster): Promise<B
   const { namespace = "", name = "", uid = "", generation } = live.metadata;
   const known = view.tables.find((table) => table.name === tableNameOf(live));
   if (known?.owner !== uid) return undefined;
-  // List the PikaTables from the API server, because the cache may lack a successor that was created a moment ago.
+  // Keep the data if another PikaTable declares the same table and can adopt it.
+  // Ask the API server, because that PikaTable may be too new to be in the cache.
   const { items } = await runtime.client.listPage(PIKA_TABLES, { namespace, parameters: {}, signal });
   const successor = findSuccessor(live, items as readonly LiveTable[], known);
   if (successor) {

@@ -8,7 +8,7 @@ import type { Blocker } from "../../core/task.ts";
 
 /** The state of the cert-manager Certificate of `spec.tls.certManager`. */
 export interface Issuance {
-  /** The name of the cert-manager Certificate. Undefined only if that object is known not to exist. */
+  /** The name of the cert-manager Certificate. The status keeps it, so that the operator can delete the object later. */
   readonly name: string | undefined;
   /** Why the Certificate could not be applied, or is not ready. */
   readonly fault?: Blocker | undefined;

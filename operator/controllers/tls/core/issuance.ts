@@ -1,4 +1,4 @@
-/** Judges a cert-manager Certificate by its conditions. Pure. */
+/** Decides from a cert-manager Certificate's conditions whether it is ready, and explains why not. Pure. */
 
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";

@@ -32,7 +32,10 @@ export interface StrandedPod {
   readonly claim: Claim | undefined;
 }
 
-/** One machine: a Node's name, or the value of a label that only that Node has. */
+/**
+ * The machine to which a local volume is tied. `name` is the name of its Kubernetes Node.
+ * If `label` is set, `name` is instead that label's value, which only this Node has.
+ */
 export interface MachinePin {
   readonly name: string;
   readonly label?: string;

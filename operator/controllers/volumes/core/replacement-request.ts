@@ -99,7 +99,10 @@ function differsFromRequest(observation: ClusterObservation, claim: Claim): bool
   return role === "node" && !isMarked && requestedBytes(claim) > toBytes(request.size);
 }
 
-/** The claim's next `pika.io/satisfies`: null removes the annotation, and undefined leaves it. */
+/**
+ * Returns the value to patch into the claim's `pika.io/satisfies` annotation, which marks a claim that matches `replaceWith`.
+ * Returns null to remove the annotation, and undefined if it needs no change.
+ */
 export function findDueMark(observation: ClusterObservation, claim: Claim): string | null | undefined {
   if (roleOfClaim(claim) !== "node") return undefined;
   const mark = claim.metadata.annotations?.[SATISFIES];

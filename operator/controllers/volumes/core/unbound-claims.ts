@@ -175,8 +175,8 @@ export function volumesStatusOf(observation: ClusterObservation, isPlanned = tru
 
 function classInUse(observation: ClusterObservation, role: VolumeRole): string | undefined {
   if (outdatedSets(observation, role).length > 0) return storedStateOf(observation, role)?.storageClassName;
-  // If a new PikaCluster adopts existing volumes, report their StorageClass in the status.
-  // The CRD always allows changing the spec to the class in the status, so the user can correct a mismatch.
+  // If a new PikaCluster adopts existing volumes, put their StorageClass in the status, even if the spec names another.
+  // That lets the user correct the spec, because the CRD always allows an edit to the class that the status shows.
   const isNew = observation.live.status?.clusterID === undefined;
   const adopted = isNew ? claimsOf(observation, role).find(mayHoldData) : undefined;
   const wanted = storageOf(observation, role).storageClassName;
