@@ -27,8 +27,8 @@ export interface ExecutorOptions {
   /** The fencing token: the revision at which the leader key was created. */
   readonly token: number;
   /**
-   * A hook that runs once, before the leading manager's first change. Its result is committed first.
-   * It raises the epoch and the id counters (recovery/core/numbers.ts).
+   * Raises the epoch and the id counters above all values used before (recovery/core/numbers.ts).
+   * The executor calls it once, and commits its result just before this leader's first change.
    */
   readonly begin?: (state: ClusterState) => ClusterState;
   /**

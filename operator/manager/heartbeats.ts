@@ -41,7 +41,7 @@ interface Entry extends NodeObservation {
 
 /** The assumed maximum clock drift. The manager waits longer by this fraction before it treats a lease vote as expired. */
 const DRIFT_BOUND = 0.01;
-/** A gap between heartbeats of this length resets the node's `readySinceMs`. */
+/** A node that sends no heartbeat for this long has not been continuously ready, so its `readySinceMs` starts again. */
 const BREAK_MS = 2000;
 
 export class HeartbeatBook {

@@ -147,7 +147,7 @@ export class LeaderSession {
   readonly heldQuotas: HeldQuotaBook;
   readonly restarts: RestartReservations;
   readonly readOnly = new ReadOnlyWatch({ ...this.observed, epochsOf: (node) => this.heartbeats.of(node) });
-  /** The observations used for status replies: `observed`, with a grace period for slots that were just handed over. */
+  /** The replicas' states as the status shows them. Unlike in `observed`, a replica still counts as in sync during a hand-over. */
   readonly shown: HandOverGrace;
   readonly clock: Clock;
   readonly #tableLoads = new TableLoadBook(this.heartbeats);
@@ -270,10 +270,9 @@ export class LeaderSession {
   /** Reads or creates the cluster's metadata, and starts planning. @param isRebuilding rebuild an empty store from the nodes. */
   async load(clusterId: ClusterId, isRebuilding?: true): Promise<void> {
     const { gaps, nodes } = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs(), isRebuilding });
-    // An empty `gaps.epochs` shows that 0.1.0 managers wrote the metadata.
-    // They may have used the current epoch for two different topologies.
-    // So commit an empty change, which forces a new epoch and sends all nodes the full topology.
-    // If the commit fails, the session's first real change has the same effect.
+    // Managers of 0.1.0 may have used the current epoch for two different topologies. Their metadata has an empty `gaps.epochs`.
+    // Commit an empty change then, which forces a new epoch and sends the full topology to all nodes.
+    // A failure is ignored, because the session's first real change has the same effect.
     if (gaps.epochs.length === 0 && nodes.size > 0)
       this.#executor.mutate((state) => ({ ...state })).catch(() => undefined);
     this.liveness.begin();
@@ -413,8 +412,7 @@ export class LeaderSession {
       await this.#executor.mutate((state) => {
         const startMs = clock.monotonicMs();
         const isSettled = this.settlingReason === undefined;
-        // If the automatic replacement of a node starts or ends a drain, commit that alone and skip the other planners in this
-        // pass.
+        // If the automatic replacement of a node starts or ends a drain, commit that alone and skip the other planners.
         // The drain then gets an epoch of its own, as a manual drain does.
         const replaced = this.replacer.plan(state, isSettled);
         if (replaced !== state) return replaced;

@@ -75,12 +75,11 @@ export class LevelRaiser {
 }
 
 /**
- * Whether the cluster is new, so that its feature level may rise at once. No table may be placed yet, and one of these must hold:
- * - All expected nodes have registered.
- * - Some table needs a higher level.
+ * Whether the cluster is new, so that its feature level may rise without the usual ten healthy minutes.
+ * No table may be placed yet. Normally, all expected nodes must also have registered.
  *
- * The second case does not wait for late nodes, because another table could be placed meanwhile.
- * That would delay the rise until the cluster has been healthy for ten minutes.
+ * If some table needs a higher level, late nodes are not waited for.
+ * Another table could be placed during that wait, and the cluster would then no longer count as new.
  */
 function isNew(state: ClusterState): boolean {
   const { desired } = state.settings;

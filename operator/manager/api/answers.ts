@@ -233,8 +233,8 @@ export function answerRestartSafety(question: Question, idOrName: string): ApiRe
 }
 
 /**
- * Nodes that have just restarted, but that some peer cannot dial yet because DNS still returns their old address.
- * They replicate over their outgoing links and look healthy, but no slot can be handed over to them.
+ * Returns the nodes that have just restarted and that some peer cannot connect to yet, usually because DNS has their old address.
+ * They look healthy, because they replicate over their own outgoing links. But no slot can be handed over to them.
  */
 function findUndialable(question: Question): NodeReply[] {
   const alive = allNodes(question).filter((node) => node.isAlive && node.state !== "retired");

@@ -20,8 +20,8 @@ export interface LinkReports {
 }
 
 /**
- * Lists the broken links to nodes that lead slots, as pairs of node names.
- * Such a link causes no failover as long as other nodes reach the leader.
+ * Lists the pairs of node names `[from, to]` where `from` has long been unable to reach `to`, a node that leads slots.
+ * No failover fixes this as long as the other nodes still reach `to`.
  */
 export function listBrokenLinks(
   members: readonly NodeReply[],

@@ -147,9 +147,9 @@ const nodePath = (node: string) => `/v1/nodes/${encodeURIComponent(node)}`;
 const tablePath = (name: string) => `/v1/tables/${encodeURIComponent(name)}`;
 
 /**
- * Guards against older managers, which would silently drop `replicaOf` or a Range distribution from the spec.
- * If the spec uses one of these, returns that field and a copy of the spec with `slots: 0`, which older managers reject.
- * Returns undefined if the spec needs no guard.
+ * Makes old managers refuse a spec with `replicaOf` or a Range distribution. They would otherwise silently drop that field.
+ * The trick is to send `slots: 0`, which only managers that know the field accept.
+ * Returns the changed spec with the field and its feature level, or undefined if the spec uses neither field.
  */
 function guardSpec(spec: RequestedSpec): (FieldLevel & { readonly spec: RequestedSpec }) | undefined {
   const { splitKeys, distribution, ...rest } = spec;
@@ -427,7 +427,7 @@ export class ManagerClient {
     return this.#getVersioned(`${nodePath(node)}/drain/preview`, drainPreviewSchema, { what: "previews" });
   }
 
-  /** What `cancelMoves` would answer. Changes nothing. */
+  /** Shows what `cancelMoves` would do, and changes nothing. */
   previewCancel(): Promise<CancelReply> {
     return this.#getVersioned("/v1/moves/cancel/preview", cancelReplySchema, { what: "previews" });
   }
@@ -469,8 +469,8 @@ export class ManagerClient {
         throw new OperatingError(code, `${message}\n${readOnlyCause}`, { data, cause: error });
       if (code !== "ManagerUnproven") throw error;
       await this.#secret.reread();
-      // Retry with the reloaded secret only if the call is a GET. Any other call may already have taken effect, even though its
-      // reply could not be authenticated.
+      // The manager's reply could not be authenticated. Retry only if the reload gave a new secret, and the call is a GET.
+      // Any other call may already have taken effect.
       if (this.#secret.secrets[0] === used || call.method !== "GET") throw error;
       return this.#askInTurn(call, schema);
     }

@@ -152,8 +152,9 @@ async function replaceLeader(
 ): Promise<FailoverOutcome> {
   const { leadership } = session;
   const slots = slotsToReplace(state, replacement);
-  // `resumed` are the slots whose leader is reachable, but is waiting for other replicas before it serves.
-  // If the caller accepts data loss, the leader keeps these slots and starts serving without waiting.
+  // A reachable leader may be waiting for other replicas before it serves a slot.
+  // A request that accepts data loss ends that wait.
+  // These `resumed` slots keep their leader, but count as done.
   const resumed = slots.filter(({ slot }) => isReachable && replacement.acceptsLoss && !isLed(slot, view));
   if (isReachable && replacement.to === replacement.node) return { moved: resumed.length, left: 0 };
   if (isReachable)

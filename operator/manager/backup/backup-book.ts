@@ -140,7 +140,7 @@ export class BackupBook {
     const nowMs = this.#clock.monotonicMs();
     const running = this.#running;
     return describeBackup(state, {
-      // Sort by start time, so that the status does not alternate between two archivers.
+      // Sort the archivers by start time. In the order of their last reports, the status would flip between two of them.
       live: running.toSorted((a, b) => b.firstMs - a.firstMs).map(({ report }) => report),
       former: this.#archivers.filter((one) => !running.includes(one)).map(({ report }) => report),
       silentMs: nowMs - (this.#archivers[0]?.lastMs ?? this.#expected?.sinceMs ?? nowMs),

@@ -85,9 +85,8 @@ export class MomentRecorder {
     for (const id of book.momentWaits.keys()) if (!open.some((one) => one.id === id)) book.momentWaits.delete(id);
     const status = open.length > 0 ? book.status(state) : undefined;
     return open.filter((backup) => {
-      // Skip a held backup until the operator has sent this manager the list of held backups.
-      // If the metadata was restored from an older copy, the backup may look pending although its moment was already recorded.
-      // It must not get a second moment.
+      // A backup's log positions must be recorded only once. After a metadata restore, a held backup can look new although it was
+      // already taken. So skip held backups until the operator has sent this manager their current list.
       if (findBlocker(state, backup) !== undefined || (backup.isHeld && !book.isHeldKnown(state))) return false;
       const copy = findFirstCopy(listTablesOf(state, backup), status);
       if (copy !== undefined) book.momentWaits.set(backup.id, copy);

@@ -12,8 +12,8 @@ import type { NodeReports } from "../failover/core/leases.ts";
 import { isUnresponsive } from "../failover/core/witnesses.ts";
 
 /**
- * A node's restart: when its previous process last sent a heartbeat, and the slot assignments at the time its new process
- * registered.
+ * A node's last restart. `lastHeardMs` is the time of the old process's last heartbeat.
+ * `assignments` are the slot assignments from when the new process registered.
  */
 interface Restart {
   readonly lastHeardMs: number;
@@ -31,7 +31,7 @@ export class LeaderFailures {
 
   /**
    * Records which nodes have restarted, and when their previous process was last heard from.
-   * Call this with each committed state. At that point, a restarted node's last report still comes from its previous process.
+   * Call this as soon as a state is committed, before a restarted node's new reports replace those of its previous process.
    */
   follow(state: ClusterState): void {
     if (state.nodes === this.#nodes) return;
@@ -46,7 +46,7 @@ export class LeaderFailures {
     this.#nodes = state.nodes;
   }
 
-  /** Returns a function that says whether the node that led a slot before an election had failed. */
+  /** Returns a function that checks whether an election replaced a failed leader. It takes the slot as it was before the election. */
   judge(state: ClusterState): (before: PlacedSlot, winner: NodeId) => boolean {
     const reports = this.#reportsOf(state);
     return ({ table, index, slot }, winner) => {

@@ -48,7 +48,10 @@ export class ConsensusReconciler {
     this.#failures = new LeaderFailures(deps.viewOf);
   }
 
-  /** Called with each state that is committed or read. */
+  /**
+   * Reports what has changed in the slots of consistent tables, such as elections, and notes when their voters changed.
+   * Called with each state that is committed or read.
+   */
   follow(state: ClusterState): void {
     this.#failures.follow(state);
     for (const [table, { slots: before }] of this.#ages) {
@@ -59,8 +62,8 @@ export class ConsensusReconciler {
   }
 
   /**
-   * Whether the heartbeat reports that a replica has won an election or completed a change of voters.
-   * Call this before the heartbeat is recorded.
+   * Whether the heartbeat is the first to report that a replica has won an election or completed a change of voters.
+   * Call this before the heartbeat is recorded, because it compares with the previous one.
    */
   hasElectionUpdate({ positions }: HeartbeatRequest): boolean {
     return positions.some(([replica, term, , , elected]) => {

@@ -177,7 +177,7 @@ export function unfitnessOf(node: NodeId | undefined, observed: Observations): U
 export interface ObservedPosition {
   readonly term: number;
   readonly index: number;
-  /** One of the REPLICA_ constants of node/meta/api/manager-api.ts. */
+  /** The replication state, such as REPLICA_IN_SYNC or REPLICA_COPYING (node/meta/api/manager-api.ts). */
   readonly state: number;
   /** REPLICA_ELECTED or REPLICA_SETTLED if the replica is the serving leader of a consistent table's slot. */
   readonly elected?: number;

@@ -129,9 +129,10 @@ export function withStoredField<Spec extends object>(spec: Spec, stored: Spec | 
 }
 
 /**
- * Returns `spec` without those of its ACL rules that need the highest feature level.
+ * Holds back ACL rules that name commands which are too new for the cluster's feature level.
+ * Each call handles only the rules that need the highest level.
  * An existing user with such rules keeps its stored rules, and a new user is left out.
- * All other changes still apply, such as a removed user or a new password.
+ * All other changes in `spec` still apply, such as a removed user or a new password.
  */
 function withStoredRules<Spec extends Pick<RequestedSpec, "users">>(spec: Spec, stored: Spec | undefined): Spec {
   const later = LATER_COMMANDS.find((one) => spec.users?.some(({ rules }) => namesCommands(rules, one)));

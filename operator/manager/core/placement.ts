@@ -148,7 +148,10 @@ interface Choice {
   readonly nodes: readonly PlacementNode[];
   readonly loads: NodeLoads;
   readonly table: NodeLoads;
-  /** The index in `nodes` at which the search starts. The first node found wins a tie. */
+  /**
+   * The index in `nodes` at which the search for a replica's node starts. On a tie, the first node found wins.
+   * It differs from slot to slot, so that ties do not always go to the same node.
+   */
   readonly rotation: number;
 }
 
@@ -208,8 +211,7 @@ export interface RepairInput extends PlacementInput {
   /** Whether the replica's node is alive and the replica has caught up with its leader. A live leader counts as in sync. */
   readonly isInSync: (replica: Replica) => boolean;
   /**
-   * Whether the manager is in contact with the node. `repairTable` does not raise a slot's term while its leader is out of
-   * contact.
+   * Whether the manager is in contact with the node. `repairTable` does not raise a slot's term while its leader is cut off.
    * The followers would move to the new term, and stop following a leader that has not heard of it.
    */
   readonly isAlive?: (node: NodeId) => boolean;

@@ -146,8 +146,8 @@ function withNewTerm(slot: SlotAssignment, reported: ReadonlyMap<ReplicaId, numb
 }
 
 /**
- * Stores the record of a registering node. If a member has the same name but another id, that member is retired.
- * If it was being drained, the new node is drained too.
+ * Stores the record of a registering node. A member with the same name but another id is retired, because this node replaces it.
+ * If that member was being drained, the new node normally inherits the drain.
  */
 export function recordStart(state: ClusterState, request: RegisterRequest): ClusterState {
   const known = state.nodes.get(request.nodeId);

@@ -45,9 +45,9 @@ export function slotsLedBy(state: ClusterState, ...nodes: readonly (NodeId | und
 }
 
 /**
- * Returns the slots that the node leads by the manager's assignment, and so under a lease, rather than by an election.
- * These are its slots of asynchronous tables, and of tables that are still being switched to consistent.
- * The latter count because their first election needs this node's vote.
+ * Returns the slots that the node leads because the manager appointed it. These need a lease, and a failover if the node fails.
+ * They are its slots of asynchronous tables, and of tables that are still being made consistent (`joining`).
+ * A `joining` slot cannot elect another leader by itself, because its first election needs this node's vote.
  */
 export function slotsAssignedTo(state: ClusterState, node: NodeId): PlacedSlot[] {
   return slotsLedBy(state, node).filter(({ slot }) => (slot.consensus ?? "joining") === "joining");

@@ -204,8 +204,8 @@ function restartBlocker(
   const counted = others.filter((replica) => replica.id !== uncountedOf(slot) && isReplicaInSync(replica, observed));
   if (minInSync > 0 && counted.length <= minInSync) return "fewer followers than minInSyncReplicas would be left";
   const leader = slot.replicas[slot.leader];
-  // Restarting a follower is safe if the leader is already serving. A leader that does not serve yet may still be fetching log
-  // entries from this node, and would start without them.
+  // Restarting a follower is safe once the slot's leader serves. Before that, the leader may be fetching entries from this node.
+  // If this node went down then, the leader would start to serve without those entries.
   if (leader?.node !== node && isLed(slot, observed)) return undefined;
   return inSync > 0 ? undefined : "no other replica is alive and in sync";
 }

@@ -1,6 +1,6 @@
 /**
- * Defines the error codes with which a manager refuses the metadata in the store.
- * The manager logs the code before it exits, and the operator reads that line from the container's termination message. Pure.
+ * The errors with which a manager refuses to start, because the store's metadata is lost or belongs to another cluster. Pure.
+ * The manager logs the error's code before it exits, and the operator reads that line from the container's termination message.
  */
 
 import { z } from "zod";

@@ -49,7 +49,7 @@ export class FailureDetector {
     this.#graceUntilMs.set(node, this.#deps.clock.monotonicMs() + GRACE_MS);
   }
 
-  /** Returns the time since which every liveness probe has found the node's process gone, or undefined if the last probe did not. */
+  /** If the last liveness probe found the node's process gone, returns when the probes first found that. Otherwise undefined. */
   goneSinceMs(node: NodeId): number | undefined {
     return this.#watched.get(node)?.goneSinceMs;
   }

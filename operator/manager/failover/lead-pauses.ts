@@ -40,7 +40,7 @@ export class LeadPauses {
 
   /**
    * Records that the node is ready. After a restart, call this only once the node serves all its slots again.
-   * In that case it returns how long those slots were not served, and otherwise undefined.
+   * The first call after a restart returns how long those slots were not served. Other calls return undefined.
    */
   served(
     node: NodeId,

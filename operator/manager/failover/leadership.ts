@@ -154,16 +154,16 @@ export class Leadership {
   }
 
   /**
-   * Called when a restarted node registers. Tries to fail its slots over to their followers, unless the node has already resumed
-   * leading without a manager.
+   * Called when a restarted node registers. Tries to let followers take over the slots that the node led.
+   * It does not try if the node is already in service again, which happens when it restarted while no manager was reachable.
    */
   async noteStart({ nodeId, replicas }: RegisterRequest): Promise<void> {
     this.#detector.startGrace(nodeId);
     if (replicas.some(([, , , state]) => state === REPLICA_IN_SYNC)) return;
     this.#restartedMs.set(nodeId, this.#deps.clock.monotonicMs());
     await this.#check();
-    // If the check did not revoke the node's lease, no failover has started.
-    // The node will serve its slots itself, so stop tracking its restart.
+    // A failover starts by revoking the node's lease. If the check did not do that, the restarted node keeps its slots.
+    // Forget the restart then, so that no later check fails the node over for it.
     if (!isBarred(this.#deps.executor.state?.settings.leases, nodeId)) this.#restartedMs.delete(nodeId);
   }
 

@@ -21,8 +21,8 @@ export type FindStall = (node: TopologyNode) => Promise<Stall | undefined>;
 
 const TIMEOUT_MS = 400;
 /**
- * A node counts as busy once its event loop has been blocked for BUSY_FROM_MS, which explains missed heartbeats.
- * After BUSY_LIMIT_MS, it counts as hung instead.
+ * The probe reports a node as `busy` once its event loop has been blocked for BUSY_FROM_MS. That delays its failover.
+ * After BUSY_LIMIT_MS, the node is taken to be hung, and the probe no longer reports it as `busy`.
  */
 const BUSY_FROM_MS = 300;
 const BUSY_LIMIT_MS = 30_000;

@@ -27,8 +27,8 @@ interface Setback {
 interface Damage {
   readonly finding: Finding;
   /**
-   * The damaged node's id, set if the manager refused to replace the node.
-   * Once that node is retired, `finding` is dropped, because its remedy no longer applies.
+   * The damaged node's id if the manager refused to replace the node, and otherwise undefined.
+   * It is kept so that `finding` can be dropped when that node is retired, which makes the finding's remedy obsolete.
    */
   readonly refused: NodeId | undefined;
   readonly untilMs: number;
@@ -78,8 +78,9 @@ export class Setbacks {
   }
 
   /**
-   * Compares the log positions of a registering node with its last heartbeat. Call this before that heartbeat is discarded.
-   * @returns for each table, how many slots without another replica have lost entries.
+   * Detects whether a restarted node has lost log entries, by comparing its registration with its last heartbeat.
+   * Call this before that heartbeat is discarded.
+   * @returns for each table, the number of slots that lost entries and have no other replica.
    */
   compare(
     state: ClusterState,

@@ -71,7 +71,7 @@ export class NodeWatch {
   #judge({ node: { id }, startId }: NodeRecord, view: FailoverView): NodeCondition {
     const report = view.reportOf(id);
     if (report === undefined && !view.isAbsent(id) && this.#mayBeAlive(id)) return "unknown";
-    // Peers' reports about a dead node can flap, so a node stays down until it sends a heartbeat itself.
+    // Once a node is shown as down, only a new heartbeat from the node itself ends that. Its peers' reports can flap.
     if (report === undefined || report.lastHeardMs <= (this.#downSinceMs.get(id) ?? Number.NEGATIVE_INFINITY))
       return "down";
     if (this.#isSilent(id, view)) return "down";

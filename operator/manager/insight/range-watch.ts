@@ -115,8 +115,8 @@ function advance(
 }
 
 /**
- * Builds the time line events for range warnings that began or ended.
- * @param alike changes that all have the same `kind` and `isRaised`.
+ * Builds the time line events for warnings about uneven ranges. More than MAX_SINGLE_EVENTS are summed up in one event.
+ * @param alike warnings of one kind that have either all begun or all ended.
  */
 function describeChanges(alike: readonly Change[]): EventStep[] {
   const steps = alike.map(({ kind, isRaised, table, slot }): EventStep => {

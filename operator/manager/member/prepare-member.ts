@@ -1,9 +1,10 @@
 /**
- * Runs before an etcd member starts. It decides how the member starts, and writes etcd's configuration file to the data volume.
- * If the volume is wiped under a running pod, that file is gone too, which keeps etcd from restarting without its data.
+ * Runs before an etcd member starts. It decides how the member starts, and writes etcd's configuration file.
+ * The file is on the data volume on purpose: if the volume is wiped under a running pod, etcd cannot restart without its data.
  *
  * If the member has lost its data, `prepareMember` polls the managers until they have replaced the member.
- * A container can report why it waits only through its termination message. So the process exits whenever that reason changes.
+ * The operator learns why the member is waiting from the container's termination message.
+ * To update that message, the process exits whenever the reason changes, and Kubernetes restarts it.
  */
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -23,7 +24,7 @@ export interface PrepareMemberOptions {
   readonly flags: EtcdFlags;
   /** The path of etcd's configuration file, which is on the member's volume. */
   readonly configFile: string;
-  /** Whether the cluster's metadata exist. */
+  /** Whether the cluster already has metadata. If so, an empty volume means that this member has lost its data. */
   readonly isBootstrapped: boolean;
   /** The file that the termination report is written to, or "" for no report. */
   readonly reportFile: string;

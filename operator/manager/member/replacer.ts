@@ -1,8 +1,9 @@
 /**
  * Replaces etcd members that have lost their volumes, by running the steps that member/core/replacement.ts plans.
  * Only one replacement runs at a time.
- * Before a member is removed or added, the replacement is recorded in the metadata with a write that checks the fencing token.
- * So a manager that has lost its leadership can at worst repeat a step that is already done.
+ *
+ * A replacement is recorded in the metadata before any member is removed or added. That write checks the fencing token.
+ * So a manager that no longer leads cannot start a replacement. At worst, it repeats a step that is already done.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";

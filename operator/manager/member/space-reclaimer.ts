@@ -1,7 +1,8 @@
 /**
- * Reclaims space in a managed etcd. Once etcd has used up its quota, it refuses writes until space is freed and its NOSPACE alarm
- * is disarmed.
- * Every manager polls for the alarm, because no leader can be elected without writes. Reclaiming space twice is harmless.
+ * Frees space in the etcd that the operator runs, when etcd has used up its storage quota.
+ * etcd then refuses writes until space is freed and its NOSPACE alarm is disarmed.
+ * This runs on every manager, and not only the leader, because no leader can be elected while etcd refuses writes.
+ * It is harmless if two managers free space at once.
  */
 
 import { type Clock, every, type Timer } from "../../../node/base/clock.ts";

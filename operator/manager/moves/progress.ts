@@ -71,7 +71,10 @@ export class MoveProgress {
     this.#activity.atMs = this.#deps.clock.monotonicMs();
   }
 
-  /** The time since any copy or move made progress. It is not tracked per copy, because a copy may be queued for a long time. */
+  /**
+   * The time since any copy or move in the cluster made progress.
+   * A timer for each copy would raise false alarms, because a healthy copy may be queued behind others for a long time.
+   */
   get idleMs(): number {
     return this.#deps.clock.monotonicMs() - this.#activity.atMs;
   }

@@ -141,8 +141,8 @@ export class RunningMoves {
   }
 
   /**
-   * Returns a blocker for moves that are stuck because the departing replica leads its slot and cannot hand it over.
-   * This happens when `pika handover` has evicted the leaders from all the slot's other nodes.
+   * Returns a blocker for moves that cannot finish, because the old replica leads its slot and no other node may take over.
+   * This happens when a user has run `pika handover` on all the slot's other nodes, so that none of them may lead.
    */
   explainRelieved(state: ClusterState): Blocker[] {
     if (this.#deps.progress.idleMs < RELIEF_MS) return [];
@@ -217,8 +217,8 @@ export class RunningMoves {
       .filter((replica) => replica.id !== slot.move?.from && hasAll(replica))
       .map(({ id }) => id);
     const { replicas = 1, minInSyncReplicas = 0 } = state.tables.get(table)?.table ?? {};
-    // If the departing replica is alive, keep it until the other replicas have caught up.
-    // It may hold a write that they lack, and that the WAIT command has already reported to a client as replicated.
+    // If the old replica is alive, keep it until the other replicas have caught up.
+    // It may be the only follower with a write that a client's WAIT has already counted as replicated.
     const isWorthWaiting = slot.replicas.some(({ id, node }) => id === slot.move?.from && view.isAlive(node));
     const others = slot.replicas.filter(
       ({ id, node, isLearner }) =>

@@ -69,8 +69,8 @@ export class FoundTopologies {
         this.#since.delete(id);
         return [];
       }
-      // The timeout for a node to send its newer topology starts only once all members have reported.
-      // No topology is accepted before then.
+      // The manager accepts no topology until all members have reported.
+      // So keep resetting the node's deadline for sending its newer topology until then.
       const sinceMs = isSettling ? nowMs : (this.#since.get(id) ?? nowMs);
       this.#since.set(id, sinceMs);
       return [{ id, name, sinceMs }];

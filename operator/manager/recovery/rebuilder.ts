@@ -23,8 +23,8 @@ export interface RebuilderDeps {
   readonly executor: Executor;
   readonly heartbeats: HeartbeatBook;
   /**
-   * Whether this manager was elected so recently that some live nodes may not have found it yet.
-   * The rebuild waits for them, because they may be members that no topology received so far lists.
+   * Whether this manager was elected so recently that some running nodes may not have found it yet.
+   * The rebuild waits meanwhile. Such a node may have joined recently, and so be missing from every topology received so far.
    */
   readonly isEarly: () => boolean;
 }

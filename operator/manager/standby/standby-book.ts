@@ -19,9 +19,9 @@ import { formatSeconds } from "../../diagnosis/wording.ts";
 import { type ClusterState, isAwaitingSource, type TableRecord } from "../core/cluster-state.ts";
 
 /**
- * For this long after a replicator's report, reports with a lower claim number are ignored, because they come from a replaced
- * replicator.
- * The time is limited because a restarted replicator begins with claim 0, and must be accepted again.
+ * While a replicator keeps reporting, reports with a lower claim number are ignored.
+ * They come from a replicator that it replaced.
+ * This ends once the replicator has been silent for this long, because after a restart it reports claim 0 itself.
  */
 const CLAIM_MS = 5000;
 /**
@@ -167,8 +167,8 @@ function stateOf(record: TableRecord, { copy }: Entry): StandbyStatus["state"] {
 }
 
 /**
- * Returns a problem if the standby lags too far. The message omits the current lag, so that the condition that quotes it does not
- * keep changing.
+ * Returns a problem if the standby is too far behind its source.
+ * The message names the limit instead of the current lag. It goes into a Kubernetes condition, which should not keep changing.
  */
 function findLag({ spec }: TableRecord, lagSeconds = 0): StandbyProblem | undefined {
   const delaySeconds = spec.replicaOf?.delaySeconds ?? 0;

@@ -78,8 +78,8 @@ export class EmbeddedMetadataStore implements MetadataStore {
 
   /**
    * Opens the store in a directory, or creates it there.
-   * @throws OperatingError `StoreUnavailable` if the store is unreadable or open in another process, `StoreCorrupt` if it is
-   * damaged.
+   * @throws OperatingError `StoreUnavailable` if the store is unreadable or another process has it open.
+   * @throws OperatingError `StoreCorrupt` if it is damaged.
    */
   static async open(directory: string, clock: Clock): Promise<EmbeddedMetadataStore> {
     await refuseDamagedMetadata(directory);

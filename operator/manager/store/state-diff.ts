@@ -74,8 +74,7 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
   }
   const openGaps = next.gaps === current.gaps ? next.gaps : gapsMeanwhile(current, next);
   if (openGaps !== current.gaps) {
-    // Store `gaps`, the skipped epochs and table ids. Also jump over the skipped epochs, so that this transaction gets
-    // `next.epoch`.
+    // Store `gaps`, the skipped epochs and table ids. If epochs were skipped, this transaction gets the first one after them.
     yield {
       writes: [put(keys.gaps, encodeRecord("gaps", openGaps))],
       isVisible: true,

@@ -17,7 +17,10 @@ export class HeldQuotaBook {
     this.#clock = clock;
   }
 
-  /** Records or clears the table's quota change that waits for a user's confirmation. Called for each accepted PUT of a table. */
+  /**
+   * Records `held`, the table's quota change that waits for a user's confirmation. Undefined clears the record.
+   * Called for each accepted PUT of a table.
+   */
   record(table: TableId, held: HeldQuota | undefined): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [id, { untilMs }] of this.#reports) if (untilMs <= nowMs) this.#reports.delete(id);

@@ -1,7 +1,6 @@
 /**
- * The key count and size of each table, summed over its leaders' reports. In memory only.
- * During a leader change, no node reports the slot, so the sums would dip.
- * They are therefore not lowered while a slot has no leader.
+ * Sums each table's key count and size from the reports of its slots' leaders. In memory only.
+ * While a slot has no leader, no node reports it. To avoid a false dip, the table's sums are not lowered during that time.
  */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";

@@ -6,9 +6,8 @@
 import type { TableId } from "../../../node/meta/ids.ts";
 
 /**
- * The rate limit on a table's user changes is a time budget. Each change costs `CHANGE_MS`, plus 1 ms for every `BYTES_PER_MS`
- * bytes of user definitions.
- * That allows 20 changes or 200 kB a second.
+ * A table's users may be changed 20 times a second, or by 200 kB a second.
+ * One limiter enforces both, by charging time: `CHANGE_MS` for each change, plus 1 ms for every `BYTES_PER_MS` bytes of users.
  */
 const CHANGE_MS = 50;
 const BYTES_PER_MS = 200;

@@ -49,8 +49,8 @@ export function awaitsRestore({ spec, restore }: TableRecord): boolean {
 }
 
 /**
- * Copies the flags `isArchived` and `isRestoring` from `found`, the table in a node's topology, into the record.
- * That topology is newer than metadata restored from a backup, so a flag that `found` lacks is cleared.
+ * Sets or clears `isArchived` and `isRestoring` in a record of restored metadata, to match `found`.
+ * `found` is the same table in a node's topology, which is newer than that metadata.
  */
 export function withFoundMarks(record: TableRecord, found: TopologyTable): TableRecord {
   // Ignore `isRestoring` in the node's topology if the metadata already records the end of the restore.

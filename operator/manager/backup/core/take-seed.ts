@@ -1,6 +1,6 @@
 /**
- * Gives a table that is about to be restored (`spec.restore`) the hash seed of its source table. Pure.
- * An id and a seed together identify a table, so a new seed requires a new id. The nodes drop the empty replicas of the old id.
+ * Gives the target table of a restore (`spec.restore`) the archived table's hash seed, so that whole slots can be copied. Pure.
+ * The seed is part of a table's identity, so the table also gets a new id. The nodes then drop the empty replicas of the old id.
  * The table keeps its spec, users and restore state.
  */
 
@@ -17,8 +17,8 @@ import { awaitsRestore } from "./marks.ts";
 export function findSeedBlocker(state: ClusterState, record: TableRecord, source: SeedSource): string | undefined {
   if (state.settings.featureLevel < RESTORE_COPY_LEVEL) return `needs feature level ${RESTORE_COPY_LEVEL} for copies`;
   if (!awaitsRestore(record)) return "does not wait for a restore of spec.restore";
-  // After a metadata restore, the table id counter can be behind the source table's id. Refuse such a source.
-  // The restored table could otherwise get the source's id, and the two would share a folder in the archive.
+  // Refuse a source whose table id this cluster has not reached yet, as can happen after a metadata restore.
+  // The restored table gets the next free id. If that were the source's id, the two would share a folder in the archive.
   if (source.clusterId === state.clusterId && source.id >= state.counters.nextTableId)
     return "is older than its source";
   return findCopyBlocker({ ...record.table, hashSeed: source.hashSeed }, source);

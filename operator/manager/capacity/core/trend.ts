@@ -20,7 +20,7 @@ export interface Slope {
   readonly steadyPerMs: number;
   /** The mean rate of change over the whole period, jumps included. */
   readonly meanPerMs: number;
-  /** `meanPerMs`, reduced if the quantity has dropped since the last finished interval. */
+  /** Like `meanPerMs`, but it also takes in a very recent drop, from the interval that is still being measured. */
   readonly netPerMs: number;
   /**
    * A correction factor for growth that has just slowed down sharply. It is 1 at all other times.

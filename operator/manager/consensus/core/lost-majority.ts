@@ -69,8 +69,8 @@ export function leapTerm(slots: readonly PlacedSlot[], observed: Observations): 
 function listSurvivors(group: Group, observed: Observations): NodeId[] {
   const isHeard = ({ id, node }: Replica) =>
     observed.isAlive(node) && (observed.positionOf(id)?.state ?? REPLICA_COPYING) !== REPLICA_COPYING;
-  // Rank by log index, and ignore the term. A replica reports the highest term that it has promised in an election, which is not
-  // the term of its last log entry.
+  // Compare the logs by index only. The reported term says nothing about a log's contents here: it is the highest term of any
+  // election that the replica took part in, and not the term of its last entry.
   const indexOf = (node: NodeId) =>
     group
       .flatMap(({ slot }) => replicaOn(slot, node) ?? [])

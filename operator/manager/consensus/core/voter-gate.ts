@@ -41,7 +41,7 @@ export interface TableAges {
 export type Ages = ReadonlyMap<TableId, TableAges>;
 
 /**
- * Returns `ages`, updated for the consensus phases and voters that have changed.
+ * Updates the record of when each consistent table last changed its `consensus` phase or its voters.
  * @param state the state that was just committed or read.
  */
 export function trackAges(ages: Ages, state: ClusterState, nowMs: number): Ages {

@@ -1,6 +1,7 @@
 /**
  * Plans a failover. Pure.
- * The steps are: revoke the leader's lease, wait until it is fenced, promote followers, and allow it a lease again.
+ * It revokes the failed node's lease, and waits until the lease has certainly expired, so that the node is fenced.
+ * It then makes followers the leaders, and finally allows the node a lease again.
  * Each call takes one step from the stored state, so a new manager can continue the failover.
  *
  * Invariants
@@ -9,8 +10,8 @@
  * 3. A replica that is receiving a snapshot never leads.
  * 4. The slots of a `Together` table get the same successor, or none.
  *
- * These rules also cover a table that is being switched to consistent, until its first election.
- * After a failover, that election needs the vote of the successor.
+ * A table that is being made consistent fails over in the same way until its first election.
+ * That election then needs the successor's vote instead of the failed leader's.
  */
 
 import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../../node/meta/api/manager-api.ts";
@@ -41,7 +42,7 @@ export interface Replacement {
   readonly node: NodeId;
   /** The user accepts a successor that may lack acknowledged writes, and confirms that the unreachable nodes have stopped. */
   readonly acceptsLoss?: boolean;
-  /** The node is healthy, and is failed over only because it has just restarted. */
+  /** Set if the failover was triggered by the node's registration after a restart. The node itself is running again. */
   readonly isRestarted?: boolean;
   /** The node that should take over. If absent, any follower may. */
   readonly to?: NodeId | undefined;
@@ -94,9 +95,10 @@ function slotsToFailOver(state: ClusterState, replacement: Replacement, view: Fa
 }
 
 /**
- * Returns the slots whose first election waits for this node's vote, in tables that are being switched to consistent.
- * If the node has restarted, it can normally vote. Its slots are then listed only if it came back with an old volume.
- * Returns no slots if the user accepts data loss, because lost-majority.ts handles that case.
+ * Returns the slots that cannot hold their first election without this node, in tables that are being made consistent.
+ * That election needs the vote of the former leader, so the node must be failed over.
+ * - A restarted node can vote again, so its slots are listed only if it came back with an old volume.
+ * - If the user accepts data loss, no slots are listed, because lost-majority.ts handles that case.
  */
 function listUnelected(state: ClusterState, replacement: Replacement, view: FailoverView): PlacedSlot[] {
   const { node, acceptsLoss, isRestarted } = replacement;
@@ -211,8 +213,8 @@ function explainBar(state: ClusterState, node: NodeId, view: FailoverView): Fail
 }
 
 /**
- * Whether the node is cut off from the manager, and is not serving a slot that it should lead.
- * This happens if the node never learned of the assignment, or has stepped down for a hand-over.
+ * Whether a slot is stuck without a serving leader, because this node should lead it but cannot reach the manager.
+ * Either the node never learned that it is the leader, or it has stepped down for a hand-over that it cannot report.
  */
 export function isStranding(state: ClusterState, node: NodeId, view: FailoverView): boolean {
   if (view.isAlive(node)) return false;
@@ -278,8 +280,8 @@ class SuccessorChoice {
     const heard = slot.replicas.filter(isHeard);
     const wanted = heard.filter(({ node }) => to === undefined || node === to);
     if (acceptsLoss) return wanted;
-    // A table with `replicas: 1` never fails over automatically, so a failover cannot lose its writes.
-    // Keep that guarantee while a move gives the slot a temporary second replica.
+    // A table with `replicas: 1` has a follower only during a move. Do not fail over to it automatically.
+    // Such a table never loses writes to an automatic failover, and a move must not change that.
     if (slot.move !== undefined && this.#state.tables.get(table)?.table.replicas === 1) return [];
     const minInSync = this.#state.tables.get(table)?.table.minInSyncReplicas ?? 0;
     if (!hearsEnough(slot, { heard, minInSync }, this.#view)) return [];

@@ -207,7 +207,8 @@ export function cancelHandOvers(
   isOverdue: (slot: SlotAssignment) => boolean,
   view: FailoverView,
 ): ClusterState {
-  // Cancelling starts a new term, so do not cancel while the leader is cut off from the manager.
+  // In an asynchronous table, cancelling a hand-over starts a new term.
+  // So do not cancel while the manager cannot reach the leader.
   // The followers would enter the new term, and the leader would continue alone in the old one.
   const isCutOff = (node: NodeId | undefined) => node !== undefined && !view.isAlive(node) && !isRetired(state, node);
   const marked = findSlots(

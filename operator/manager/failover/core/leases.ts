@@ -1,9 +1,10 @@
 /**
  * The manager's side of the lease rules (node/meta/lease-rules.ts). Pure.
- * It chooses the lease voters (`granters`), revokes leases (`bars`), and decides when a node with a revoked lease has certainly
- * stopped serving.
- * Invariant: a slot's current leader may still use an older topology, but the lease voters in that topology always equal
- * `granters` or `formerGranters`.
+ * It chooses the lease voters (`granters`), and revokes leases (`bars`).
+ * It also decides when a node with a revoked lease has certainly stopped serving.
+ *
+ * Invariant: every slot leader uses either the current lease voters (`granters`) or the previous ones (`formerGranters`).
+ * This holds even for a leader whose topology is out of date.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -54,7 +55,10 @@ export interface NodeReport {
     | undefined;
 }
 
-/** Takes the next step towards making the current members the lease voters, and applies the detection time from the spec. */
+/**
+ * Updates the lease rules: makes the current members the lease voters, and applies `spec.failover.detectionSeconds`.
+ * A change of the voters waits until the previous change has taken effect.
+ */
 export function planLeases(state: ClusterState, reports: NodeReports): ClusterState {
   const { featureLevel, desired, leases } = state.settings;
   if (featureLevel < FAILOVER_LEVEL) return state;
@@ -107,9 +111,10 @@ function withLeases(state: ClusterState, leases: LeaseRules): ClusterState {
 }
 
 /**
- * Revokes a node's lease, or lifts the revocation.
- * Lift it only after the new leaders of the node's slots are committed, never in the same change.
- * A large change is split over several epochs, and the lease settings are written first.
+ * Revokes a node's lease, or with `isLifted` allows the node a lease again.
+ *
+ * Commit the new leaders of the node's slots first, and lift the revocation in a later change.
+ * A single large change would be split over several epochs, with the lease settings written first.
  * The node could then regain its lease while it is still listed as the leader.
  */
 export function withBar(state: ClusterState, node: NodeId, isLifted: boolean): ClusterState {
@@ -169,8 +174,7 @@ function hasQuorum(
   reports: NodeReports,
 ): boolean {
   const { leases } = state.settings;
-  // Fencing relies on other nodes withholding their lease votes. It is impossible if the cluster has no leases or no other
-  // voters.
+  // Fencing relies on other nodes withholding their lease votes. It is impossible without leases, or without other voters.
   // In that case, allow a failover only if the node is retired, or the user confirms that it has stopped.
   const isGone = isVouched || isRetired(state, node);
   if (leases === undefined) return isGone;

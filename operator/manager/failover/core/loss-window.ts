@@ -14,8 +14,8 @@ import { heardByMs } from "./witnesses.ts";
 /** The loss window: a successor may lack only the writes made within this time before its leader went down. */
 export const LOSS_WINDOW_MS = 1000;
 /**
- * If the leader is cut off but still running, the loss window is the detection time plus this margin.
- * Such a leader accepts writes from its own clients until its lease is revoked.
+ * A leader that is cut off but still running keeps accepting writes from its own clients until its lease is revoked.
+ * Its loss window is therefore longer: the failure detection time plus this margin.
  */
 const CUT_OFF_SLACK_MS = 3000;
 /**

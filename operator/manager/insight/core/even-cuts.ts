@@ -26,7 +26,10 @@ export type Weights = Readonly<Record<Measure, number>>;
 /** A sampled key, weighted with the number of keys and bytes that it represents. */
 export interface WeightedKey extends Weights {
   readonly key: string;
-  /** Set if the entry represents a whole unsampled range, from `key` up to this split key. Such a range is never cut. */
+  /**
+   * Set if this entry is a placeholder for an existing range from which no keys were sampled.
+   * That range runs from `key` up to `endKey`, and no split key is proposed inside it.
+   */
   readonly endKey?: string | undefined;
 }
 
@@ -38,7 +41,7 @@ export interface Part extends Weights {
 
 /** A run of adjacent keys that no valid split key can separate, so they must stay in one range. */
 interface Atom extends Part {
-  /** The lowest sampled key of this run of keys. */
+  /** The lowest sampled key in the atom. `firstKey` is the split key at or just below it. */
   readonly key: string;
 }
 

@@ -119,8 +119,7 @@ export class EventLog {
 
   /**
    * Allocates the next event id, and makes room for the event.
-   * Events are stored in a ring of pages with PAGE_EVENTS ids each. When the ids wrap around to a used page, its events are
-   * deleted.
+   * Events are stored in a ring of pages with PAGE_EVENTS ids each. When a page is reused, its old events are deleted.
    * Protected events (`findProtected`) stay on the page. One id is skipped for each of them, so that the page does not overflow.
    */
   #takeId(): number {

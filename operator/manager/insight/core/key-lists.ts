@@ -23,7 +23,7 @@ export function joinKeyLists(answers: readonly NodeKeys[]): Omit<KeysReply, "tab
       share: roundFigure(opsPerSecond / Math.max(opsPerSecond, sum("usesPerSecond"), Number.MIN_VALUE)),
     };
   });
-  // Use one node's large keys for each slot. Two nodes may report a slot if its leader changed during the query.
+  // If a slot's leader changed during the query, two nodes report its large keys. Keep only one node's, to avoid duplicates.
   const leaders = new Map(answers.flatMap(({ node, large }) => large.map(({ slot }) => [slot, node] as const)));
   const large = answers.flatMap(({ node, large: own }) =>
     own.filter(({ slot }) => leaders.get(slot) === node).map((key) => ({ ...key, node })),

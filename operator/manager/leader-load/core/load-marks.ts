@@ -71,8 +71,8 @@ export function isOld(mark: LoadMark, wallMs: number): boolean {
 }
 
 /**
- * Returns the time since a load-based hand-over. It takes the absolute value, so that a record that a wrong clock has dated far
- * in the future counts as old.
+ * Returns the time since a load-based hand-over.
+ * A wrong clock may have dated the record far in the future. The absolute value makes such a record count as old.
  */
 function ageOf({ atMs }: LoadMark, wallMs: number): number {
   return Math.abs(wallMs - atMs);

@@ -1,8 +1,8 @@
 /**
  * Balances leaders by load (docs/decisions/0065-leaders-by-load.md). Pure.
  * It keeps the nodes' load history, decides when a balancing step is due, and starts the step's hand-overs.
- * State that must outlive this manager is in `settings.loadMarks`.
- * Invariant: a step needs a stable period of WINDOW_MS, in which the same nodes were fit to lead and reported their loads.
+ * Only the record of those hand-overs, `settings.loadMarks`, is stored for the next manager.
+ * Invariant: a step starts only after the same set of nodes has been fit to lead, and has reported its load, for WINDOW_MS.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -46,8 +46,8 @@ export interface LoadView extends FailoverView {
 }
 
 /**
- * The source of a load. A `UnitId` names a slot or a `Together` table.
- * `{ node }` stands for all of that node's slots that are too idle to be reported individually.
+ * What a load history is kept for. A `UnitId` names a slot or a `Together` table.
+ * `{ node }` stands for the combined load of that node's slots that are too idle to be reported one by one.
  */
 type Subject = UnitId | { readonly node: NodeId };
 

@@ -18,12 +18,15 @@ import { listNames } from "./plan-moves.ts";
 import type { PlannedMove } from "./table-balance.ts";
 
 /**
- * A move smaller than this counts as only a fraction of a move towards `maxConcurrentMoves`.
- * Otherwise, moving many small slots would mostly wait for topology updates.
+ * A move of fewer bytes than this uses only a fraction of one of the `maxConcurrentMoves`, so many small moves can run at once.
+ * A small move spends most of its time waiting for topology updates, and not copying.
  */
 const WHOLE_MOVE_BYTES = 64 * 1024 * 1024;
 const LEAST_SHARE = 1 / 64;
-/** The most moves that one planning pass starts. This is the only limit on removals, which copy nothing. */
+/**
+ * The most moves that one planning pass starts.
+ * It matters for moves that only remove a replica: they copy nothing, so `maxConcurrentMoves` does not limit them.
+ */
 const MAX_STARTS = 4096;
 /** How long peers may take to reach a node that has just become ready. DNS caches keep a pod's old address for up to 30 s. */
 const LINKING_MS = 60_000;

@@ -30,7 +30,8 @@ export function findPlacementFaults(state: ClusterState, record: TableRecord, no
     const text = `has the data that ${formerName} had before the metadata was restored from a backup (docs/operations/metadata.md)`;
     add("TableRenamed", `has the former data of ${formerName}`, text);
   }
-  // From FAILOVER_LEVEL on, the move planner reports the problems below.
+  // The remaining findings are for clusters below FAILOVER_LEVEL, which cannot move replicas.
+  // At higher levels, the move planner reports these problems.
   if (placed === undefined || state.settings.featureLevel >= FAILOVER_LEVEL) return findings;
   const usable = usableNodes(state).length;
   if (replicas > usable)

@@ -298,8 +298,7 @@ export class TableBalance {
 
   /**
    * Returns how large a replica may be, so that moving it from node `from` to node `to` still improves the balance.
-   * The result has one limit for `weightOf` and one for `sizeOf`. Returns undefined if the nodes' loads are too close for any
-   * move.
+   * The result has one limit for `weightOf` and one for `sizeOf`. Returns undefined if the nodes' loads are already too close.
    */
   #limitsOf(from: number, to: number, within: Scope): Limits | undefined {
     const { totals } = this.#fleet;

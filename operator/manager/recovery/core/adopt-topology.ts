@@ -75,8 +75,8 @@ const NO_START = "0".repeat(32);
 const NOBODY = { owner: "", generation: 0 };
 
 /**
- * Whether this metadata never issued the epoch `known`, which a node has reported.
- * The node's topology then has changes that the metadata lacks.
+ * Whether a node whose topology has the epoch `known` has seen changes that the metadata lacks.
+ * That is so if this metadata never issued that epoch, for example because it was restored from an older backup.
  */
 export function isUnknownEpoch({ epoch, gaps }: Pick<ClusterState, "epoch" | "gaps">, known: number): boolean {
   return known > epoch || isInGap(gaps.epochs, known);
@@ -317,9 +317,8 @@ function mergeTable(
   const ours = state.assignments.get(table.id);
   if ((ours?.[0]?.consensus ?? theirs[0]?.consensus) !== undefined) {
     const slots = chooseVoters(state, { ours: ours ?? [], theirs }, finding);
-    // `chooseVoters` took the slots from either the metadata or the node's topology.
-    // Take the `leaders` mode (`Together` or `Spread`) from the same source, because it decides which slots share an election.
-    // This overrides any later change of the spec.
+    // `leaders` (`Together` or `Spread`) decides which slots share an election, so it must match the chosen slots.
+    // Take it from the side that `chooseVoters` took them from, even if the spec has been changed since.
     const leaders = slots[0] === ours?.[0] ? own.table.leaders : table.leaders;
     const kept = { ...record, spec: { ...record.spec, leaders }, table: { ...record.table, leaders } };
     return {

@@ -16,8 +16,8 @@ export const NUMBERS_BEGIN_MS = Date.UTC(2026, 0, 1);
  */
 const MAX_AGE_MS = 2 ** 41;
 /**
- * The replica id counter is derived from the clock, at this many ids per millisecond.
- * One second covers a table of 16,384 slots with three replicas.
+ * A new leading manager sets the replica id counter to this many ids for each millisecond since NUMBERS_BEGIN_MS.
+ * That outpaces the use of ids: one second's worth is enough for a table of 16,384 slots with three replicas.
  */
 const REPLICAS_A_MS = 64;
 

@@ -56,13 +56,13 @@ function nameAll(nodes: readonly TopologyNode[]): string {
 export function rebuildFrom(before: ClusterState, newest: Topology, input: AdoptionInput): ClusterState {
   const table = (newest.history?.nextTable ?? 1) - 1;
   const risen = riseAboveKnown(before, { epoch: newest.epoch, table, replica: 0 }, input.nowMs);
-  // `gaps` lists the epochs and table ids that this store did not issue. Add all numbers up to the current ones.
-  // The new store has not sent a topology yet, so every number that a node knows comes from the lost metadata.
+  // Mark all epochs and table ids so far as not issued by this store, so that `adoptTopology` takes every table from `newest`.
+  // That is accurate: the new store has not sent a topology yet, so every number that a node knows is from the lost metadata.
   const gaps = { epochs: addGap([], 1, risen.epoch), tables: addGap([], 1, risen.counters.nextTableId - 1) };
   const state = adoptTopology({ ...risen, gaps }, newest, input);
   const { desired, featureLevel } = state.settings;
-  // Pin the feature level by setting `spec.featureLevel` to the current level.
-  // The lost spec may have pinned it too, and a rise cannot be undone.
+  // Keep the feature level from rising until the cluster's spec is declared again.
+  // The user may have capped the level in the lost spec, and a rise cannot be undone.
   const held = desired && { ...desired, spec: { ...desired.spec, featureLevel } };
   return { ...state, settings: { ...state.settings, desired: held } };
 }

@@ -45,10 +45,7 @@ function isReady(node: NodeId, view: FailoverView): boolean {
   return Number.isFinite(view.reportOf(node)?.readySinceMs);
 }
 
-/**
- * Returns the nodes that their peers can still reach. At least one live peer must get answers from the node, and no majority may
- * report it as lost.
- */
+/** Returns the nodes that at least one live peer gets answers from, except those that most peers report as unreachable. */
 function listReached(members: readonly NodeRecord[], view: FailoverView): Set<NodeId> {
   const reports = members.flatMap(({ node }) => (view.isAlive(node.id) && view.reportOf(node.id)?.peers) || []);
   return new Set(reports.filter((peer) => !isUnresponsive(peer) && !view.isAbsent(peer.node)).map(({ node }) => node));

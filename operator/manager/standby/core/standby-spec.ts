@@ -21,8 +21,8 @@ type Layout = Pick<TableSpec, "slots" | "splitKeys">;
 const UNKNOWN_SLOTS = 1;
 
 /**
- * Fills a standby's requested spec with the table's actual shape: slots, split keys and leaders.
- * A spec without `replicaOf` is returned unchanged.
+ * Completes a standby's requested spec with the slot count, split keys and `leaders` that are stored for the table.
+ * A standby takes these from its source. A spec without `replicaOf` is returned unchanged.
  */
 export function withStandbyShape(requested: RequestedSpec, stored: TableSpec | undefined): RequestedSpec {
   if (requested.replicaOf === undefined) return requested;
@@ -37,8 +37,8 @@ export function withStandbyShape(requested: RequestedSpec, stored: TableSpec | u
 }
 
 /**
- * Compares the layout in a standby's `replicaOf.shape` with `actual`. Returns undefined if they agree.
- * Otherwise returns the mismatched `field`, and in `has` a text such as "16 slots, not 8".
+ * Checks the slot count or split keys that a standby's `replicaOf.shape` states against the `actual` layout.
+ * Returns undefined if they agree. Otherwise returns the difference, such as `{ field: "slots", has: "16 slots, not 8" }`.
  */
 export function findShapeMismatch(
   stated: StandbySpec["shape"],
@@ -130,8 +130,8 @@ function findChangeFault(
       "replicaOf.promote",
       "has replicaOf.promote, which cannot be removed, because a promotion cannot be undone",
     );
-  // `replicaOf.promote` may still change until the metadata records the finished promotion.
-  // After a metadata restore, the stored value may be outdated, and the owner must be able to correct it.
+  // Allow changes to `replicaOf.promote` until the metadata records the promotion as finished.
+  // The table's owner needs that to correct a value that a metadata restore has made outdated.
   if (current.standby?.promoted === undefined) return undefined;
   return refuse(
     "replicaOf.promote",

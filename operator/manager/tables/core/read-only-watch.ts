@@ -83,8 +83,7 @@ export class ReadOnlyWatch {
   }
 
   /**
-   * Returns the entry that tracks the nodes' progress in applying the table's `readOnly`, or undefined if there is nothing to
-   * track.
+   * Returns the entry that tracks the nodes' progress in applying the table's `readOnly`, or undefined if none is needed.
    * Any change to the table starts a new entry, because `readOnly` may have been switched off and on again.
    */
   #watch({ epoch }: ClusterState, { table }: TableRecord): Watched | undefined {
@@ -137,7 +136,10 @@ export class ReadOnlyWatch {
     return Math.max(...replicas.map((replica) => this.#indexOf(replica)));
   }
 
-  /** The replica's log index, at least 1. A leader reports 0 while its log has only the first entry, which holds no command. */
+  /**
+   * Returns the replica's log index, but at least 1, so that all replicas of a slot without writes compare as equal.
+   * The first log entry holds no command, and a leader that has only that entry reports index 0.
+   */
   #indexOf({ id }: Replica): number {
     return Math.max(1, this.#view.positionOf(id)?.index ?? 0);
   }
