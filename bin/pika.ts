@@ -305,7 +305,10 @@ export async function runProgram(signal: AbortSignal, environment: NodeJS.Proces
   }
 }
 
-/** The exit code carried by an error of the command-line parser, or by the stop signal's abort reason. */
+/**
+ * Returns the error's `exitCode`, if it has one. Commander's errors have one, and so does the abort reason for SIGTERM and
+ * SIGINT.
+ */
 function exitCodeOf(error: unknown): number | undefined {
   return error instanceof Error && "exitCode" in error && typeof error.exitCode === "number"
     ? error.exitCode

@@ -1,8 +1,8 @@
 /**
- * Memory settings for processes that have less than 512 MiB. The launcher bin/pika and the container image always start Node.js
- * with settings for larger processes.
- * V8 and the allocator read their settings only at startup, and the image has no shell that could choose them.
- * So a small process re-executes itself with the settings in this file.
+ * Settings of V8 and malloc for a process that has less than 512 MiB of memory.
+ * The script bin/pika and the container image always start Node.js with settings for more memory.
+ * The image cannot choose between the two, because it has no shell.
+ * The settings are read only at startup, so a process with little memory re-executes itself to change them.
  */
 
 const SMALL_BELOW_BYTES = 512 * 1024 * 1024;

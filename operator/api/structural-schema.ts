@@ -21,8 +21,9 @@ export type StructuralSchema = { readonly [key: string]: unknown };
 type JsonNode = Record<string, unknown>;
 
 /**
- * The keyword for a field that takes an integer or a string. A string-only field may use it too, so that an integer passes the
- * type check and a CEL rule refuses it with a better message.
+ * The CRD keyword for a field that takes an integer or a string.
+ * Sizes use it although they must be strings. An integer is then refused by our CEL rule, whose message is more helpful than the
+ * API server's type error.
  */
 const INT_OR_STRING = "x-kubernetes-int-or-string";
 

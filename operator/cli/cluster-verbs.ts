@@ -1,4 +1,7 @@
-/** The command lines of the verbs that need only a cluster's managers. `pika` and `kubectl pika` both have them. */
+/**
+ * Defines the subcommands that talk only to a cluster's managers, such as `status`, `failover` and `drain`.
+ * `pika` and `kubectl pika` share them.
+ */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
@@ -90,9 +93,9 @@ async function showStatus(cluster: FoundCluster, flags: StatusFlags, output: Out
 }
 
 /**
- * If `error` means that the managers are unavailable, appends the findings about the cluster's processes or pods to its message.
- * Other errors are returned unchanged.
- * Without a manager, those findings are the only diagnosis that `pika status` can give.
+ * Adds a diagnosis to an error that says that the managers are unavailable. Other errors are returned unchanged.
+ * The diagnosis lists what is wrong with the cluster's processes or pods, which is all that `pika status` can find out without a
+ * manager.
  */
 async function explainOutage(error: unknown, cluster: FoundCluster): Promise<unknown> {
   const code = codeOf(error) ?? "";

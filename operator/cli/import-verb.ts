@@ -72,7 +72,7 @@ export interface ImportVerbDeps extends CopyVerbDeps {
   readonly importFile: (options: FileImportOptions, deps: ImportDeps) => Promise<boolean>;
 }
 
-/** Lets a verb take a table of a cluster instead of a URL. */
+/** Lets `kubectl pika import`, `export` and `compare` accept a table's name where `pika` expects a redis:// URL. */
 export interface TableEnd {
   /** The help text of the table argument. */
   readonly help: string;

@@ -9,7 +9,10 @@ export interface Selection {
   /** If absent, all namespaces are watched. */
   readonly namespace?: string;
   readonly labelSelector?: string;
-  /** Fetches only the objects' metadata. This suits large or secret objects, which are then read by name when they change. */
+  /**
+   * If true, lists and watches return only the objects' metadata. Use it for large or sensitive objects, such as Secrets, and
+   * fetch a full object by name when it is needed.
+   */
   readonly isMetadataOnly?: boolean;
 }
 

@@ -52,13 +52,13 @@ export interface ChildCall extends CallOptions {
   readonly resourceVersion?: string | undefined;
   /** `blockOwnerDeletion`: whether a foreground deletion of the owner waits for this child. Defaults to true. */
   readonly blocksOwner?: boolean;
-  /** Labels and annotations to add to the child. The intent's own entries take precedence. */
+  /** Extra labels and annotations for the child. If the desired object already has one of these keys, it keeps its own value. */
   readonly inherited?: Metadata | undefined;
 }
 
 export interface ChildWriterOptions {
   readonly fieldManager: string;
-  /** Annotation that holds the hash of the last intent: `pika.io/intent-hash`. */
+  /** The name of the annotation, `pika.io/intent-hash`, that holds a hash of the desired state that was last applied to a child. */
   readonly hashAnnotation: string;
 }
 

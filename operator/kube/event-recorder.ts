@@ -57,8 +57,9 @@ export class EventRecorder implements EventSink {
   readonly #queue = new BoundedQueue<() => Promise<void>>({ maxCount: MAX_QUEUED, maxWeight: MAX_QUEUED });
   #draining: Promise<void> | undefined;
   /**
-   * The timestamp in the name of the last Event, in microseconds since 1970. It strictly increases.
-   * Tools sort Events by whole seconds, so only the names keep the Events of one second in order.
+   * The timestamp that ends the name of the most recent Event, in microseconds since 1970. Each Event gets a higher one.
+   * The time fields by which tools sort Events have only whole seconds.
+   * Increasing names keep the Events within one second in order.
    */
   #lastStamp = 0;
 

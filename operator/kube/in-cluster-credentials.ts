@@ -18,8 +18,8 @@ export interface InClusterOptions {
 }
 
 /**
- * How often the token file is reread. The kubelet replaces a token at least two minutes before it expires (a fifth of its
- * lifetime), so a minute is enough.
+ * How often the service account's token file is reread. The kubelet replaces a token when a fifth of its lifetime is left.
+ * That is at least two minutes, so one minute is often enough.
  */
 const READ_EVERY_MS = 60_000;
 

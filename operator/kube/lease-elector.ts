@@ -130,7 +130,8 @@ export class LeaseElector implements Service, Fence {
       if (!isConflict(error)) throw error;
       const next = await this.#poll(signal);
       if (next === "wait") return this.#lose("another operator took the Lease");
-      // We still hold the Lease, so the write conflicted with an earlier renewal of ours whose response was lost.
+      // If the Lease still names us as its holder, the conflict came from one of our own renewals, which succeeded although its
+      // response was lost.
       // Retry at once, because a pause could miss the renew deadline.
       if (next === "renew") await this.#renew(signal);
     }

@@ -41,7 +41,10 @@ interface Tombstone {
   readonly resourceVersion: string | undefined;
 }
 
-/** A list in progress. Each `put` is visible at once, and `finish` removes the cached objects that the list did not contain. */
+/**
+ * Loads the result of a list request into the cache. Call `put` for each listed object, which is visible at once.
+ * Then call `finish`, which removes the cached objects that were not listed.
+ */
 export interface Listing<T> {
   put(object: T): void;
   /**
@@ -164,7 +167,11 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Stores a trimmed copy of the object. Returns false if it is not newer than the cached object or its tombstone. */
+  /**
+   * Caches the object, without the fields that the operator does not need.
+   * Returns false and ignores the object if the cache already has this version or a newer one, or knows that it was deleted
+   * since.
+   */
   put(object: T): boolean {
     const key = keyOf(object);
     const { uid, resourceVersion } = object.metadata;
@@ -185,8 +192,9 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
   }
 
   /**
-   * Applies a deletion. `object` is the last state, with the resourceVersion of the deletion.
-   * Returns false if the object is not cached, or is cached in a newer version.
+   * Removes a deleted object from the cache. Returns false if the object was not cached, or if the cache has a newer version,
+   * which it keeps.
+   * @param object the object as in a DELETED watch event, with the resourceVersion of the deletion.
    */
   remove(object: T): boolean {
     const key = keyOf(object);

@@ -65,7 +65,10 @@ export class ReflectorMetrics {
   }
 }
 
-/** The label is `watched_namespace`, because Prometheus sets `namespace` to the operator's own namespace. */
+/**
+ * Returns a cache's metric labels. The namespace goes into `watched_namespace`, because Prometheus already uses `namespace` for
+ * the namespace of the operator's pod.
+ */
 function labelsOf({ resource, namespace = "" }: CacheName) {
   return { resource, watched_namespace: namespace };
 }

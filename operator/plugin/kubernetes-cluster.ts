@@ -129,8 +129,10 @@ export class KubernetesCluster implements FoundCluster {
   }
 
   /**
-   * Opens local relays to the node pods, and returns `entry` and `route`. `entry` is the relay to any ready node.
-   * `route` maps the address in a redirect to that node's relay. A node's port-forward starts on first use.
+   * Opens loopback ports that forward to the client port of the node pods. It returns:
+   * - `entry`: a local address that leads to any ready node.
+   * - `route`: a function that maps the address in a MOVED reply to the local address for that node.
+   * The port-forward to a particular node starts only when it is first used.
    */
   async #relayToNodes(pods: readonly Pod[]) {
     let known: readonly Pod[] | undefined = pods;
@@ -172,7 +174,10 @@ export class KubernetesCluster implements FoundCluster {
   }
 }
 
-/** Like Promise.all, but rejects with the first failure in list order, so that every run reports the same missing permission. */
+/**
+ * Like Promise.all, but if several promises fail, it throws the error of the first in the list instead of the fastest.
+ * A user who lacks several permissions then gets the same error on every run.
+ */
 async function inOrder<const T extends readonly Promise<unknown>[]>(promises: T) {
   for (const result of await Promise.allSettled(promises)) if (result.status === "rejected") throw result.reason;
   return await Promise.all(promises);

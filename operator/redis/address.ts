@@ -132,7 +132,10 @@ export function readIdentity(
   return { cert, key };
 }
 
-/** Parses a `host:port` that a server announces. An empty or unknown (`?`) host defaults to the host of `beside`. */
+/**
+ * Parses a `host:port` from a reply such as MOVED or CLUSTER NODES.
+ * @param beside the node that sent the reply. Its host is used if the host in `text` is empty or `?`.
+ */
 export function parseAnnounced(text: string, beside: HostAndPort): HostAndPort {
   const colon = text.lastIndexOf(":");
   const host = text.slice(0, colon).replace(/^\[(.*)\]$/, "$1");

@@ -93,8 +93,9 @@ export class Connection {
   }
 
   /**
-   * Like `send` for each command, but with a single promise, which is much cheaper.
-   * The promise never rejects: if the connection fails, it resolves with the replies received so far.
+   * Sends all commands, and resolves with their replies. This is much cheaper than calling `send` for each, because it needs only
+   * one promise.
+   * It never rejects. If the connection fails, it resolves with the replies received so far.
    */
   sendAll(commands: readonly Command[], maxBytesOf: (index: number) => number): Promise<(Reply | undefined)[]> {
     if (this.failure !== undefined || commands.length === 0) return Promise.resolve([]);

@@ -216,8 +216,9 @@ export class Lane {
   }
 
   /**
-   * Pipelines `writes`, a WAIT and `reads`, and returns a result for each write and read. The reads run after a follower has the
-   * writes, so the data that they see survives a failover. The WAIT is skipped if the table has no follower that keeps up.
+   * Sends `writes`, a WAIT and `reads` in one pipeline, and returns a result for each write and read.
+   * The WAIT delays the reads until a follower has the writes, so the data that they see would survive a failover.
+   * It is left out if the table has only one node, or if a recent WAIT has timed out.
    */
   async replicate(node: ClusterNode, batch: Batch, database = 0): Promise<Result[]> {
     return (await this.confirm(node, batch, database)).results;

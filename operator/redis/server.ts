@@ -60,8 +60,8 @@ export class Server {
   }
 
   /**
-   * Makes this client connect through the same node as `other`, a client of the same cluster.
-   * This avoids the node in the URL, which may be down.
+   * Makes this client connect to the node that `other` currently uses. `other` must be a client of the same cluster.
+   * A new client would otherwise start with the node in the URL, which `other` may already have found to be down.
    */
   enterAs(other: Server): void {
     this.otherNodes = other.otherNodes;

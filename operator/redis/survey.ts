@@ -163,8 +163,8 @@ async function learnNodes(server: Server, command = "CLUSTER"): Promise<readonly
 }
 
 /**
- * The current masters, whose keys must be scanned. For a Pika cluster this is one node, because any node scans all keys and
- * accepts any node's cursors.
+ * Returns the nodes on which SCAN must run to list all keys, which are normally all current masters.
+ * For a Pika cluster, it returns just one node. SCAN on any node covers the whole table, and a cursor is valid on every node.
  */
 export async function findMasters(server: Server, facts: ServerFacts): Promise<readonly Master[]> {
   if (facts.product === "Pika cluster") return [{ node: server.entry, identity: facts.product }];

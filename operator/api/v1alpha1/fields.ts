@@ -9,7 +9,10 @@
 import { z } from "zod";
 import { parseSize, SIZE_PATTERN, suggestSize, toWholeSize } from "../../../node/base/text/sizes.ts";
 
-/** A rule in CEL that the API server checks (Kubernetes, "Validation rules"); `oldSelf` makes it a transition rule. */
+/**
+ * A CEL rule that the API server checks (Kubernetes, "Validation rules").
+ * A rule that uses `oldSelf` compares with the previous value, and is checked only on updates.
+ */
 export interface ValidationRule {
   readonly rule: string;
   readonly message: string;
@@ -52,7 +55,10 @@ export const resourceName = z
     "must be lower-case letters, digits and '-', starting with a letter (RFC 1035)",
   );
 
-/** `resourceName` as a CEL rule, because a CRD's schema may not describe `metadata`. */
+/**
+ * Makes the API server check `metadata.name` as the schema `resourceName` does.
+ * It is a CEL rule because a CRD's schema may not describe `metadata`.
+ */
 export const RESOURCE_NAME_RULE: ValidationRule = {
   rule: "self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",
   message:
@@ -86,7 +92,7 @@ export const quantity = z
   .overwrite(toWholeSize)
   .meta({ "x-kubernetes-int-or-string": true, ...withRules([SIZE_RULE]) });
 
-/** @param text matches `quantity`. */
+/** Converts a size such as `10Gi` to bytes. `text` must have passed the schema `quantity`. */
 export function bytesOfQuantity(text: string): number {
   return parseSize(text) ?? Number.NaN;
 }

@@ -55,8 +55,8 @@ function compareEnds(ends: LogEnds, archived: ArchivedEnd | undefined): string |
   for (const [slot, end] of ends.entries()) {
     if (end === null) return `no leader of slot ${slot} reports its log position`;
     const stored = archived?.positions[slot] ?? { term: 0, index: 0 };
-    // Count at least one missing entry. After a failover, the leader's last entry can be newer than the archive's last entry and
-    // still have a lower index.
+    // If the archive is behind, count at least one missing entry, even if the difference of the indexes is not positive.
+    // After a failover, the leader's last entry can have a higher term but a lower index than the last archived entry.
     if (end.index > 0 && comparePositions(stored, end) < 0) entryCount += Math.max(1, end.index - stored.index);
   }
   if (entryCount === 0) return undefined;

@@ -154,7 +154,8 @@ export function planRestore(
   // Ignore invalid proxy variables here, because `planBackup` already reports them for the PikaCluster.
   const proxies = resolveProxies(cluster, manifest, () => undefined);
   const store = resolveStore(archive, { ...manifest, proxies }, (field, message) => {
-    // Without `restore.url`, the restore uses the cluster's own archive, whose problems are already reported for the PikaCluster.
+    // Report a problem only if the restore has its own `url`. Otherwise it uses the cluster's archive, and the same problem is
+    // already reported for the PikaCluster.
     if (restore.url !== undefined) problems.push(table.problem(["spec", "restore", field], message));
   });
   const { backup, clusterID: clusterId } = restore;

@@ -49,8 +49,9 @@ export function addFeedOptions(command: Command): void {
 }
 
 /**
- * Reads the source's archive location and managers from the options. Returns undefined without `--changes`.
- * @throws OperatingError if the managers cannot be determined from the options.
+ * Parses `--changes` and its related flags. Returns where the source table's archive is and how to reach its managers, or
+ * undefined without `--changes`.
+ * @throws OperatingError if the flags do not identify the managers.
  */
 export function readFeedArchive(command: Command, deps: Pick<ArchiveDeps, "environment">): FeedArchive | undefined {
   const flags = command.opts<FeedFlags>();

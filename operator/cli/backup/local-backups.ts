@@ -90,7 +90,10 @@ export class LocalBackups {
     return due.map(({ name }) => name);
   }
 
-  /** Handles the final exit of a restore process. */
+  /**
+   * Called when a restore process has exited and will not be restarted.
+   * Reports its success, or records its error for `pika status`.
+   */
   noteFinish(name: string, { code }: ProcessExit): void {
     const { state, say } = this.#deps;
     this.#processes.forget(name);

@@ -1,7 +1,7 @@
 /**
- * `pika apply --recreate TABLE`: deletes a local table, so that its `spec.restore` or `spec.replicaOf` fills a new one of the
- * same name.
- * It deletes nothing unless the requested moment is restorable and the plan (recreation-plan.ts) passes the safety checks.
+ * `pika apply --recreate TABLE`: deletes a table of a local cluster.
+ * The apply then creates the table again, and fills it according to its `spec.restore` or `spec.replicaOf`.
+ * Nothing is deleted unless the requested point in time can be restored, and the safety checks in recreation-plan.ts pass.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";

@@ -53,8 +53,8 @@ export interface RestoreRequest extends ArchiveLocation {
   /** Whether a restore with `match` or `database` overwrites existing keys in the target. */
   readonly replace?: boolean | undefined;
   /**
-   * If true, nothing is restored. The command only opens a table to clients that an earlier restore left closed because keys were
-   * missing.
+   * A restore that could not write all keys leaves its table closed to clients.
+   * If this flag is set, the command opens such a table as it is, and restores nothing.
    */
   readonly acceptMissing?: boolean | undefined;
   readonly dryRun: boolean;

@@ -1,6 +1,6 @@
 /**
- * Deletes a named backup's request at the manager. This precedes the deletion from the archive, so that no archiver stores the
- * backup again.
+ * The first step of deleting a named backup: removes it from the manager's list of requested backups.
+ * Only then is it deleted from the archive. In the other order, the archiver could store it again.
  */
 
 import { delay } from "../../../node/base/clock.ts";

@@ -50,8 +50,8 @@ async function findCandidates(walk: CommandWalk, typed: string, lookUp: NameLook
     return { words: [...words, ["--help", "display help for command"]] };
   }
   if (command.commands.length > 0) return { words: command.commands.map((verb) => [verb.name(), verb.description()]) };
-  // In `pika import finish`, the word `finish` is in the position of a file name.
-  // Offer it only after the user has begun to type it, so that file names still complete.
+  // The first argument of `pika import` can be a file name or the word `finish`.
+  // Offering the word turns off the shell's file completion, so offer it only once the user has typed at least `fi`.
   if (command.name() === "import" && operands.length === 0 && typed.length > 1 && "finish".startsWith(typed))
     return { words: [["finish", "end an import with --follow"]] };
   const last = command.registeredArguments.at(-1);

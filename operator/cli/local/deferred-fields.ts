@@ -15,13 +15,19 @@ import { type FieldLevel, readLevelRefusal, withStoredField } from "../../manage
 export interface DeferredField extends FieldLevel {
   /** The table whose spec has the field. Absent for a field of the cluster's spec. */
   readonly table?: string | undefined;
-  /** What happened to the spec's other fields, which were not deferred. */
+  /**
+   * What happened to the rest of the spec:
+   * - "applied": the other fields were applied.
+   * - "unchanged": the whole old spec stays in force for now.
+   * - "notCreated": the table is new, and is not created yet.
+   */
   readonly rest: "applied" | "unchanged" | "notCreated";
 }
 
 /**
- * Sends `wanted` through `put`. If a field needs a higher feature level, retries with that field's value from `stored`.
- * `stored` is the spec that the managers have, if any.
+ * Sends the spec `wanted` to the managers by calling `put`. If they refuse a field because it needs a higher feature level, that
+ * field is deferred: the spec is sent again with the field's old value.
+ * @param stored the spec that the managers have now, or undefined if they have none.
  * @returns the deferred fields; empty if the whole spec was applied.
  */
 export async function putOrDefer<Spec extends object>(

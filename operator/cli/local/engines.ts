@@ -16,9 +16,9 @@ export class LocalEngines {
   readonly #flags = new Map<string, StorageEngine>();
 
   /**
-   * Updates the `--engine` flags for a new plan that asks for the engine `wanted`.
-   * `starting` lists the node processes that are not running yet.
-   * @returns the processes that were started with a flag for a different engine.
+   * Called for each new plan. Drops the `--engine` flags that differ from the plan's engine `wanted`, and returns the names of
+   * the processes that had them.
+   * @param starting the node processes that are about to start. They get the flag at once if `wanted` is LevelDB.
    */
   adopt(wanted: StorageEngine | undefined, starting: readonly string[]): string[] {
     const outdated = [...this.#flags].filter(([, engine]) => engine !== wanted).map(([process]) => process);

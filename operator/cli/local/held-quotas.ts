@@ -14,7 +14,10 @@ export type QuotaHolds = ReadonlyMap<string, QuotaHold>;
 /** A `quota.maxBytes` below this number and without a unit causes a warning, because the unit was probably forgotten. */
 const MIN_PLAUSIBLE_BYTES = 100_000;
 
-/** Returns the table spec to send to the managers. A quota that waits for confirmation is sent separately, as `heldQuota`. */
+/**
+ * Returns the table spec to send to the managers. If `hold` is set, the new quota still needs the user's confirmation.
+ * The spec then keeps the old size limit and eviction policy, and the new ones are only reported, in `heldQuota`.
+ */
 export function applyHold(
   spec: TableSpec,
   hold: QuotaHold | undefined,

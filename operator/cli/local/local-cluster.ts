@@ -90,9 +90,10 @@ export class LocalCluster {
   }
 
   /**
-   * Applies the plan. The result lists what was left out: `deferred` fields need a higher feature level, and quotas in `holds`
-   * need the user's confirmation.
-   * `generation` starts at 1 in each supervisor process, and grows with each plan.
+   * Applies the plan, and returns the cluster's status. The result also lists what could not be applied yet:
+   * - `deferred`: fields that need a higher feature level.
+   * - `holds`: quotas that need the user's confirmation.
+   * @param options.generation the plan's number. It starts at 1 in each `pika up` process, and grows with each plan.
    * @throws OperatingError `NotReady` after 60 s without progress. An outage of the metadata store does not count.
    * @throws OperatingError `NotReady` after `longestApplyMs` in total. Replica copies and engine conversions extend this limit.
    * @throws the manager's error if it refuses the plan, or the signal's reason on abort.
@@ -241,7 +242,8 @@ export class LocalCluster {
       deadlines.noteConversion();
       for (const node of batch) this.#engines.set(processOf(node), engine);
       await this.#restart(plan, ...batch);
-      // Ask the node itself, because the manager briefly still shows the old process as ready.
+      // Wait until each restarted node itself reports that it is ready.
+      // The manager's status cannot be used yet, because for a moment it still shows the old process as ready.
       for (const node of batch) {
         count++;
         for (let text = await this.#readinessOf(deadlines, node); text; text = await this.#readinessOf(deadlines, node))
@@ -301,13 +303,14 @@ export class LocalCluster {
         const status = await manager.status();
         const { moves } = status;
         answeredMs = clock.monotonicMs();
-        // A move that the user has cancelled counts as a blocker only while a scale-in is unfinished.
+        // Do not wait for moves that the user has cancelled. The exception is an unfinished scale-in, which cannot complete
+        // without its moves.
         const matters = ({ reason }: { readonly reason: string }) => reason !== "Cancelled" || !isShrunk;
         const isMoved = moves ? isAtRest(moves) && !moves.obstacles.some(matters) : !status.isSettling;
         const isQuiet = isShrunk && isMoved && (moves === undefined || (await this.#isInPlace(plan, moves)));
         quietMs = isQuiet ? quietMs + MOVES_POLL_MS : 0;
-        // The moves in the status can be up to REPLAN_MS old, so "no moves" is reliable only after that long.
-        // To finish sooner, call `moves()`, which makes the manager compute a fresh plan.
+        // A status that shows no moves may be up to REPLAN_MS old. So finish only if it has shown none for that long, or if
+        // `manager.moves()` confirms it. That call makes the manager plan its moves again.
         if (isQuiet && (moves === undefined || quietMs > REPLAN_MS || (await manager.moves()).count === 0))
           return { ...status, notes: [...(await this.#listBlockers(plan)), ...status.notes] };
         const rest = isShrunk ? "waiting for links and leaders" : LEAVING;
@@ -324,8 +327,8 @@ export class LocalCluster {
   }
 
   /**
-   * Returns false if work is pending that the move summary does not show. There are two cases:
-   * - A node is not yet reachable by its peers, so no moves to it are planned yet.
+   * Whether the placement of replicas and leaders is final, given that the manager reports no moves. It is not in two cases:
+   * - A node is not yet reachable by its peers, so the manager has not planned any moves to it.
    * - The leaders of a `Together` table are still being handed over to one node. Hand-overs do not count as moves.
    */
   async #isInPlace(plan: LocalPlan, { isBalanced }: MoveSummary): Promise<boolean> {

@@ -1,7 +1,7 @@
 /**
- * Writes the files that take the place of Kubernetes Secrets in a local cluster.
- * These are the TLS certificate that nodes present to clients, and one directory for each `connectionSecret`, laid out like a
- * mounted Secret.
+ * Writes the files that take the place of Kubernetes Secrets in a local cluster:
+ * - the TLS certificate that nodes present to clients,
+ * - one directory for each `connectionSecret`, with a file per key, like a mounted Secret.
  */
 
 import { X509Certificate } from "node:crypto";

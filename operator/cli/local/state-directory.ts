@@ -53,7 +53,7 @@ const clusterRecord = z.object({
    * `text` describes the progress, and `obstacle` the blocker, if any.
    */
   moves: z.object({ text: z.string(), obstacle: z.string().optional() }).optional(),
-  /** The fields of the manifests that wait for a feature level. */
+  /** The manifest fields that are not applied yet, because they need a higher feature level than the cluster has. */
   deferred: z
     .array(
       z.object({
@@ -68,7 +68,7 @@ const clusterRecord = z.object({
   heldQuotas: z.array(z.string()).optional(),
   /** The names of the PikaBackups in the manifests. */
   heldBackups: z.array(z.string()).optional(),
-  /** The tables that were closed for a restore when the cluster became ready. */
+  /** The tables that were still being restored, and so refused clients, when the cluster became ready. */
   restoring: z.array(z.string()).optional(),
   /**
    * The standby tables, including promoted ones.

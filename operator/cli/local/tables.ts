@@ -141,7 +141,7 @@ export class LocalTables {
   }
 }
 
-/** Builds the table spec that is sent to the manager. The spec of a standby is adjusted in a later step. */
+/** Builds the table spec that is sent to the manager. For a standby, pass the result through `declareLocalStandby`. */
 export function specOfTable(table: LocalTable, hashPassword: (password: string) => string): TableSpec {
   const { replicas, consistency = "Asynchronous", clientRouting, password } = table;
   const passwordHashes = hashPasswords([password, table.previousPassword], hashPassword);

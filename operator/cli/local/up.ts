@@ -106,7 +106,7 @@ export function refuseRunning(record: ClusterRecord | undefined, state: StateDir
   refuseOrphans(record, state);
 }
 
-/** @throws OperatingError if processes of a killed `pika up` are still running. */
+/** Checks that a `pika up` that was killed has left no child processes running. @throws OperatingError `ProcessesLeft` if it has. */
 export function refuseOrphans({ cluster, children }: ClusterRecord, state: StateDirectory): void {
   const left = children.filter(isRunning);
   if (left.length === 0) return;
@@ -307,7 +307,8 @@ class UpRun {
       signal.throwIfAborted();
       this.#deferred = status.deferred;
       this.#holds = status.holds;
-      // A new cluster's id is known only now. Add it to the managers' arguments, which take effect at their next start.
+      // The id of a new cluster is known only after its first apply. Add it to the managers' command lines, so that a restarted
+      // manager can rebuild lost metadata. This does not restart the running managers.
       this.#clusterId = status.clusterId;
       this.#supervisor.ensure(this.#specify(plan).filter(({ args }) => args[0] === "manager"));
       this.#restoring = await this.#backups.runRestores(plan);

@@ -36,8 +36,8 @@ export function printProblems(findings: readonly Finding[], target: CommandTarge
 }
 
 /**
- * Prints the findings that are only remarks, which go at the end of the status.
- * @param others extra lines, which may contain untrusted text.
+ * Prints the purely informational findings, which go at the end of `pika status`.
+ * @param others more lines to print after them. They may contain untrusted text, and are escaped.
  */
 export function printRemarks(
   { findings, others }: { readonly findings: readonly Finding[]; readonly others: readonly string[] },

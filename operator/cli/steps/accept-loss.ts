@@ -31,8 +31,8 @@ export async function runAcceptLoss(source: LossSource, table: string, output: O
       isChanged: isNeeded && (await source.acceptLoss(table, { expectedEpoch })).epoch !== expectedEpoch,
     };
   });
-  // Count the slots that still have no majority. The manager does not repair a slot that has a node down.
-  // Its reply does not list those slots, so read the table again.
+  // The manager leaves a slot without a majority if one of its nodes is down, and does not say so in its reply.
+  // So read the table again to count those slots.
   const stuck =
     isChanged && withoutMajority > 0 ? ((await source.table(table)).slots.withoutMajority ?? 0) : withoutMajority;
   const recreated = isChanged ? lost : 0;

@@ -1,6 +1,6 @@
 /**
  * `pika drain` and `pika retire`, which remove a node from a cluster.
- * A drain moves the node's replicas away only from feature level 2 on.
+ * At feature level 1, a drain only keeps new replicas off the node. From level 2 on, it also moves the existing ones away.
  */
 
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
@@ -17,7 +17,7 @@ export interface NodeStepSource {
   retire(idOrName: string, request: RetireRequest): Promise<NodeStepReply>;
 }
 
-/** The owner recorded on manual drains. The operator uses another owner, and cancels only its own drains. */
+/** `pika drain` tags its drains with this `owner`. The operator cancels only drains with its own tag, so it leaves these alone. */
 const OWNER = "cli";
 
 /**

@@ -27,7 +27,7 @@ export interface ComparedSlot {
 export interface SlotAttempt {
   readonly index: number | null;
   readonly findings: ReadonlyMap<NodeId, ReplicaFinding>;
-  /** Whether a replica's job was interrupted, so that a retry may compare more replicas. */
+  /** Whether the hashing of some replica was interrupted, for example by a failover. If so, the slot is worth another attempt. */
   readonly isInterrupted: boolean;
   /** The nodes that did not answer their last request. */
   readonly silent: readonly NodeId[];

@@ -17,7 +17,7 @@ export type EventVerdict =
  * The old one may soon be gone, because Kubernetes deletes Events after about an hour.
  */
 const SERIES_MS = 30 * 60_000;
-/** A series is first updated after a minute, and the interval doubles after each update. */
+/** When an event repeats, its Event object is first updated after this time. The interval doubles after each update. */
 const FIRST_UPDATE_MS = 60_000;
 /** The rate limit for new Events with the same object and reason: a burst of this many, and then one per `REFILL_MS`. */
 export const BURST = 20;

@@ -57,7 +57,10 @@ export function planInheritedPatch(live: ObjectMeta, own: Metadata, inherited: M
   return Object.keys(patch).length > 0 ? patch : undefined;
 }
 
-/** The keys listed in `pika.io/inherited-keys`. A malformed annotation counts as empty, and the patch then rewrites it. */
+/**
+ * Returns the keys of the labels or annotations that the object has inherited, as recorded in `pika.io/inherited-keys`.
+ * If that annotation is malformed, it returns none. `planInheritedPatch` then rewrites the annotation.
+ */
 function listedKeys({ annotations }: ObjectMeta, field: Field): string[] {
   const listed = parseJson(annotations?.[INHERITED_KEYS] ?? "{}");
   const keys = isFields(listed) ? listed[field] : undefined;

@@ -133,8 +133,9 @@ function keysOf(path: readonly string[]): readonly string[] | undefined {
  */
 function portKeysOf(list: string | undefined): readonly string[] | undefined {
   if (list === undefined) return SERVICE_PORT_KEYS;
-  // The ports of a NetworkPolicy rule have no merge keys, so the list is compared as a whole.
-  // A manually added port therefore counts as a difference, and gets removed.
+  // A container's ports have merge keys. Others, such as those of a NetworkPolicy rule, have none, and are compared as a whole
+  // list.
+  // A port that someone adds to such a list is therefore a difference, and the operator removes it.
   return /containers$/i.test(list) ? CONTAINER_PORT_KEYS : undefined;
 }
 

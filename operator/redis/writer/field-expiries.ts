@@ -108,8 +108,8 @@ export class FieldExpiryWriter {
    */
   readonly #countsBySecond = new Map<number, number>();
   /**
-   * A sample of fields whose expiries `listChecks` verifies in the target.
-   * Each piece contributes the field whose expiry was sent last.
+   * The hash fields that `listChecks` uses as a spot check that the expiries have reached the target.
+   * There is one field per piece of the hash. It is the one whose expiry was sent last, which a failover would lose first.
    */
   readonly #witnesses: Buffer[] = [];
 
@@ -118,7 +118,10 @@ export class FieldExpiryWriter {
     this.#nowMs = nowMs;
   }
 
-  /** The HPEXPIREAT commands for a piece. They must be sent after the command that writes its fields. */
+  /**
+   * Returns the HPEXPIREAT commands that set the expiries of the hash fields in `piece`.
+   * Send them after the command that writes those fields.
+   */
   commandsFor(piece: Elements): Command[] {
     const nowMs = this.#nowMs();
     const timed = (piece.expiries ?? []).flatMap((timeMs, index) =>
@@ -143,8 +146,8 @@ export class FieldExpiryWriter {
   }
 
   /**
-   * Yields checks that a sample of the hash's fields (`#witnesses`) still has expiries in the target.
-   * Fields and expiries are written by separate commands, so a failover can lose the expiries alone.
+   * Yields commands that verify, for a sample of the hash's fields, that the target has their expiries.
+   * A field and its expiry are written by separate commands, so a failover can keep the field and lose the expiry.
    */
   *listChecks(): Generator<{ readonly command: Command; readonly isRight: (reply: Reply) => boolean }> {
     for (let at = 0; at < this.#witnesses.length; at += WITNESSES_A_CALL) {

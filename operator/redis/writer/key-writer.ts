@@ -44,8 +44,8 @@ export interface WholeValue {
   readonly isString?: boolean;
   readonly expiry: Expiry;
   /**
-   * Set for a hash in which every field has an expiry. It is the latest of those expiries, in ms since 1970, at which the key
-   * disappears.
+   * When the hash will disappear because its last field expires, in ms since 1970.
+   * Set only for a hash in which every field has an expiry.
    */
   readonly endMs?: number;
 }
@@ -69,8 +69,8 @@ export interface KeyWriterDeps {
   /** Called after the target has acknowledged a write, with the size of the written data. */
   readonly onSent: (sizeBytes: number) => void;
   /**
-   * Tracks large writes that have failed. A caller that creates a new writer for each attempt must pass the same tracker each
-   * time.
+   * Counts the failures of large writes, to detect values that are too large for the target.
+   * A caller that creates a new `KeyWriter` for each attempt must pass the same object each time, or the counts would start over.
    */
   readonly oversized?: OversizedPieces;
 }
@@ -250,9 +250,10 @@ export class KeyWriter {
   }
 
   /**
-   * Decides the outcome for a key that already exists in the target: "copied" if an earlier attempt may have written it,
-   * otherwise "kept".
-   * Returns undefined if an earlier attempt left a partial value.
+   * Returns the outcome of a write that was skipped because the key already exists in the target:
+   * - undefined if the key holds a partial value from an earlier attempt, and must be written again,
+   * - "copied" if an earlier attempt may have written the key,
+   * - "kept" otherwise.
    */
   async #checkKept({ key, mayBeWritten }: KeyTask): Promise<CopyOutcome | undefined> {
     if (await this.#isPartial(key)) return undefined;
@@ -285,8 +286,9 @@ export class KeyWriter {
   }
 
   /**
-   * Builds the commands for a batch. `writeOf` has the index of each value's command, or -1 for an expired value.
-   * Strings are combined into MSETs, which cost the target half as much as separate SETs.
+   * Builds the commands that write `values`. `writeOf[i]` is the index in `writes` of the command for `values[i]`, or -1 if that
+   * value has expired.
+   * Where possible, strings are combined into MSETs, which cost the target half as much as separate SETs.
    */
   #toCommands(values: readonly WholeValue[], isReplacing: boolean): { writes: Command[]; writeOf: number[] } {
     const writes: Command[] = [];

@@ -46,13 +46,16 @@ export class OversizedPieces {
     return this.#find(key) !== undefined;
   }
 
-  /** Whether the value should no longer be sent in one command. */
+  /** Whether the key's value must be written in pieces, because earlier failures suggest that it is too large for one command. */
   needsPieces(key: Buffer): boolean {
     const failure = this.#find(key);
     return failure !== undefined && (failure.batch !== WHOLE || failure.count >= WHOLE_TRIES);
   }
 
-  /** The `Refused` error for a key whose piece has failed too often; undefined if the key should be retried. */
+  /**
+   * Returns a permanent `Refused` error once the same batch of the key's pieces has failed PIECE_TRIES times in a row.
+   * Until then, returns undefined, and the caller retries.
+   */
   refusalOf(key: Buffer): OperatingError | undefined {
     const failure = this.#find(key);
     if (failure === undefined || failure.batch === WHOLE || failure.count < PIECE_TRIES) return undefined;

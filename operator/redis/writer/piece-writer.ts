@@ -91,8 +91,8 @@ export class PieceWriter {
   readonly into: Buffer;
   readonly plan: TargetPlan;
   /**
-   * The value's final length, if the source's reader knows it. Otherwise the length is summed from the commands and their
-   * replies.
+   * The length that the finished value must have in the target. The caller can set it if it knows the length.
+   * If it is undefined, the writer computes the length from the commands that it sent and their replies.
    */
   expectedLength: number | undefined;
   readonly #channel: Channel;
@@ -191,8 +191,8 @@ export class PieceWriter {
   }
 
   /**
-   * Verifies the flushed value, sets its expiry, and renames it to the final key.
-   * Returns false if that key exists and may not be replaced.
+   * Completes the value after its last `flush`: verifies it, sets its expiry, and renames the work key to the final key.
+   * Returns false if the final key already exists and `isReplacing` is false.
    */
   async finish({ leftMs, atMs, isReplacing, onNaming }: Finish): Promise<boolean> {
     const { into } = this;

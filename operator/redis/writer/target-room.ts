@@ -29,8 +29,8 @@ interface MasterView {
   /** `evicted_keys` from INFO; undefined if the server hides it. */
   readonly evictedKeys: number | undefined;
   /**
-   * False only if the server is known not to evict, as with the policy `noeviction`.
-   * A managed service may evict although it shows no limit.
+   * Whether the server might evict keys. It is true unless INFO rules that out, for example with the policy `noeviction`.
+   * A missing size limit is no proof, because a managed service may hide its limit.
    */
   readonly mayEvict: boolean;
 }
@@ -54,7 +54,7 @@ export function describeFull({ usedBytes, maxBytes }: TargetRoom): string {
   return `the target is full: it uses ${formatBytes(usedBytes)} of ${formatBytes(maxBytes)}; raise its quota.maxBytes`;
 }
 
-/** A warning for a target that evicts and is nearly full. */
+/** Returns a warning if the target has an eviction policy and is nearly full, and otherwise undefined. */
 export function describeEvictionRisk(room: TargetRoom | undefined): string | undefined {
   if (room === undefined || room.policy === "noeviction" || room.usedBytes < NEAR_SHARE * room.maxBytes)
     return undefined;

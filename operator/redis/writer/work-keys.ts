@@ -1,7 +1,8 @@
 /**
- * Names work keys, the temporary keys in which an import or a partial restore builds large values.
- * A work key is finally renamed, so it must be in the same slot as the final key. A hash tag normally ensures that.
- * A Range table ignores hash tags. There, the work key gets the first key of the final key's range as a prefix.
+ * Chooses the names of work keys, the temporary keys in which an import or a partial restore builds large values.
+ * At the end, a work key is renamed to the real key, so both must be in the same slot:
+ * - Normally, a hash tag in the name ensures that.
+ * - A Range table ignores hash tags. There, the name starts with the lower bound of the real key's range.
  * The names are deterministic, so that a resumed import finds its partial values.
  */
 
@@ -11,7 +12,10 @@ import type { KeyRange, KeyRanges } from "../../../node/meta/tables/key-ranges.t
 
 export interface WorkKey {
   readonly name: Buffer;
-  /** Whether the work key is in the same slot as its key. False if the key's range is too narrow for a work key. */
+  /**
+   * Whether the work key is in the same slot as the real key, as RENAME requires.
+   * False only in a Range table, if the real key's range is so narrow that no work key's name fits into it.
+   */
   readonly isInSlot: boolean;
 }
 

@@ -1,8 +1,9 @@
 /**
- * Splits `spec.nodes.config` into live options, which nodes apply while they run, and startup flags.
- * The node's option table decides which is which. Pure.
- * If a later release makes an option live, it must still pass the option as a flag to clusters of earlier versions.
- * Otherwise the inputs of their pods would change, and their nodes would be restarted.
+ * Splits `spec.nodes.config` into live options, which a running node can apply, and startup flags.
+ * `isLive` in the node's option table tells them apart. Pure.
+ *
+ * If you turn a startup option into a live one, keep passing it as a flag to clusters that run older versions.
+ * Dropping the flag would change their pod template, and so restart their nodes.
  */
 
 import { messageOf } from "../../../../node/base/errors.ts";

@@ -2,10 +2,10 @@
  * The CEL validation rules of a PikaCluster. The API server checks them, for constraints that types cannot express.
  *
  * Conventions:
- * - Transition rules are attached to `spec` or the root, and test `has()` on the old and the new value.
- *   If such a rule were attached to an optional field, a user could bypass it by removing the field and adding it again.
- * - The API server does not fill in a missing nested object (see structural-schema.ts).
- *   So each rule supplies the default values itself.
+ * - Attach a rule that uses `oldSelf` to `spec` or to the root, and test with `has()` whether the old and the new value exist.
+ *   On an optional field, a user could bypass the rule by removing the field and adding it again.
+ * - Write default values into the rule. The API server does not apply the defaults inside a nested object that is missing (see
+ *   structural-schema.ts).
  * - A rule must evaluate without an error on any resource that can be stored.
  * - Rules at the root use `has()` to limit their CEL cost.
  */
@@ -93,7 +93,12 @@ function storageTerms(role: "nodes" | "etcd") {
   return {
     isConfirmed,
     isClassConfirmed: `${isConfirmed} && has(${request}.storageClassName)`,
-    /** The class is unchanged, or is the one in use, or no claim was ever bound. */
+    /**
+     * True if `storageClassName` needs no replacement of the volumes. That is so in three cases:
+     * - It has not changed.
+     * - It names the class that the volumes already have, according to the status.
+     * - No PersistentVolumeClaim has ever been bound.
+     */
     keepsClass: `${isUnchanged(className)} || (${isKnown} && ((has(${known}.wasBound) && !${known}.wasBound) || ${className} == ${classOf(known)}))`,
     /**
      * True if the new size is at least the previous one.

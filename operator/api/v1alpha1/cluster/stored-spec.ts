@@ -39,9 +39,10 @@ export function readAcceptedSpec({ status }: StoredCluster): unknown {
 }
 
 /**
- * Returns the cluster spec that the cluster's tables and backups must use.
- * This is normally `status.acceptedSpec`. Until the operator has validated the latest edit, it is `spec`.
- * Fields that do not fit the schema are left out, so that a mistake in a cluster's spec never blocks its tables.
+ * Returns the PikaCluster spec to use when reconciling the cluster's PikaTables and PikaBackups.
+ * - Normally this is `status.acceptedSpec`, the last spec that the operator found valid.
+ * - If the operator has not looked at the latest edit yet, it is `spec`.
+ * Fields that do not match the schema are dropped, so that a mistake in a cluster's spec never blocks its tables.
  */
 export function specInForce(cluster: StoredCluster | undefined): PikaCluster["spec"] | undefined {
   if (!cluster) return undefined;

@@ -27,7 +27,7 @@ export interface BindingInput {
   readonly password: string;
   /** Undefined if clients connect in plain text. `ca` is the CA certificate in PEM, or "" if clients must already trust the CA. */
   readonly tls: { readonly ca: string } | undefined;
-  /** Leaves out the key `ssl`. */
+  /** If true, the connection Secret gets no `ssl` entry. */
   readonly omitsSsl?: boolean | undefined;
   /** The cluster's feature level. */
   readonly featureLevel: number;

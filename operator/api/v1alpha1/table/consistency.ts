@@ -2,7 +2,7 @@
 
 /** The feature level that brought consistent tables. */
 export const CONSISTENT_LEVEL = 3;
-/** The smallest replica count that keeps a majority when one replica is down. */
+/** The default replica count of a consistent table. It is the smallest that keeps a majority when one replica is down. */
 export const DEFAULT_CONSISTENT_REPLICAS = 3;
 
 export const TWO_REPLICAS_FAULT =

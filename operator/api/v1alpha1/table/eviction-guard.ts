@@ -61,7 +61,10 @@ export function hasHeardNodes({ isSettling, nodes }: StatusReply): boolean {
   return !isSettling && !(nodes.registered > 0 && nodes.alive === 0);
 }
 
-/** Whether `after` can evict a key that `before` keeps. */
+/**
+ * Whether changing the quota from `before` to `after` can cause more evictions.
+ * That is so if the new policy covers more keys, or if an evicting table gets a lower size limit.
+ */
 export function evictsMore(before: TableQuota | undefined, after: TableQuota | undefined): boolean {
   const limitOf = (quota: TableQuota | undefined): number => quota?.maxBytes ?? Number.POSITIVE_INFINITY;
   return reachOf(after) > reachOf(before) || (reachOf(after) > 0 && limitOf(after) < limitOf(before));

@@ -1,6 +1,6 @@
 /**
- * Converts `placement` and `leaders` to the fields of the managers' specs. Pure.
- * Defaults are left out, since managers of 0.1.0 drop these fields.
+ * Converts `spec.placement` and `spec.leaders` for the cluster and table specs that are sent to the managers. Pure.
+ * A field with its default value is omitted, because managers of version 0.1.0 do not store these fields.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";

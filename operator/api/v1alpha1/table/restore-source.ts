@@ -1,4 +1,7 @@
-/** Converts the fields of `spec.restore` that select the data into the `RestoreSource` that the managers store. Pure. */
+/**
+ * Converts `spec.restore` to a `RestoreSource`, the managers' record of which archive, table and point in time a table is
+ * restored from. Pure.
+ */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
 import type { RestoreSource } from "../../../../node/meta/tables/restore-source.ts";

@@ -51,7 +51,7 @@ export const USER_RULES: readonly ValidationRule[] = [
   },
 ];
 
-/** The limit in bytes needs a CEL rule, because `maxLength` counts characters. */
+/** Limits the length of a split key in bytes. The schema's `maxLength` cannot do that, because it counts characters. */
 export const SPLIT_KEY_RULES: readonly ValidationRule[] = [
   {
     rule: `size(bytes(self)) <= ${MAX_SPLIT_KEY_BYTES}`,
@@ -60,9 +60,10 @@ export const SPLIT_KEY_RULES: readonly ValidationRule[] = [
 ];
 
 /**
- * Builds a CEL rule that compares each split key with the key before it.
- * The rule's message has the index of the first invalid key.
- * CEL in Kubernetes 1.31 cannot loop over indexes. So two nested loops over literal lists generate each index as `BLOCK * a + b`.
+ * Builds a CEL rule that refuses a split key if `isFault` holds for it and the key before it.
+ * The error message gives the index of the first such key.
+ * CEL in Kubernetes 1.31 has no loop over a list's indexes. So `a` and `b` each loop over the literal list [0, 1, … BLOCK - 1],
+ * and the index is `BLOCK * a + b`.
  */
 function ofNeighbours(isFault: (key: string, previous: string) => string, reason: string): ValidationRule {
   const digits = JSON.stringify(Array.from({ length: BLOCK }, (_, digit) => digit));
@@ -80,8 +81,9 @@ function ofNeighbours(isFault: (key: string, previous: string) => string, reason
 const BLOCK = Math.ceil(Math.sqrt(MAX_SPLIT_KEYS));
 
 /**
- * Split keys must be unique and sorted. These rules use `in` and `isSorted`, because `==` and `<` would exceed the CEL cost
- * budget: Kubernetes 1.31 assumes that an indexed list element is a string of unlimited length.
+ * The rules that split keys must be unique and sorted. They compare neighbouring keys with `in` and `isSorted`, instead of the
+ * obvious `==` and `<`.
+ * Those operators would exceed the CEL cost budget, because Kubernetes 1.31 estimates `self[i]` as a string of unlimited length.
  */
 export const SPLIT_KEYS_RULES: readonly ValidationRule[] = [
   ofNeighbours((key, previous) => `${key} in [${previous}]`, "repeats the key before it: list each key once"),

@@ -83,7 +83,10 @@ function withStoredLoss(spec: TableSpec, stored: TableSpec): TableSpec {
   return { ...spec, replicaOf: { ...replicaOf, promote } };
 }
 
-/** Returns `wanted`, with the stored slots, split keys and leaders wherever the manifest omits them. */
+/**
+ * Returns the spec for a former standby, which keeps the `slots`, `splitKeys` and `leaders` that it inherited from its source.
+ * Those fields are taken from `stored`, the managers' spec, unless `shape` shows that the manifest sets them.
+ */
 export function withAdoptedShape(wanted: TableSpec, shape: StatedShape, stored: TableSpec): TableSpec {
   const isStated = shape.slots !== undefined || shape.splitKeys !== undefined;
   return {
