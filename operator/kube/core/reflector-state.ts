@@ -199,7 +199,7 @@ export class ReflectorState {
 
 /**
  * Whether a streamed list that failed with this HTTP status is worth retrying. That is so for missing permissions, missing
- * resources and overload. After any other status, the reflector switches to ordinary lists.
+ * resources and overload. After any other status but 410, the reflector switches to ordinary lists.
  * 500 is not retried, because an API server with an old etcd answers every streamed list with it ("the required storage feature
  * RequestWatchProgress is disabled").
  */
