@@ -1,6 +1,7 @@
 /**
- * Reads a table's log backwards: the headers of its objects, and the chains of entries that lead to given positions.
- * Restores, standbys, named backups and the readers of changes all use it.
+ * Reads the headers of a table's log objects, newest first, to find the unbroken sequence of entries (the chain) that leads to a
+ * given position in each slot.
+ * Restores, standbys, named backups and the readers of changes all use this module.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -34,12 +35,15 @@ export interface BackwardQuery {
 }
 
 export interface ChainQuery<Start extends ChainStart> extends Omit<BackwardQuery, "afterMs"> {
-  /** Both are indexed by slot. A slot's chain ends at its position in `ends`, and may begin at any of its `starts`. */
+  /**
+   * `ends` has each slot's last log position, from which the search goes backwards.
+   * `starts` has, for each slot, the earlier positions at which the search may stop, such as those of base copies.
+   */
   readonly ends: readonly LogPosition[];
   readonly starts: readonly (readonly Start[])[];
   /**
-   * The search for a missing entry goes back to this time. By default, the search ends once the checkpoints have been behind that
-   * entry for LOG_MARGIN_MS.
+   * The time at which the backward search for a missing entry gives up.
+   * By default, it gives up after reading LOG_MARGIN_MS worth of log objects whose checkpoints all end before that entry.
    */
   readonly oldestMs?: number;
   readonly onHeader?: (object: HeadedObject) => void;
@@ -54,7 +58,7 @@ export interface BrokenChain {
 }
 
 export interface FoundChains<Start extends ChainStart> {
-  /** Undefined if a chain is broken. */
+  /** The log entries that lead from each slot's start to its end. Undefined if `broken` lists any slot. */
   readonly chains: Chains<Start> | undefined;
   readonly broken: readonly BrokenChain[];
   /** The log objects that were found, including those of broken chains. Oldest first. */

@@ -1,6 +1,6 @@
 /**
- * Lists all base copies of a table with their objects, in one request for each 1,000 objects. It reads no object.
- * `listBases` needs a request for each slot instead, which suits a reader that wants only one copy of a large table.
+ * Lists all base copies of a table with their objects. This takes one request for each 1,000 objects, and downloads nothing.
+ * To find just one copy of a large table, use `listBases` instead, which takes one request for each slot.
  */
 
 import type { ListedObject, ObjectStore, StoreCall } from "../store/object-store.ts";
@@ -40,7 +40,7 @@ export async function scanBases(store: ObjectStore, table: string, call?: StoreC
   return [...bases.values()];
 }
 
-/** The parts that the scan saw. */
+/** Returns the key and size of each part of the base copy that `scanBases` found. */
 export function partsOf({ folder, partBytes }: ScannedBase): Pick<ListedObject, "key" | "sizeBytes">[] {
   return partBytes.flatMap((sizeBytes, part) => ({ key: basePartKey(folder, part), sizeBytes }));
 }

@@ -70,7 +70,7 @@ async function readCandidates(store: ObjectStore, slot: SlotSearch, search: Sear
 export interface SlotBases {
   /** The copies at which the slot's walk may end, newest first. */
   readonly candidates: readonly StoredBase[];
-  /** The candidate that is known to be on the chain even without walking the log. */
+  /** The base copy in `candidates` that is known to lead to the moment, if there is one. Using it needs no search through the log. */
   readonly certain: StoredBase | undefined;
 }
 

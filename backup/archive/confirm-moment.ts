@@ -8,7 +8,10 @@ import { missingObject, readTable, SMALL_READS } from "./documents.ts";
 import { baseDoneKey, basePartKey, tableKey } from "./names.ts";
 import { readAhead } from "./read-ahead.ts";
 
-/** @throws OperatingError ArchiveDamaged unless the listing has every part, and the size that done.json names. */
+/**
+ * Checks by a listing that all parts of a base copy exist, and that their total size matches done.json.
+ * @throws OperatingError ArchiveDamaged if not.
+ */
 export async function confirmParts(store: ObjectStore, { folder, copy }: StoredBase, call?: StoreCall): Promise<void> {
   if (copy.partCount === 0) return;
   const sizes = new Map(await Array.fromAsync(store.list(folder, call), ({ key, sizeBytes }) => [key, sizeBytes]));

@@ -43,7 +43,7 @@ const PREFIX_BYTES = PREFIX.leastBytes + SHA256_BYTES;
 
 export type ContainerKind = keyof typeof KINDS;
 
-/** An object as it was read, or its beginning. The key is for messages. */
+/** The downloaded bytes of an object, or of just its beginning. `key` is used in error messages. */
 export interface StoredObject {
   readonly key: string;
   readonly bytes: Buffer;

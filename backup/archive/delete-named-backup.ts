@@ -16,7 +16,8 @@ export interface NamedDeletion {
 }
 
 /**
- * Returns the id of the cluster whose backup it was, or undefined if the archive does not have it.
+ * Deletes a named backup, and returns the id of its cluster. Returns undefined if the backup is missing and `mayBeMissing` is
+ * set.
  * @throws OperatingError BackupNotFound, AmbiguousBackup, ObjectLocked, or another error of the store.
  */
 export async function deleteNamedBackup(

@@ -26,7 +26,7 @@ export async function isRefusedByLock(work: Promise<unknown>): Promise<boolean> 
   }
 }
 
-/** Every method stops at the first failure. */
+/** Deletes objects, and counts them in `pruned`. Every method stops at its first failed delete. */
 export class Deleter {
   readonly pruned: Pruned = { deletedObjects: 0, deletedBytes: 0 };
   readonly #store: ObjectStore;

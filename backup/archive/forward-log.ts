@@ -39,8 +39,9 @@ export class ForwardLog {
   }
 
   /**
-   * Returns the mark from which to read all entries since `sinceMs`. Earlier objects have no such entries.
-   * The mark still includes the last earlier object, so that the reader notices if the next object is missing.
+   * Returns the starting point for reading all log entries since `sinceMs`.
+   * Reading starts at the last log object before that time. That object has no wanted entries, but it lets the reader notice if
+   * the next object is missing.
    */
   async findStart(sinceMs: number, call: StoreCall): Promise<LogMark> {
     if (sinceMs <= 0) return { floorMs: 0, archivers: {} };

@@ -27,7 +27,7 @@ export interface EndSearch extends StoreCall {
 export type ListedLog = ListedObject & Stamp;
 
 /**
- * Reads only the object's beginning. Undefined if there is no such object.
+ * Returns a log object's header without downloading the whole object, or undefined if the object does not exist.
  * @throws OperatingError ArchiveDamaged or ArchiveTooNew.
  */
 export async function readLogHeader(store: ObjectStore, key: string, call?: StoreCall): Promise<LogHeader | undefined> {

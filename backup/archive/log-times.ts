@@ -23,7 +23,10 @@ const ORDINARY_OBJECTS = 5000;
 const FIRST_SUSPECTS = 64;
 /** A running archiver stores a write within this time, even if the store is slow. */
 const STORED_WITHIN_MS = 10_000;
-/** An archiver that starts again may store a few objects before it has fetched the entries that it missed. */
+/**
+ * How many log objects after a pause in archiving are searched for writes made during that pause.
+ * One is not enough: a restarted archiver may store a few objects before it has fetched the entries that it missed.
+ */
 const RESUMING_OBJECTS = 4;
 
 export interface HeadedLog extends TimedLog {
@@ -184,7 +187,8 @@ export class LogTimes {
   async #isBeforeOutage({ storedMs = 0, header }: HeadedLog, next: readonly TimedLog[]): Promise<boolean> {
     const overdueMs = this.#place.timeMs - storedMs - STORED_WITHIN_MS;
     if (overdueMs <= 0 || overdueMs > IDLE_SEAL_MS) return overdueMs > 0;
-    // Double the elapsed time, because a slot's time runs at half speed after its clock was set back.
+    // Look for a write that was made early enough to have been stored by the requested time.
+    // Double `elapsedMs` to be safe: after a node's clock is set back, the times in its log advance at only half speed.
     const isOverdue = ({ slot, firstMs }: LogRun) => {
       const elapsedMs = firstMs - (header.slots[slot]?.timeMs ?? 0);
       return elapsedMs >= 0 && 2 * elapsedMs < overdueMs;
@@ -216,8 +220,8 @@ export class LogTimes {
   async #readIfLate(log: TimedLog, { slots }: LogHeader): Promise<HeadedLog | undefined> {
     const header = await orDamage(readLogHeader(this.#store, log.key, this.#call));
     if (header === undefined || header instanceof OperatingError) return undefined;
-    // Ignore an object whose windows end before the requested time. It comes from a lagging archiver, whose entries look late if
-    // a failover has voided them.
+    // Ignore an object whose windows end before the requested time, because it comes from a second archiver that lags.
+    // It may have entries that a failover has undone, which the check below would mistake for late entries.
     if ((header.windows.at(-1)?.untilMs ?? 0) < this.#place.timeMs) return undefined;
     const isLate = header.runs.some(({ slot, previous, last, firstMs }) => {
       const { term = 0, index = 0 } = slots[slot]?.position ?? {};
@@ -228,8 +232,8 @@ export class LogTimes {
 }
 
 /**
- * Whether the archiver had to force the object's time forward. If the table's time has not passed the previous key's time, the
- * archiver uses that key's time plus 1 ms.
+ * Whether the time in the log object's key looks artificial, because it is at most 1 ms after the previous key's.
+ * Keys must ascend, so the archiver adds 1 ms to the previous time if the nodes' clocks have stalled or gone back.
  */
 function isForced(log: TimedLog, previous: TimedLog | undefined): boolean {
   return previous !== undefined && log.timeMs - previous.timeMs <= 1;

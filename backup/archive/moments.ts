@@ -30,7 +30,7 @@ import {
   type TimePlace,
 } from "./time-places.ts";
 
-/** One of the first log objects after a time usually covers it, so reading further ahead only costs requests. */
+/** How many log headers `findCoveringLog` reads at once. The number is low because one of the first few usually matches. */
 const COVERING_READS = 4;
 
 export interface MomentQuery {
@@ -49,8 +49,9 @@ export interface MomentQuery {
 }
 
 /**
- * A moment as the restore journal stores it. The slots' positions are too large for the journal, so `backup` names the backup
- * that has them.
+ * The moment to restore, in the form that the restore's journal stores.
+ * A named backup's log positions are too large for the journal. Only its name is stored, in `backup`, and the positions are read
+ * from the archive again.
  */
 export interface FixedMoment extends MomentPlace {
   /** Set if the slots end at the checkpoint of the log object `logKey`. */
@@ -84,7 +85,10 @@ function ambiguous(name: string, choices: readonly string[]): OperatingError {
   );
 }
 
-/** The first log object in which a window covers the time. It skips damaged ones, since later ones cover the time too. */
+/**
+ * Returns the oldest log object from which `timeMs` can be restored, or undefined.
+ * Damaged objects are skipped, because later objects cover that time too.
+ */
 export async function findCoveringLog(
   store: ObjectStore,
   { folder, timeMs }: { readonly folder: string; readonly timeMs: number },

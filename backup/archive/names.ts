@@ -94,7 +94,7 @@ export function slotFolder(table: string, slot: number): string {
   return `${basesFolder(table)}${padded(slot, 5)}/`;
 }
 
-/** `stamp.timeMs` is the time of the copy: the earliest moment that it can restore. */
+/** Returns the folder of one base copy. `stamp.timeMs` is the earliest moment that can be restored from that copy. */
 export function baseFolder(table: string, slot: number, stamp: Stamp): string {
   return `${slotFolder(table, slot)}${stampName(stamp)}/`;
 }

@@ -40,7 +40,7 @@ export async function checkLog(object: StoredObject, table: ArchivedTable): Prom
 }
 
 /**
- * Returns the number of its entries.
+ * Checks that the object is intact and is part number `part` of the base copy. Returns the number of entries in the part.
  * @throws OperatingError ArchiveDamaged.
  */
 export async function checkPart(object: StoredObject, copy: BaseCopy, part: number): Promise<number> {

@@ -90,7 +90,10 @@ export const baseCopySchema = z.object({
 });
 export type BaseCopy = z.infer<typeof baseCopySchema>;
 
-/** `[term, index, CRC]` of a slot's last entry in a named backup, and the time of the base copy that leads to it. */
+/**
+ * Where a named backup ends in one slot: `[term, index, CRC, baseMs]`.
+ * The first three identify the last log entry. `baseMs` is the time of the base copy to start from.
+ */
 const slotEndSchema = z.tuple([countSchema, countSchema, countSchema, countSchema]);
 
 const savedTableSchema = z.object({
@@ -103,7 +106,7 @@ const savedTableSchema = z.object({
 });
 export type SavedTable = z.infer<typeof savedTableSchema>;
 
-/** backups/<name>.json. */
+/** The document of a named backup, stored as backups/<name>.json. */
 export const namedBackupSchema = z.object({
   /** The request's id, which distinguishes a repeated request from another one with the same name. */
   id: z.string().max(64),
@@ -127,7 +130,10 @@ const SLOT_CHECKPOINT = record({
 });
 export type SlotCheckpoint = ValueOf<typeof SLOT_CHECKPOINT>;
 
-/** Consecutive entries of one slot and one term, which is that of `last`. `previous` is the entry before the first. */
+/**
+ * A run: consecutive log entries of one slot, all with the same term.
+ * `previous` is the position just before the run, and `last` is the position of its last entry.
+ */
 const RUN = record({ slot: U16, previous: POSITION, last: POSITION, firstMs: U64, lastMs: U64, sizeBytes: U64 });
 export type LogRun = ValueOf<typeof RUN>;
 
@@ -173,7 +179,10 @@ function decode<T>(layout: Layout<T>, plain: StoredObject): T {
   }
 }
 
-/** @param body the entries of `header.runs`, each as a u32 length and a body of docs/formats/binlog.md. */
+/**
+ * Encodes a log object.
+ * @param body the log entries of `header.runs`. Each is a u32 length followed by the entry (docs/formats/binlog.md).
+ */
 export function packLog(header: LogHeader, body: Buffer, level?: number): Promise<Buffer> {
   return packContainer("log", { header: encode(LOG_HEADER, header), body }, level);
 }

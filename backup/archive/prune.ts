@@ -59,7 +59,10 @@ export interface PruneOptions extends StoreCall {
   readonly heldNames: ReadonlySet<string>;
   /** The folders of the tables that are being archived. */
   readonly archivedFolders: ReadonlySet<string>;
-  /** State that the caller keeps from run to run. Without it, no table is skipped. */
+  /**
+   * The results of earlier retention runs, used to skip tables that have nothing to delete yet.
+   * If absent, every table is examined.
+   */
   readonly memory?: PruneMemory;
 }
 
@@ -71,8 +74,8 @@ interface Table {
 }
 
 /**
- * Returns the earliest time at which a newer base copy supersedes some slot's oldest copy.
- * A slot with only one copy counts as `nowMs`.
+ * Returns the earliest time of any slot's second-oldest base copy, or `nowMs` if no slot has two copies.
+ * Once that time is older than the retention period, the slot's oldest copy can be deleted.
  */
 function nextCopyMs(kept: readonly ScannedBase[], nowMs: number): number {
   const slots = Map.groupBy(kept, ({ slot }) => slot).values();
@@ -208,9 +211,9 @@ class Pruner {
   }
 
   /**
-   * Returns the time from which log objects must be kept for these base copies.
-   * `logAfterMs` ascends among the copies that one archiver made of one slot.
-   * So only the first readable copy of each such series is read.
+   * Returns the time from which log objects must be kept, so that the log can be replayed on these base copies.
+   * To save requests, it reads only the oldest readable copy for each slot and archiver process.
+   * Their later copies never need an earlier log.
    */
   async #logStartOf({ memory }: Table, bases: readonly ScannedBase[]): Promise<number> {
     const readFirst = async (copies: readonly ScannedBase[]): Promise<number> => {
@@ -235,8 +238,8 @@ class Pruner {
   }
 
   /**
-   * Returns the base copies that the moment needs, one for each slot.
-   * If a chain is broken, returns all copies up to the moment, because the archive may still be repaired.
+   * Returns the base copies to keep for restoring the moment, normally one for each slot.
+   * If the log to that moment is damaged, returns all copies up to the moment, because someone may still repair the archive.
    */
   async #basesOfMoment({ bases, memory }: Table, moment: MomentPlace): Promise<ScannedBase[]> {
     const earlier = [...bases.values()].flat().filter(({ slot, timeMs }) => timeMs <= latestBaseMs(moment, slot));

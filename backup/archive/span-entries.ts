@@ -21,7 +21,7 @@ export interface SpanSearch extends StoreCall {
   /** The key at which the backward search starts. The caller has read no later object. */
   readonly from: string;
   readonly spans: readonly SlotSpan[];
-  /** The order of the runs. The entries of one run are always oldest first. */
+  /** Whether to yield the newest batch of entries first. Within a batch, the entries are always oldest first. */
   readonly isNewestFirst: boolean;
 }
 
@@ -30,10 +30,13 @@ export type SpanPart =
   | { readonly slot: number; readonly bodies: readonly Buffer[] }
   | { readonly slot: number; readonly lostFromMs: number };
 
-/** @throws OperatingError ArchiveTooNew, or an error of the store. */
+/**
+ * Reads the log entries of `search.spans` from the archive, and reports the slots whose entries cannot be found.
+ * @throws OperatingError ArchiveTooNew, or an error of the store.
+ */
 export async function* readSpans(store: ObjectStore, search: SpanSearch): AsyncGenerator<SpanPart> {
   const bySlot = [...Map.groupBy(search.spans, ({ slot }) => slot).values()];
-  // A backward walk handles only one span of each slot, so further spans need further rounds.
+  // `readRound` handles at most one span for each slot, so call it repeatedly if a slot has several.
   for (let round = 0; bySlot.some((spans) => round < spans.length); round++)
     yield* readRound(store, { ...search, spans: bySlot.flatMap((spans) => spans[round] ?? []) });
 }

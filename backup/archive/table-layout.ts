@@ -14,7 +14,10 @@ export function readLayout({ distribution, orderedKeys, bounds }: ArchivedTable)
   return { distribution, orderedKeys, ...(firstKeys && { splitKeys: splitKeysOf(firstKeys) }) };
 }
 
-/** Example: `distribution Range, split keys "g", "n"`. Undefined for a table that only hashes its keys. */
+/**
+ * Formats the layout for display, such as `distribution Range, split keys "g", "n"`.
+ * Returns undefined for a Hash table without ordered keys.
+ */
 export function describeLayout({ orderedKeys, splitKeys }: TableLayout): string | undefined {
   if (splitKeys !== undefined) return describeRanges(splitKeys);
   return orderedKeys ? "distribution Hash, ordered keys" : undefined;

@@ -87,7 +87,7 @@ export async function* tailLog<Value>(
         if (event.kind !== "gap" || (event.fromMs <= untilMs && event.untilMs >= sinceMs)) yield event;
       }
     }
-    // A failover voids entries soon after their time, so the headers are read a little further.
+    // Keep reading headers for LOG_MARGIN_MS past `untilMs`. They may show a failover that undid entries in the requested range.
     if (merger.completeMs >= untilMs + LOG_MARGIN_MS) break;
   }
   yield merger.release(Number.POSITIVE_INFINITY);

@@ -9,7 +9,10 @@ import type { MomentPlace, SlotEnd } from "./core/named-place.ts";
 import { formatLead, type HeadedLog, isComplete, LogTimes } from "./log-times.ts";
 import type { LogHeader } from "./objects.ts";
 
-/** The clock that `--time` refers to: the table's log or the store. If the user chooses neither, the two clocks must agree. */
+/**
+ * The clock that `--time` refers to: "table" for the times in the log entries, or "store" for the objects' upload times.
+ * If the user chooses neither, the two clocks must agree.
+ */
 export type MomentClock = "table" | "store";
 
 export interface TimePlace extends MomentPlace {
@@ -28,7 +31,7 @@ interface Wanted {
   /** The table's name, for messages. */
   readonly name: string;
   readonly timeMs: number;
-  /** The first log object whose window has the time. */
+  /** The oldest log object whose windows include `timeMs`. */
   readonly start: Log;
 }
 

@@ -79,8 +79,8 @@ class TableCheck {
   /** `slot/time` of each copy that has a done.json. */
   readonly #done = new Set<string>();
   /**
-   * The base copies that a checkpoint names but that have no done.json.
-   * `untilMs` is the latest moment whose checkpoint names the copy.
+   * The missing base copies: a checkpoint refers to them, but they have no done.json.
+   * `untilMs` is the latest moment that refers to the copy.
    */
   readonly #absent = new Map<string, { readonly slot: number; readonly timeMs: number; readonly untilMs: number }>();
 

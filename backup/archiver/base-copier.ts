@@ -1,7 +1,10 @@
 /**
- * Makes one table's base copies, from a follower where possible. A slot without a copy is copied at once.
- * All slots are copied on schedule, and also when the log outgrows the data, which bounds the time of a restore.
- * A copy counts only if its position is on the slot's chain. A copy that a failover has voided is made again.
+ * Makes one table's base copies, from a follower where possible. It copies:
+ * - a slot that has no copy, at once;
+ * - all slots, on the schedule;
+ * - all slots when the log has grown larger than the data, which bounds the duration of a restore.
+ *
+ * A copy is valid only if the archived log contains its position. If a failover undoes that position, the slot is copied again.
  */
 
 import { delay } from "../../node/base/clock.ts";
@@ -20,7 +23,10 @@ import { archiveLevel, nameOfNode, nodesOfSlot, problemOf, type TableContext } f
 
 /** A log of this size replays in about a minute, so a small table need not be copied more often. */
 const LEAST_LOG_BYTES = 1024 * 1024 * 1024;
-/** How many slots of one table are copied at once. Some workers only wait for the archived log to reach their snapshot. */
+/**
+ * How many slots of one table can have a base copy in progress.
+ * This includes copies that are uploaded, and only wait for the archived log to reach their position.
+ */
 const WORKERS = 16;
 const CHAIN_POLL_MS = 50;
 const RETRY_MS = 1000;
@@ -187,7 +193,8 @@ export class BaseCopier {
     signal: AbortSignal,
   ): Promise<void> {
     const { log, clock } = this.#context;
-    // Wait for two replies that reach the end of the leader's log. The first may have been in flight since before the snapshot.
+    // Give up once the archiver has caught up with the leader's log twice more.
+    // Once is not enough, because that reply may have been sent before the snapshot was taken.
     const lastCount = chain.caughtUpCount + 2;
     while (log.chains[slot] === chain && chain.position.index < position.index && chain.caughtUpCount < lastCount) {
       await delay(clock, CHAIN_POLL_MS, signal);

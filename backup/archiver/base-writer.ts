@@ -104,7 +104,7 @@ export class BaseWriter {
     if (buf.length === PART_BYTES + SLACK_BYTES) this.#context.spareParts.push(buf);
   }
 
-  /** Resolves when the upload has begun. */
+  /** Uploads the current part in the background. Resolves as soon as the concurrency limit lets the upload begin. */
   async #startUpload(): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure.error;
     const { store, partUploads } = this.#context;

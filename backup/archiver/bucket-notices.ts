@@ -20,7 +20,7 @@ export class BucketNotices {
       this.#hasNotedLock = true;
       this.#logger.info(fields, "the bucket's lock outlasts the retention; old objects are deleted when it ends");
     }
-    // Warn even if the lifecycle rule exists, because reading the rules would need another permission.
+    // Warn without checking whether the bucket has a lifecycle rule, because reading its rules would need an extra permission.
     if (this.#store.isVersioned && !this.#hasNotedVersions) {
       this.#hasNotedVersions = true;
       this.#logger.warn(

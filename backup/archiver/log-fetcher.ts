@@ -17,7 +17,10 @@ const IDLE_POLL_MS = 1000;
 const ACTIVE_MS = 10_000;
 /** A slot counts as late after this long without an answer from its leader. A failover takes less time. */
 const UNANSWERED_MS = 15_000;
-/** A pause of this process can fail the request in flight, so failures count only once they have lasted this long. */
+/**
+ * Failed requests are reported only after they have kept failing for this long.
+ * A single failure may only mean that this process was paused while the request was in flight.
+ */
 const FAILING_MS = 5000;
 
 /**
@@ -32,7 +35,10 @@ type Step = "next" | "rewind" | "followers" | "restart";
 interface Poll {
   readonly slot: number;
   step: Step;
-  /** The number of refusals. It selects the next replica to ask. */
+  /**
+   * Counts the refused requests since the slot's leader last answered.
+   * The count rotates the search for the leader through the replicas.
+   */
   refusals: number;
   leader: NodeId | undefined;
   /** The node that answered at `answeredMs`. */
@@ -83,8 +89,8 @@ export class LogFetcher {
     }
     const failed = late.find(({ failure, failedMs }) => failure !== "" && clock.monotonicMs() - failedMs >= FAILING_MS);
     if (failed === undefined) {
-      // Late slots alone are not a problem. They also occur after this process or the store has paused, and the next rounds poll
-      // them.
+      // Do not report slots that are overdue but have had no failed request.
+      // That also happens after a pause of this process or the store, and the next rounds catch up.
       if (!isFallingBehind) return undefined;
       return problem("FallingBehind", "clients write faster than the archiver reads the log; give it more CPU");
     }
@@ -219,7 +225,7 @@ export class LogFetcher {
     }
     if (poll.leader === undefined) poll.refusals++;
     poll.leader = undefined;
-    // Start again at the first step, because another leader may have the entries that this node lacked.
+    // Ask the next node for the entries after the archived position again. A new leader may have entries that this node lacked.
     if (this.#context.log.chains[poll.slot] !== undefined) poll.step = "next";
   }
 }

@@ -26,7 +26,7 @@ const POLL_MS = 20;
  */
 const DELETION_MS = 5000;
 
-/** A node that has declared its logs final, and whose logs were then read. */
+/** A node that has announced that it takes no more writes to the table, and whose last log entries the archiver has fetched. */
 interface EndedNode {
   /** `NodeLinks.openedCount` and the linked nodes at the time when that final read began. */
   readonly openedCount: number;
@@ -124,8 +124,8 @@ export class LogFollower {
   }
 
   /**
-   * If the table was deleted, waits until `readLast` has run for its nodes, which keep their logs until then.
-   * Waits at most DELETION_MS.
+   * If the table was deleted, waits up to DELETION_MS until `readLast` has fetched the last entries from each of its nodes.
+   * The nodes keep the deleted table's logs until then.
    */
   async #awaitDeletion(signal: AbortSignal): Promise<void> {
     const { clock, links } = this.#context;
@@ -211,14 +211,14 @@ export class LogFollower {
   }
 
   /**
-   * Once all slots have ended, advances every chain to the time of the latest one.
-   * A window ends at the earliest slot's time, so it would otherwise end when the first node stopped.
+   * Extends the window to the table's last write, once every slot has stopped taking writes and is fully fetched.
+   * A window ends at the time of the slot that is furthest behind. Without this step, it would end when the first node stopped.
    */
   #extendWindow(): void {
     const { log } = this.#context;
     const assignments = this.#assignments;
     if (assignments.length === 0 || !assignments.every((assignment, slot) => this.#hasEnded(slot, assignment))) return;
-    // Add 1 ms, because a chain's time is 1 ms before its last entry.
+    // Add 1 ms to include the last entry itself. `chain.timeMs` stops 1 ms short of it, in case more entries have the same time.
     const lastMs = log.most((chain) => chain.timeMs) + 1;
     for (const chain of log.chains) if (chain !== undefined) chain.timeMs = lastMs;
     log.lastEntryMs = Math.max(log.lastEntryMs, lastMs);

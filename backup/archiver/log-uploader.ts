@@ -52,7 +52,8 @@ export class LogUploader {
   async resume(signal: AbortSignal): Promise<void> {
     const { store, folder, log, clock } = this.#context;
     await this.#retrier.run(signal, async () => {
-      // The listing goes first, because some servers answer a write to a missing bucket with "access denied".
+      // List before writing, to get a clear error if the bucket is missing.
+      // Some servers would answer a write with "access denied".
       const keys = await newestLogKeys(store, folder, { count: RESUMED_HEADERS, nearMs: clock.wallMs(), signal });
       const found = await this.#readHeaders(keys, signal);
       log.resume(
@@ -85,7 +86,8 @@ export class LogUploader {
     if (window === undefined) return false;
     const stored = this.stored?.window;
     if (stored?.fromMs !== window.fromMs) return true;
-    // The last object may have entries that are later than its window, which ends with the slowest slot.
+    // Stored entries are not restorable until the window reaches them, and the window ends with the slot that is furthest behind.
+    // If such entries exist, store another log object just to extend the window.
     const hasLaterEntries = stored.untilMs < log.lastEntryMs;
     return window.untilMs > stored.untilMs && (hasLaterEntries || ageMs >= IDLE_SEAL_MS);
   }
@@ -109,7 +111,10 @@ export class LogUploader {
     }
   }
 
-  /** The headers from the archiver that wrote the newest readable object, newest first. */
+  /**
+   * Reads the headers of the given log objects, newest first.
+   * If several archiver processes wrote them, only the objects of the process that wrote the newest readable one are returned.
+   */
   async #readHeaders(keys: readonly string[], signal: AbortSignal): Promise<StoredLog[]> {
     const { store, logger, table } = this.#context;
     const found: StoredLog[] = [];

@@ -53,7 +53,7 @@ export class NodeLinks {
   readonly #clock: Clock;
   readonly #explain: (node: NodeId) => string | undefined;
   readonly #links = new Map<NodeId, Link>();
-  /** The `openedCount` of each node's newest link. */
+  /** For each node, the value that `openedCount` had when the node's newest link was opened. */
   readonly #openings = new Map<NodeId, number>();
 
   /** @param explain says why there is no link to a node. */

@@ -43,7 +43,10 @@ export class OrderlyStop {
     this.#managerHeardMs = this.#deps.clock.monotonicMs();
   }
 
-  /** Keeps the node waiting until its last entries are read. It does not wait for the store. */
+  /**
+   * Fetches the last log entries from a node that is stopping or dropping a table, and makes the node wait meanwhile.
+   * The node is released without waiting for the upload of those entries.
+   */
   async readLast({ node, table, hold, release }: NodeEnding): Promise<void> {
     const { clock, tables } = this.#deps;
     const untilMs = clock.monotonicMs() + ARCHIVE_END_MS;
@@ -69,8 +72,8 @@ export class OrderlyStop {
     for (let lastStopMs = startMs; links.linkedNodes.size > 0 && tables().length > 0; ) {
       const nowMs = clock.monotonicMs();
       if (links.hasStoppingNode) lastStopMs = nowMs;
-      // Only a manager's reply after SIGNAL_SKEW_MS proves that the cluster keeps running.
-      // The managers may get their stop signal late.
+      // Assume that the cluster keeps running only if a manager still answers SIGNAL_SKEW_MS after the last stop.
+      // An earlier answer proves nothing, because the managers may get their stop signal late.
       const isClusterRunning = this.#managerHeardMs - lastStopMs >= SIGNAL_SKEW_MS;
       if (isClusterRunning || nowMs - lastStopMs >= UNMANAGED_SKEW_MS || nowMs - startMs >= STAY_LIMIT_MS) return;
       await delay(clock, POLL_MS, signal);

@@ -64,7 +64,10 @@ export async function saveRecordedTable(context: ArchiverContext, job: RecordedJ
   }
 }
 
-/** Checks the table's newest moment. If objects are missing, that also starts the repair. */
+/**
+ * Returns an error message if objects for restoring the table's newest moment are missing.
+ * In that case it also starts the repair.
+ */
 async function findDamage(archiver: TableArchiver, signal: AbortSignal): Promise<string | undefined> {
   const { key, window } = archiver.stored ?? {};
   if (key === undefined || window === undefined) return undefined;

@@ -86,7 +86,10 @@ export class RequestLink<Reply> {
   }
 }
 
-/** @param reason why the last dial or link has failed, if that is known. */
+/**
+ * Returns the `NoLink` error for a node that is not connected.
+ * @param reason why the last connection or connection attempt failed, if known.
+ */
 export function linkMissing(reason: string | undefined): OperatingError {
   return new OperatingError("NoLink", reason ?? "there is no connection to it");
 }

@@ -23,7 +23,7 @@ export interface Horizons {
   readonly nowMs: number;
   /** Moments before this time have been removed from the windows. */
   readonly withdrawnMs: number;
-  /** The objects of moments before this time may be deleted. */
+  /** Objects that are needed only for restores to before this time may be deleted. */
   readonly horizonMs: number;
 }
 
@@ -40,14 +40,14 @@ export class Retention {
   }
 
   /**
-   * Clips the windows of all archived tables, and resolves when the store has them.
-   * @param pendingMs the moments of named backups that are not stored yet.
+   * Removes the expired moments from the windows of all archived tables. Resolves once the shortened windows are stored.
+   * @param pendingMs the times of named backups that are not stored yet. These moments stay in the windows.
    */
   async clip(tables: readonly TableArchiver[], pendingMs: readonly number[], signal: AbortSignal): Promise<Horizons> {
     const wallMs = await this.#readClocks(tables, signal);
     this.#time ??= new RetentionTime(await this.#readEarlier(tables, wallMs, signal), this.#clock.monotonicMs());
     const nowMs = this.#time.trust(wallMs, this.#clock.monotonicMs());
-    // However long archiving has stalled, each table keeps its newest moment.
+    // Never expire a table's newest restorable moment, even if archiving has stalled for longer than the retention period.
     const newestMs = tables.flatMap(({ stored }) => stored?.header.windows.at(-1)?.untilMs ?? []);
     const withdrawnMs = Math.max(0, Math.min(nowMs - this.#retentionMs, ...newestMs, ...pendingMs));
     await Promise.all(tables.map((table) => table.clip(withdrawnMs, signal)));

@@ -185,7 +185,10 @@ class ObjectWalk {
     });
   }
 
-  /** Reports a gap if entries since `sinceMs` may precede `start`, the position at which the reader first sees the slot. */
+  /**
+   * Reports a gap if the reader may have missed entries between the cursor's `sinceMs` and `start`.
+   * @param start the slot's first log position that the reader has seen.
+   */
   #checkStart(slot: number, start: EntryPlace, untilMs: number): void {
     const { sinceMs, isSinceKept } = this.#cursor;
     const base = this.#log.header.slots[slot]?.base;

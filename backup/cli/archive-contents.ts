@@ -28,7 +28,7 @@ export interface ClusterContents {
 
 export interface ArchiveContents {
   readonly clusters: readonly ClusterContents[];
-  /** Documents that cannot be read. They may be of any table. */
+  /** The JSON documents that cannot be read, including those of tables that the query does not select. */
   readonly problems: readonly ArchiveProblem[];
 }
 

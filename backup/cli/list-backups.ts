@@ -1,4 +1,7 @@
-/** `pika backup list`: what an archive says it can restore. It reads a few objects of each table, and checks no chain. */
+/**
+ * `pika backup list`: prints an archive's tables, windows and named backups.
+ * It reads only a few objects of each table, and does not verify that the objects for a restore exist.
+ */
 
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";

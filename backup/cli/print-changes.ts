@@ -46,7 +46,10 @@ export interface ChangesDeps {
   };
 }
 
-/** Returns false if it has printed a gap or damage, or if the archive ends early. With `--follow` it ends only by an error or the signal. */
+/**
+ * Prints the table's changes. Returns false if some may be missing, because the archive has a gap, is damaged, or is out of date.
+ * With `--follow`, it runs until an error occurs or the signal aborts.
+ */
 export async function printChanges(query: ChangesQuery, deps: ChangesDeps): Promise<boolean> {
   const store = await openStore(query.location, deps);
   try {
@@ -115,7 +118,7 @@ class ChangePrinter {
     if (former === undefined || cursor.isSinceKept) return cursor;
     const formerKey = (await readNewestLog(this.#store, former.folder, { signal })).log?.key;
     const untilMs = parseStamp(formerKey ?? "")?.timeMs ?? 0;
-    // Print a gap in place of the changes of the deleted table that had this name.
+    // An earlier table had the same name and was deleted. Its changes are not printed, so report that period as a gap.
     if (untilMs >= cursor.sinceMs)
       await this.#print([{ type: "gap", fromMs: cursor.sinceMs, untilMs, slots: [...cursor.slots.keys()] }]);
     return cursor;

@@ -1,4 +1,7 @@
-/** Reads what a restore needs from the archive: each object once, a few ahead, and with retries while the store is down. */
+/**
+ * Reads the objects that a restore needs from the archive, each only once.
+ * It prefetches a few, and retries while the store is down.
+ */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
@@ -41,7 +44,7 @@ export class ArchiveReader {
   readonly #patience: Patience;
   readonly #clock: Clock;
   readonly #call: { readonly signal: AbortSignal };
-  /** The moment to restore. A resumed restore knows it from the start. */
+  /** The moment to restore, once `plan` knows it. Used to check whether retention has deleted a missing object. */
   #moment: FixedMoment | undefined;
 
   constructor(store: ObjectStore, patienceSeconds: number, deps: ImportDeps) {

@@ -44,7 +44,7 @@ export async function copySlots(job: CopyJob, deps: ImportDeps): Promise<void> {
     if (warning !== undefined) deps.output.line(warning);
     const log = await sortLog({ ...job, directory, isNeeded: (slot) => slot >= doneSlots }, deps);
     job.onSlots();
-    // Send no copies if scratch space is short. Their SlotRest files take space that writing key by key may not need.
+    // If scratch space is short, write key by key instead of sending whole slots, which needs extra scratch files (see SlotRest).
     const sendsCopies = warning === undefined && job.target.isGated && suitsCopies(plan, job);
     await writeSlots({ ...job, sendsCopies }, log, deps);
   } finally {

@@ -1,4 +1,4 @@
-/** Distinguishes a moment that the retention has deleted from a damaged archive. */
+/** Finds out why a restore's objects are missing: either retention has deleted them, or the archive is damaged. */
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";

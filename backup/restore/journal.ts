@@ -54,8 +54,9 @@ export const NOTHING_DONE: Tally = { doneSlots: 0, keyCount: 0, lastingCount: 0,
 
 const entrySchema = z.object({
   /**
-   * Version 2 prevents release 0.3.0 from resuming the restore. That release would ignore `missing`, or cut the log by time
-   * although the moment is defined by positions.
+   * The journal's format. Version 2 is written if release 0.3.0 must not resume the restore.
+   * That release would ignore the refused keys in `missing`. It would also end the restore at a time instead of at exact log
+   * positions.
    */
   version: z.literal([1, 2]),
   id: z.string().regex(/^[0-9a-f]{16}$/),
@@ -136,7 +137,7 @@ export class Journal {
     await delay(clock, Math.max(0, this.#found.readMs + LEASE_MS - clock.monotonicMs()), signal);
   }
 
-  /** Resolves at once while this process may send keys, and otherwise after the next `save`. */
+  /** Waits until this process may write keys to the target. If its permit has expired, the next `save` renews it. */
   async permit(): Promise<void> {
     const { clock, signal } = this.#deps;
     while (!signal.aborted && clock.monotonicMs() > (this.#permitUntilMs ?? 0)) await this.#renewed.promise;

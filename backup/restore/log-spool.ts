@@ -63,7 +63,7 @@ export class LogSpool {
     return this.#fileBytes.get(name) ?? 0;
   }
 
-  /** The entries in the order in which they were added, some at a time. Nothing may be added meanwhile. */
+  /** Yields the entries stored under `name` in batches, in the order in which they were added. Do not call `add` while iterating. */
   *read(name: SpoolName): Generator<Buffer[]> {
     for (let position = 0; position < this.sizeOf(name); ) {
       const sizeBytes = this.#readAt(name, position, SIZE_BYTES).readUInt32BE();

@@ -24,7 +24,10 @@ const PAGE_MARGIN = 1.04;
 /** The restore's journal counts towards the target's quota. */
 const JOURNAL_BYTES = 1024;
 
-/** @throws OperatingError with which the restore would fail, or the signal's reason. */
+/**
+ * Checks that the restore can succeed, without writing to a table. Returns its moment and, if requested, the size of its data.
+ * @throws the OperatingError with which the restore would fail, or the signal's reason.
+ */
 export async function previewRestore(query: PreviewQuery, deps: ImportDeps): Promise<RestorePreview> {
   const source = new RestoreSource(query, deps);
   const directory = createScratchDirectory(query.scratchDir, "preview");

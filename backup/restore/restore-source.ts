@@ -1,4 +1,4 @@
-/** The archive that a restore reads, and the moment that its options choose. */
+/** Opens the archive for a restore, and finds the moment that the restore's options select. */
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";
@@ -26,7 +26,10 @@ export class RestoreSource {
   readonly #deps: ImportDeps;
   #archive: ArchiveReader | undefined;
 
-  /** A relative time counts from now. @throws OperatingError `InvalidOption` */
+  /**
+   * Parses `--time`. A relative time is resolved at once, against this machine's clock.
+   * @throws OperatingError `InvalidOption`
+   */
   constructor(request: RestoreChoice, deps: ImportDeps) {
     this.time = readTime(request.time);
     this.#timeMs = this.time && resolveTime(this.time, deps.clock.wallMs());

@@ -65,7 +65,10 @@ interface Ending {
   readonly tally: Tally;
 }
 
-/** The message gives the remedy before the first refused key, because the status truncates long messages. */
+/**
+ * Returns the error for a restore whose target has refused keys.
+ * The remedy comes early in the message, because the status truncates long messages.
+ */
 function incompleteError(missing: Missing): OperatingError {
   const remedy =
     "open the table as it is with 'pika restore --accept-missing' (docs/operations/restore-problems.md#refused-keys)";
@@ -93,8 +96,8 @@ class Restore {
     this.#deps = { ...deps, signal };
     this.#source = new RestoreSource(request, this.#deps);
     this.#status = new RestoreStatus(deps.clock);
-    // An abort does not close the connections during the final step. Once the journal is removed, the restore could not be
-    // resumed.
+    // Close the connections on abort, except during the final step.
+    // That step removes the journal, so a restore that was interrupted there could not be resumed.
     signal.addEventListener("abort", () => this.#isFinishing || this.#target?.close(signal.reason));
   }
 
@@ -212,8 +215,9 @@ class Restore {
   }
 
   /**
-   * Restarts a resumed restore at the first slot if the last run ended with refused keys, or if its shifted expiries have run for
-   * too long.
+   * Makes a resumed restore start over at the first slot in two cases:
+   * - The target refused keys in the last run.
+   * - With `--expiries shift`, the TTLs already written have been counting down for longer than MAX_SHIFT_LOSS_MS.
    */
   #chooseStart(journal: Journal, nowMs: number): void {
     const { hasEnded, shiftedFromMs = Number.POSITIVE_INFINITY } = journal.tally;

@@ -1,4 +1,7 @@
-/** The directory for a restore's temporary files, and the errors of its disk. Nothing in it is needed to resume. */
+/**
+ * Creates the directory for a restore's temporary files, and explains errors of its disk.
+ * A restore can resume without these files.
+ */
 
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

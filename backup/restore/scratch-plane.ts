@@ -96,9 +96,8 @@ export class ScratchPlane {
   }
 
   /**
-   * Begins to rebuild a slot.
-   * @param base the base copy's state. Its key counts may include records that are never installed, provided that the log does
-   * not touch them.
+   * Begins to rebuild a slot from a base copy. The caller may leave out the records that the log does not touch.
+   * @param base the base copy's metadata. Its key counts need no adjustment for the records that are left out.
    */
   async begin(slot: number, base: SnapshotState): Promise<ScratchSlot> {
     const { table } = this.#options;

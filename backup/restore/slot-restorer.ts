@@ -86,7 +86,7 @@ export function hashKeyOf({ hashSeed }: ArchivedTable): HashKey {
 }
 
 export class SlotRestorer {
-  /** Counts all that was given to the writer. */
+  /** The counts of the slots, keys and libraries passed to the writer so far. */
   readonly tally: Tally;
   readonly #deps: SlotRestorerDeps;
   readonly #hashKey: HashKey;
@@ -225,7 +225,11 @@ export class SlotRestorer {
     }
   }
 
-  /** @param how.weight the fraction of the records' bytes to add to the progress. The remainder was counted earlier. */
+  /**
+   * Passes the unexpired records to the writer, and counts them.
+   * @param how.weight the fraction of their bytes to add to the progress.
+   * It is 0.5 for records from the scratch database, because half was counted when they entered it.
+   */
   async #write(
     records: readonly StoredRecord[],
     { database, pages, weight }: { readonly database: number; readonly pages: PageSource; readonly weight: number },

@@ -26,7 +26,7 @@ const NO_GATE = /^(NOTSUPPORTED|ERR unknown command)/;
 /** The timeout for the cleanup commands of a restore that has stopped. */
 const FAREWELL_MS = 5000;
 
-/** The reason with which connections are closed. */
+/** The error with which the target's connections are closed when the restore ends. */
 export const ENDED: OperatingError = new OperatingError("Stopped", "the restore has ended");
 
 /** The target's capabilities. A restore does not probe them, because its target is always a Pika table. */
@@ -36,7 +36,7 @@ export const TABLE_PLAN: TargetPlan = {
   canRename: true,
 };
 
-/** Undefined for a dry run without a target. */
+/** Returns the target's address and credentials from the options, or undefined for a dry run without a target. */
 export function readTarget(request: RestoreRequest): Address | undefined {
   if (request.targetUrl === undefined) return undefined;
   const address = readAddress("target", {
@@ -112,7 +112,7 @@ export async function abortGate(lane: Lane): Promise<void> {
   await unlessRefused(lane.call(lane.target.entry, ["PKRESTORE", "ABORT"]));
 }
 
-/** Counts the keys of all databases. A node that cannot reach every leader reports no keys. */
+/** Counts the target's keys in all databases. The counts are 0 if the node that answers cannot reach every slot's leader. */
 export async function countKeys(lane: Lane): Promise<KeyCounts> {
   const text = String(await lane.call(lane.target.entry, ["INFO", "keyspace"]));
   const counts = { all: 0, lasting: 0 };

@@ -93,7 +93,10 @@ function* readChunks({ tx, record }: OpenValue): Generator<FilterChunk> {
   }
 }
 
-/** One command gives a field its value and its expiry, so a failover cannot leave a field that never expires. */
+/**
+ * Writes a large hash whose fields have expiries.
+ * HSETEX sets a field's value and expiry together, so a failover cannot leave a field without its expiry.
+ */
 async function addExpiringHash(writer: PieceWriter, value: OpenValue): Promise<void> {
   const { tx, argv, readAt, retimeField = (expireAtMs) => expireAtMs } = value;
   const key = writer.into;

@@ -40,12 +40,15 @@ interface Refusal {
   readonly error: unknown;
 }
 
-/** One try of a write. It resolves with what the target has refused. */
+/** One attempt at a write. Resolves with the keys and function libraries that the target has refused, if any. */
 type Work = (channel: Channel) => Promise<Missing | undefined>;
 
 export class WriteQueue implements KeySink {
   readonly #deps: WriteQueueDeps;
-  /** The lanes, ordered by how long they have been busy, longest first. After a failure, a lane's `done` stays rejected. */
+  /**
+   * The parallel connections to the target, least recently used first.
+   * `done` is the promise of a lane's last write. If that write fails, all later writes on the lane fail too.
+   */
   readonly #lanes: { readonly lane: Lane; done: Promise<void> }[];
   readonly #oversized = new OversizedPieces();
   /** The writes that the target has refused since the last `endSlot`. */

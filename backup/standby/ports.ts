@@ -47,7 +47,7 @@ export interface CutPlan {
 
 export type Plan =
   | CutPlan
-  /** The standby is at its goal. For a promotion, this result rests on a fresh request to the store. */
+  /** The standby has nothing more to apply. For a promotion, this was confirmed by a new request to the store, not by cached data. */
   | ({ readonly kind: "reached" } & Pick<CutPlan, "leftOut">)
   /** The archive has no such moment or backup yet. `message` says what is missing and what to do. */
   | { readonly kind: "waiting"; readonly reason: string; readonly message: string }
@@ -70,7 +70,10 @@ export interface SlotCopy {
   close(): Promise<void>;
 }
 
-/** The source's archive. Failures of the store and damage are OperatingErrors, and the caller tries again. */
+/**
+ * Read access to the source's archive. Calls throw an OperatingError if the store fails or an object is damaged.
+ * The caller retries.
+ */
 export interface SourceArchive {
   /** Finds the source table, which all later calls then use. `known` is the source that the manager has recorded. */
   find(known: StandbyReply["source"], signal: AbortSignal): Promise<StandbySource>;
@@ -81,7 +84,10 @@ export interface SourceArchive {
   plan(standing: Standing, goal: Goal, signal: AbortSignal): Promise<Plan>;
   /** Resolves if the store answers one small request. It may be called before `find`, and during any other call. */
   probe(signal: AbortSignal): Promise<void>;
-  /** Whether the source's newest description says `readOnly`. It may be called before `find`, and during any other call. */
+  /**
+   * Returns whether the source table is read-only, according to its newest description in the archive.
+   * This method may be called before `find`, and during any other call.
+   */
   isReadOnly(signal: AbortSignal): Promise<boolean>;
 }
 

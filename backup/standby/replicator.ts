@@ -70,7 +70,7 @@ export class Replicator {
   #source: StandbySource | undefined;
   #table: StandbyTable | undefined;
   #claims = UNCLAIMED;
-  /** Whether the round depends on the archive now. */
+  /** True while the current round needs the archive. If a promotion gives up on the archive meanwhile, the round is aborted. */
   #isReading = false;
   #promoted: Pick<StandbyReport, "promoted" | "promotionTag"> | undefined;
 
@@ -279,7 +279,10 @@ export class Replicator {
     return Math.max(0, startMs + POLL_MS - clock.monotonicMs());
   }
 
-  /** @param loss the reason why the table is opened before the promotion's goal, if it is. */
+  /**
+   * Seals all slots, processes their expiries, and reports to the manager that it can open the table for writes.
+   * @param loss why the promotion stops short of its goal. Undefined if it has reached the goal.
+   */
   async #promote({ table, spec, signal }: Round, view: TableView, loss: Loss | undefined): Promise<number> {
     this.#isReading = false;
     this.#cuts.forgetCopy();

@@ -20,7 +20,7 @@ const MAX_KNOWN_DIRECTORIES = 1024;
 /** A put retries its rename, because a concurrent delete may have just removed the empty target directory. */
 const MAX_RENAME_ATTEMPTS = 5;
 const MAX_READ_BYTES = 2 ** 30;
-/** An archive has all the data of a table, so other users get no access. */
+/** Only the owner and the group get access, because an archive contains all of a table's data. */
 const FILE_MODE = 0o660;
 const DIRECTORY_MODE = 0o770;
 
@@ -153,8 +153,8 @@ export class DirectoryStore implements ObjectStore {
   close(): void {}
 
   /**
-   * Returns the key's path. It rejects keys that could escape the directory, because some keys come from the archive's own
-   * documents.
+   * Returns the file path of an object. Keys that could escape the directory, such as `../x`, are rejected.
+   * The check is needed because some keys are read from the archive's JSON documents.
    */
   #pathOf(key: string): string {
     if (/(^|\/)[./]|\0/.test(key)) {

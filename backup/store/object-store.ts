@@ -14,7 +14,10 @@ export interface StoreLocation {
   readonly region: string;
   /** PEM file with the CA certificates that verify the endpoint. */
   readonly caFile: string;
-  /** `VirtualHost` or `Path`. Absent or "" means `Path` with an endpoint, and the SDK's choice without one. */
+  /**
+   * How requests name the bucket: `VirtualHost` or `Path`.
+   * If this is absent or "", a custom `endpoint` uses `Path`, and for AWS the SDK chooses.
+   */
   readonly addressingStyle?: string | undefined;
   /** The server-side encryption that each put asks for. Absent or "" leaves it to the bucket. */
   readonly sseAlgorithm?: string | undefined;
@@ -53,7 +56,7 @@ export interface ObjectStore {
   list(folder: string, call?: ListCall): AsyncIterable<ListedObject>;
   /** The names of the folders directly in `folder`, without slashes, in ascending order. A folder may be empty. */
   listFolders(folder: string, call?: StoreCall): Promise<string[]>;
-  /** Succeeds also if there is no such object. */
+  /** Deletes an object. A missing object is not an error. */
   delete(key: string, call?: StoreCall): Promise<void>;
   close(): void;
 }

@@ -94,8 +94,8 @@ function withExplainedFailures(provider: CredentialProvider, agents: StoreAgents
     provider(properties).catch((error: unknown) => {
       throw new CredentialFailure(explainCredentialFailure(error, agents.lastProxy));
     });
-  // Copy the provider's properties. From them the SDK learns that the provider caches, and how to drop credentials that S3 has
-  // refused.
+  // Copy the provider's properties to the wrapper.
+  // The SDK uses them to detect that the provider has its own cache, and to invalidate credentials that S3 has refused.
   return Object.assign(explained, provider);
 }
 

@@ -1,7 +1,7 @@
 /**
- * Turns what the S3 client throws into a code, a cause and a remedy, and says whether another attempt may help.
+ * Converts the S3 client's errors to a code, a cause and a remedy, and decides whether a retry may help.
  * The cause names the party that failed: the store, its KMS, STS or a proxy.
- * A server's own text is left out where it could repeat credentials.
+ * The server's error message is omitted where it could contain credentials.
  */
 
 import { CredentialFailure } from "./credential-failures.ts";
@@ -23,7 +23,7 @@ export interface FailedRequest {
   readonly endpoint?: string;
   readonly addressingStyle?: string | undefined;
   readonly sseAlgorithm?: string | undefined;
-  /** The proxy that it went through, without credentials. */
+  /** The URL of the proxy that the request went through, without credentials. */
   readonly proxy?: string | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
- * An object store in a bucket of AWS or of another S3 server. It deletes objects singly, because not every server has
- * the bulk request. It retries by itself, since the SDK does not retry a download that breaks after its headers.
+ * An object store in a bucket of AWS or of another S3 server.
+ * Objects are deleted one by one, because not every server supports bulk deletes.
+ * The store has its own retry loop, because the SDK does not retry a download that fails in the middle of the body.
  */
 
 import { createHash } from "node:crypto";
@@ -34,7 +35,7 @@ export async function openS3Store(options: S3Options, deps: { readonly clock: Cl
   return new S3Store(options, { ...deps, client: await createBucketClient(options) });
 }
 
-/** Stops at `maxBytes`, in case the server ignores the range. */
+/** Reads a response body into a buffer. Stops at `maxBytes`, in case the server has ignored the Range header. */
 async function readBody(body: Readable, maxBytes: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;

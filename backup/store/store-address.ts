@@ -13,7 +13,7 @@ import type { StoreLocation } from "./object-store.ts";
 export interface BucketAddress {
   readonly kind: "s3";
   readonly bucket: string;
-  /** "" or ends with `/`. */
+  /** The archive's key prefix in the bucket. It is empty or ends with `/`. */
   readonly prefix: string;
 }
 

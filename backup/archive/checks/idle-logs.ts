@@ -1,6 +1,6 @@
 /**
- * Leaves out the log objects that an idle table has stored. A restore does not need them: they have no entries, and a later
- * object has the same checkpoint and covers their moments. An idle table stores 2,880 of them a day.
+ * Lets the archive checks skip the empty log objects of an idle table, which stores 2,880 of them a day.
+ * No restore depends on such an object, because a later one has the same log positions and covers the same times.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -16,7 +16,7 @@ const MAX_STRETCH = 4096;
 const MIN_STRETCH = 12;
 
 interface SkipOptions extends StoreCall {
-  /** Keys that are never left out. */
+  /** The keys of log objects that must not be skipped, even if they have no entries. */
   readonly kept?: ReadonlySet<string> | undefined;
 }
 

@@ -18,7 +18,10 @@ import { archivedTableSchema, type LogHeader } from "../objects.ts";
 import { type ArchiveProblem, problemOf } from "../verify-table.ts";
 
 export interface Suspicion extends ArchiveProblem {
-  /** False if retention may have deleted the object on purpose. Only a walk over the log can then confirm the damage. */
+  /**
+   * Whether this is certainly damage. If false, retention may have deleted the object, and only a check of the whole log can
+   * tell.
+   */
   readonly isCertain: boolean;
 }
 
@@ -67,7 +70,7 @@ export class SpotCheck {
     if (copyMs !== undefined) await this.#checkOldestLog({ fromMs, copyMs });
   }
 
-  /** Spot-checks the moment of a named backup. */
+  /** Checks that a named backup's log object and one slot's base copy still exist. Adds any problem to `suspicions`. */
   async checkMoment(place: MomentPlace): Promise<void> {
     const { timeMs, logKey, ends } = place;
     const header = (await orDamage(readLogHeader(this.#store, logKey, this.#call))) ?? missingObject(logKey);

@@ -1,8 +1,7 @@
 /**
- * Follows each slot's log backwards from a checkpoint to a base copy (docs/formats/archive.md).
- * The input is the headers of log objects, newest first.
- * A run of entries that does not contain the needed position is skipped.
- * Either a failover voided that run, or it duplicates entries that a second archiver stored.
+ * Finds each slot's chain: the unbroken sequence of log entries from a base copy to a given position (docs/formats/archive.md).
+ * The search goes backwards through the headers of the log objects.
+ * It skips entries that a failover has undone, and duplicates that a second archiver has stored.
  */
 
 import type { BaseCopy, LogHeader, LogRun, SlotCheckpoint } from "../objects.ts";
@@ -48,7 +47,7 @@ export interface Chains<Base extends ChainStart = StoredBase> {
   readonly bases: readonly Base[];
   readonly ends: readonly LogPosition[];
   readonly logBytes: readonly number[];
-  /** Oldest first. */
+  /** The log objects that have the entries to replay, oldest first. */
   readonly logs: readonly ChainLog[];
   /** The size of the base copies and the runs, uncompressed. */
   readonly totalBytes: number;
@@ -70,7 +69,7 @@ export function runContains({ previous, last }: LogRun, position: LogPosition): 
   return position.term === last.term && previous.index < position.index && position.index < last.index;
 }
 
-/** Whether the copy lies in the run, before the needed position. */
+/** Whether the base copy was taken at one of the log entries in `run`, and before the position `needed`. */
 export function liesBefore({ copy }: ChainStart, run: LogRun, needed: LogPosition): boolean {
   return copy.position.index < needed.index && runContains(run, copy.position);
 }

@@ -10,9 +10,9 @@ import { MAX_CLOCK_OFFSET_MS } from "../../../node/meta/reports/clock-report.ts"
 
 /** If the table's time is constantly ahead by at most this much, the store's clock is assumed to be the cause. */
 const MAX_USUAL_LEAD_MS = 60_000;
-/** Stored times before this are ignored, because some tools give every file that they copy a fixed early date. */
+/** Upload times before this date are ignored, because some copying tools give every file a fixed early date. */
 const EARLIEST_STORED_MS = Date.UTC(2020, 0);
-/** How many log objects before a moment are examined to detect that the table's time was behind. */
+/** How many log objects before a moment `findBehind` examines, to detect that the nodes' clocks were behind the store's. */
 export const PACED_OBJECTS = 4;
 /**
  * The largest accepted ratio of elapsed store time to elapsed table time.

@@ -18,7 +18,7 @@ export class Continuity {
   readonly #copies: ReadonlyMap<number, readonly BaseCopy[]>;
   /** By slot, the highest index so far. The objects of two archivers alternate, and either may be ahead. */
   #indexes: readonly number[] = [];
-  /** The objects so far cover the moments up to this time. */
+  /** The latest restorable time in the log headers visited so far. */
   #untilMs = -1;
 
   /** @param copies all complete base copies of the table. */

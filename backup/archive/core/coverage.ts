@@ -48,7 +48,7 @@ export class CoverageWalk {
   #started: Spans = [];
   #lost: Spans = [];
 
-  /** @param bases by slot, each in the order of `sortForWalk`. */
+  /** @param bases each slot's base copies, sorted with `sortForWalk`. */
   constructor(bases: ReadonlyMap<number, readonly CheckedBase[]>) {
     this.#bases = bases;
   }

@@ -3,7 +3,7 @@
 import type { NamedBackup, SavedTable } from "../objects.ts";
 import type { LogPosition } from "./chain.ts";
 
-/** A slot's last entry in a moment that is defined by positions. */
+/** The last log entry to restore in one slot. Used if a restore ends at exact log positions instead of a time. */
 export interface SlotEnd {
   readonly position: LogPosition;
   /** The time of a base copy that leads to the position. Absent while none is known. */

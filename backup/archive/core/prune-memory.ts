@@ -69,7 +69,7 @@ export class TableMemory {
 export class PruneMemory {
   /** Keyed by the table's folder. */
   readonly tables = new Map<string, TableMemory>();
-  /** Whether a lock refused to delete an expired named backup in the last run. */
+  /** Whether the bucket's object lock prevented the last retention run from deleting an expired named backup. */
   isBackupLocked = false;
 
   /** Whether a lock keeps objects that are older than the retention. */

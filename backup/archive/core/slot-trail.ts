@@ -29,7 +29,7 @@ export interface EntrySpan {
 
 export interface TrailStep {
   readonly rewind?: Rewind;
-  /** The entries that `rewind` voids. Present if and only if `rewind` is. */
+  /** The range of log entries that a failover has undone. Present if and only if `rewind` is. */
   readonly voided?: EntrySpan;
   /** Entries that were voided and are valid again. This log object does not contain them. */
   readonly revived?: EntrySpan;
@@ -44,7 +44,7 @@ export interface ObjectStep extends TrailStep {
   readonly timeMs: number;
   /** `at` is the run's index in the header, and `firstIndex` is the log index of its first new entry. Absent for a checkpoint. */
   readonly run?: { readonly at: number; readonly firstIndex: number };
-  /** Where the trail begins, if this is its first step. */
+  /** The log position at which the reader first sees this slot. Set only in the slot's first step. */
   readonly start?: EntryPlace | undefined;
 }
 
@@ -55,9 +55,9 @@ export function isVoided({ term, index }: EntryPlace, { afterIndex, untilTerm }:
 type TimeOfTerm = { readonly term: number; readonly timeMs: number };
 
 /**
- * Whether the checkpoint was made after `entry`. If not, the checkpoint's archiver merely lags.
- * A checkpoint of an earlier term has its time from another leader, whose clock may have been ahead.
- * It must therefore be later by more than MAX_CLOCK_OFFSET_MS.
+ * Whether the checkpoint was certainly made after `entry`. This tells a failover apart from a second archiver that lags.
+ * If the checkpoint has an earlier term, its time comes from another leader's clock.
+ * It must then be later by more than MAX_CLOCK_OFFSET_MS.
  */
 function isLaterThan(checkpoint: TimeOfTerm, entry: TimeOfTerm): boolean {
   return checkpoint.timeMs > entry.timeMs + (checkpoint.term < entry.term ? MAX_CLOCK_OFFSET_MS : 0);
@@ -116,9 +116,10 @@ export class SlotTrail {
   }
 
   /**
-   * Advances the trail by a run. Returns a step whose `firstIndex` is the run's first new entry, or undefined if no entry is new.
-   * @param archiver the archiver's run id. If given, voided entries count as new when they reappear, which happens if a later
-   * leader still has them.
+   * Processes the slot's next run of log entries. Returns undefined if all of them were seen before.
+   * Otherwise, `firstIndex` in the result is the log index of the first new entry.
+   * @param archiver the id of the archiver process. If it is given, entries that a failover voided count as new when they
+   * reappear. They reappear if a later leader still has them.
    */
   takeRun(run: LogRun, archiver = ""): (TrailStep & { readonly firstIndex: number }) | undefined {
     const { previous, last, lastMs } = run;

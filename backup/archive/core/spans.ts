@@ -1,4 +1,7 @@
-/** Sets of moments, as ascending spans of whole milliseconds that do not touch. Both ends of a span are included. */
+/**
+ * Set operations on time spans. Times are whole milliseconds, and a span includes both its ends.
+ * The spans in a list are sorted, and neither overlap nor adjoin.
+ */
 
 import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { RestorableWindow } from "../../../node/meta/api/backup-api.ts";

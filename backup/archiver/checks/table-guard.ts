@@ -57,7 +57,7 @@ const MAX_UNLISTED_KEYS = 10_000;
 /** What the guards of all tables share. */
 export interface GuardContext {
   readonly record: CheckRecord;
-  /** Bounds the walks over whole logs that run at once. */
+  /** Limits how many tables have their whole archived log verified at the same time. */
   readonly walks: Gate;
   /** By table, the end of the windows that an earlier archiver has reported. A guard checks and removes its entry when it starts. */
   readonly reportedMs: Map<TableId, number>;
@@ -82,7 +82,7 @@ export class TableGuard {
   readonly #context: TableContext;
   readonly #parts: GuardParts;
   readonly #retrier: Retrier;
-  /** The suspicions queued for the next examination. `done` resolves when that examination ends. */
+  /** The suspected damage that is queued for examination. `done` resolves once it has been examined. */
   #next: { readonly suspicions: Suspicion[]; readonly done: PromiseWithResolvers<void> } | undefined;
   #isExamining = false;
   /** Whether the current examination has restarted the chains. */
@@ -100,8 +100,9 @@ export class TableGuard {
   /** The value of `#copiedMs` at the last spot check. */
   #witnessedMs = 0;
   /**
-   * `#listedKey` is the newest log object with entries that a listing has shown.
-   * `#unlistedKeys` are such objects stored since then. Checking them detects a deletion of the newest objects.
+   * These two fields serve to detect that the newest log objects were deleted.
+   * `#listedKey` is the newest non-empty log object that was confirmed by listing the store.
+   * `#unlistedKeys` are the non-empty log objects uploaded since then.
    */
   #listedKey: string | undefined;
   #unlistedKeys: string[] = [];
@@ -197,7 +198,10 @@ export class TableGuard {
     if (header.runs.length > 0 && this.#unlistedKeys.length < MAX_UNLISTED_KEYS) this.#unlistedKeys.push(key);
   }
 
-  /** Makes a spot check of the next slot. True if nothing is suspicious. */
+  /**
+   * Checks that a sample of the table's objects still exists, using a different slot each time.
+   * Returns true if nothing is suspicious.
+   */
   async checkSpots(signal: AbortSignal): Promise<boolean> {
     const { store, folder, log } = this.#context;
     const { stored } = this.#parts.uploader;
@@ -225,8 +229,8 @@ export class TableGuard {
   }
 
   /**
-   * Checks that the log objects with entries that were stored since the last call still exist. Returns true if they do.
-   * An idle table needs no request.
+   * Checks that the non-empty log objects stored since the last call still exist. Returns true if they do.
+   * For an idle table, this makes no request.
    */
   async checkNewLogs(signal: AbortSignal): Promise<boolean> {
     const { store, folder } = this.#context;
@@ -335,8 +339,9 @@ export class TableGuard {
   }
 
   /**
-   * Checks table.json and the newest moment, starts their repair, and returns the problem found.
-   * Runs before the walk over the log, which takes minutes for a busy table.
+   * Checks that table.json is intact and that the newest moment can be restored.
+   * If not, starts the repair and returns the problem.
+   * This runs first so that the repair need not wait for the check of the whole log, which takes minutes for a busy table.
    */
   async #repairPresent(suspicions: readonly Suspicion[], signal: AbortSignal): Promise<ArchiveProblem | undefined> {
     const { store, folder } = this.#context;

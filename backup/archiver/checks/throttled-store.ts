@@ -17,8 +17,9 @@ const BACKLOG_POLL_MS = 1000;
 
 export class ThrottledStore implements ObjectStore {
   /**
-   * The read rate for parts and log objects. Listings, documents and headers use the maximum rate, because some must be read
-   * again after each restart.
+   * The rate limit for downloading whole log objects and the parts of base copies.
+   * Listings, JSON documents and headers always use MAX_BYTES_PER_SECOND, because the check must repeat some of them after each
+   * restart.
    */
   bytesPerSecond = MAX_BYTES_PER_SECOND;
   readonly label: string;

@@ -40,7 +40,10 @@ export class SlotChain {
     this.#terms = [start];
   }
 
-  /** @param older the slot's checkpoints in earlier log objects, newest first. */
+  /**
+   * Rebuilds a slot's chain from its newest archived checkpoint, when the archiver starts.
+   * @param older the slot's checkpoints in earlier log objects, newest first.
+   */
   static resume(checkpoint: SlotCheckpoint, older: readonly SlotCheckpoint[]): SlotChain {
     const chain = new SlotChain(checkpoint.position);
     chain.timeMs = checkpoint.timeMs;

@@ -1,10 +1,11 @@
 /**
- * What the archiver knows of one table: the chain of each slot, the entries that wait for the next log object, and the
- * windows that can be restored.
+ * The archiver's state for one table: how far each slot is archived, the fetched entries that await upload, and the windows.
  *
  * Invariants
- * 1. A window is open while every slot has a base copy and a chain from there. It ends at the least complete slot's time.
- * 2. A window grows only in `seal`. So the first log object that covers a moment has a checkpoint that reaches it.
+ * 1. The last window can grow only while every slot has a base copy and an unbroken log after it.
+ *    It ends at the time of the slot that is furthest behind.
+ * 2. A window grows only in `seal`, which builds a log object. So the first object whose window includes a moment also has the
+ *    log positions needed to restore that moment.
  */
 
 import { crc32 } from "../../../node/base/bytes/crc32.ts";
@@ -78,8 +79,9 @@ export class TableLog {
   }
 
   /**
-   * Takes an answer that continues one of the chain's known positions.
-   * @throws OperatingError `BadEntries` where the entries do not follow that position.
+   * Adds the log entries that a node has sent for a slot.
+   * If they follow an earlier position than the last fetched one, as after a failover, the slot's chain is rewound first.
+   * @throws OperatingError `BadEntries` if the entries do not follow the position `from`.
    */
   append(slot: number, { state, from, nowMs, entries }: SlotAnswer): void {
     const chain = this.chains[slot] as SlotChain;
@@ -111,7 +113,7 @@ export class TableLog {
     this.#windows = unite(subtract(this.#windows, lost), regained);
   }
 
-  /** The moments that a log object would cover now. */
+  /** The time span that could be restored if the fetched entries were stored now. Undefined if there is none yet. */
   get window(): RestorableWindow | undefined {
     const fromMs = this.#sinceMs();
     const untilMs = this.least((chain) => chain.timeMs);
@@ -159,7 +161,7 @@ export class TableLog {
       this.#windows = this.#windows.with(-1, { ...last, untilMs: Math.max(last.untilMs, window.untilMs) });
       return;
     }
-    // Clocks differ between nodes, and windows must not overlap.
+    // Start the new window after the end of the previous one. The two could otherwise overlap, because the nodes' clocks differ.
     const fromMs = Math.max(window.fromMs, (last?.untilMs ?? -1) + 1);
     if (fromMs > window.untilMs) return;
     this.#windows = [...this.#windows, { ...window, fromMs }];

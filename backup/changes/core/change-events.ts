@@ -28,7 +28,7 @@ export interface TableEvent extends CommandEvent {
   readonly databases: readonly number[];
 }
 
-/** Changes of this span are missing. The times are by the leaders' clocks. */
+/** Reports that changes between `fromMs` and `untilMs` are missing from the archive. The times come from the leaders' clocks. */
 export interface GapEvent {
   readonly type: "gap";
   readonly fromMs: number;

@@ -28,10 +28,7 @@ export interface TableChange {
   readonly databases: readonly number[];
 }
 
-/**
- * The keys of one database on which a command has the same effect. `delete` removes whole keys, and any other effect is a
- * `write`.
- */
+/** One command's change to keys of one database. `effect` is `delete` if the command removes whole keys, and otherwise `write`. */
 export interface KeyChange {
   readonly effect: "write" | "delete";
   readonly command: string;

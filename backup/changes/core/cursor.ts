@@ -26,7 +26,7 @@ export const cursorSchema = z.object({
   sinceMs: countSchema,
   /** True if `sinceMs` was not before the archive's first window when the cursor was created. */
   isSinceKept: z.boolean(),
-  // The fields of LogMark.
+  // The next two fields record which log objects have been read. See LogMark.
   floorMs: countSchema,
   archivers: z.record(z.string().regex(/^[0-9a-f]{16}$/), countSchema),
   /** Indexed by slot. An element is null until a log object has a position for that slot. */

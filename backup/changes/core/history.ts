@@ -70,7 +70,10 @@ class BoundedList {
 export class History {
   readonly #ofTable: BoundedList;
   readonly #ofKeys: BoundedList;
-  /** By command and databases: the latest flush or swap, which may get more parts. */
+  /**
+   * The latest flush or swap, keyed by its command and databases. Entries of the same command from other slots are merged into
+   * it.
+   */
   readonly #open = new Map<string, HistoryItem>();
 
   constructor(limit: number) {

@@ -26,7 +26,10 @@ import { findLogEnd, type LogEnd, type LogEndDeps, type SourceTable } from "./lo
 import { RecentReads } from "./recent-reads.ts";
 
 const POLL_MS = 1000;
-/** The minimum interval between named backups that are taken only to shrink the list of recent reads. */
+/**
+ * The minimum interval between two confirmations of the recent reads.
+ * Each takes a temporary named backup, which proves that the values read are archived, so that RecentReads can forget their keys.
+ */
 const CONFIRM_MS = 10_000;
 /** Error codes for which a retry cannot help, such as refusals by the managers. */
 const FINAL_CODES: readonly unknown[] = ["Unfit", "SourceLost", "NotSupported", "ReadOnly"];
@@ -36,7 +39,7 @@ type OnWait = (cause: string) => void;
 export interface SourceIdentity {
   /** The reply to CLUSTER MYID. */
   readonly nodeName: string;
-  /** `<table>` or `<table>_<user>`. */
+  /** The user name with which the import logs in to the source: `<table>` or `<table>_<user>`. */
   readonly login: string;
 }
 
@@ -112,8 +115,9 @@ export class ArchiveFeed implements ChangeFeed {
   }
 
   /**
-   * Checks the source table in the managers' topology. Concurrent callers share a request, but never one that began before their
-   * call.
+   * Fetches the topology, to check that the source table is still archived and to detect changes of its leaders.
+   * Concurrent callers share the next request. They never share one that is already in flight, because its reply could be
+   * outdated.
    */
   confirmSource(): Promise<void> {
     this.#nextCheck ??= this.#checks.run(() => {
@@ -207,8 +211,9 @@ export class ArchiveFeed implements ChangeFeed {
   }
 
   /**
-   * Reads the new log objects, and reports a reset if they do not lead to `goal`.
-   * @param goal `end` is a log object that is known to exist. `before` is the cursor from before that object was requested.
+   * Reads the new log objects. If they do not reach `goal.end`, calls `onReset`, because changes may have been missed.
+   * @param goal.end the log object of a backup that was just taken.
+   * @param goal.before the reader's cursor from before that backup was requested.
    */
   #poll(goal?: { readonly end: LogEnd; readonly before: Cursor }): Promise<void> {
     return this.#polls.run(async () => {

@@ -1,4 +1,4 @@
-/** Connects the archive's feed to a real source, its managers and its store. */
+/** Creates the ArchiveFeed for `pika import --changes`, with real connections to the source table and to its archive. */
 
 import type { ChangeFeed } from "../../../migrate/import/follow/ports.ts";
 import type { Clock } from "../../../node/base/clock.ts";

@@ -1,7 +1,7 @@
 /**
- * Remembers the keys that an import has read from its source, until the values that it read are known to be archived.
- * A failover can lose a write that was copied but never archived. No log has that key, so this list is the only way to copy it
- * again.
+ * Remembers the keys that an import has read from its source, until their values are known to be archived.
+ * The import may copy a write that a failover of the source then loses before it is archived.
+ * The archive never mentions that key, so only this list shows that it must be copied again.
  */
 
 const KEY_OVERHEAD_BYTES = 64;
@@ -38,7 +38,10 @@ export class RecentReads {
     return this.#unnamedRound !== undefined || this.#roundBytes >= CONFIRM_BYTES;
   }
 
-  /** Returns the function to call once the archive has all writes that were made before this call. */
+  /**
+   * Starts a new round of reads, and returns a callback that forgets the old reads.
+   * Run the callback once the archive has all writes that the source has made up to now.
+   */
   beginConfirmation(): () => void {
     const ended = this.#round++;
     this.#roundBytes = 0;

@@ -83,7 +83,7 @@ export class CopyLink {
     return this.#full.length > 0;
   }
 
-  /** Resolves once the full chunks are in flight. */
+  /** Sends the chunks that `add` has filled. It waits for a reply only if too many chunks are in flight. */
   async send(): Promise<void> {
     const { node } = present(this.#place, "a copy that has begun");
     for (const chunk of this.#full.splice(0)) {
@@ -100,7 +100,7 @@ export class CopyLink {
     for (const sent of this.#inFlight.splice(0)) await sent;
   }
 
-  /** Sends the last chunk, and resolves when the slot has the copy in place of its data. */
+  /** Sends the last chunk. Resolves once the leader has replaced the slot's data with the copy. */
   async apply(): Promise<CopyPlace> {
     const place = present(this.#place, "a copy that has begun");
     await this.drain();

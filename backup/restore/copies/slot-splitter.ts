@@ -1,10 +1,11 @@
 /**
- * Splits an archived slot into a copy and a rest. The copy has the records that the target can store unchanged, and the pages of
- * their trees. The rest is everything else, which slot-restorer.ts then writes with client commands.
+ * Splits an archived slot's data in two:
+ * - The "copy" is sent in bulk. It has the records that the target can store unchanged, with their B+tree pages.
+ * - The "rest" is everything else. slot-restorer.ts writes it afterwards, with ordinary commands.
  *
  * Invariants
- * 1. Unless the log has overwritten a key, the key is either in the copy or in the rest, with all its pages.
- * 2. No key in the copy has expired, and no replay of the log reads or writes such a key.
+ * 1. Each key goes to exactly one of the two, with all its pages. This does not apply to a key that the log has overwritten.
+ * 2. The copy has no expired key, and no key that replaying the log would read or write.
  */
 
 import { assert } from "../../../node/base/assert.ts";
@@ -56,7 +57,10 @@ export class SlotSplitter {
     this.#deps = deps;
   }
 
-  /** Takes the entries of the base copy, in their order. */
+  /**
+   * Routes one entry of the base copy to `toCopy` or `toRest`, or drops it if it is not needed.
+   * Call it in the entries' stored order.
+   */
   takeEntry(entry: SnapshotEntry): void {
     const { toCopy, toRest } = this.#deps;
     const { key } = entry;

@@ -23,7 +23,10 @@ export interface RestoreTimes {
 
 /** A resumed restore writes its finished slots again if their shifted expiries have been running for longer than this. */
 export const MAX_SHIFT_LOSS_MS = 60_000;
-/** The assumed restore rate before any is measured. In the average, it counts as one second of measurement. */
+/**
+ * The restore speed that is assumed at the start. The estimate treats it as one extra second of measurement, so its influence
+ * fades.
+ */
 const ASSUMED_BYTES_PER_SECOND = 10_000_000;
 
 export function retimingOf(mode: ExpiryMode, { momentMs, nowMs, opensMs }: RestoreTimes): Retiming {

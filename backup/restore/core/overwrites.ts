@@ -104,8 +104,9 @@ function recordOf(text: Buffer, expireAtMs: number): Buffer {
 }
 
 /**
- * Returns the command's unconditional writes. Returns undefined if its effect may depend on the data, or if the command fails.
- * A transaction can log a failing command.
+ * Returns the keys that the command sets or deletes unconditionally.
+ * Returns undefined if the effect may depend on existing data, as with SET NX.
+ * Also returns undefined for an invalid command, which the log can contain as part of a transaction.
  */
 function writesOf(argv: Argv, nowMs: number): Write[] | undefined {
   const { count } = argv;

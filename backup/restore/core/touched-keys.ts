@@ -65,7 +65,7 @@ export class TouchedKeys {
     return this.#isAll || ((this.#bits[(hash >>> 3) % this.#bits.length] as number) & (1 << (hash & 7))) !== 0;
   }
 
-  /** False if the arguments do not name all keys. */
+  /** Adds the command's keys to the set. Returns false if the command can touch keys that it does not name, as FLUSHALL does. */
   #noteKeys(argv: Argv): boolean {
     const positions = findNamedKeys(argv);
     if (positions === undefined) return false;

@@ -52,7 +52,7 @@ export class BaseSearch {
       .flatMap((head) => hashes?.map((hash) => Buffer.concat([head, hash])) ?? [head]);
   }
 
-  /** The entries whose keys have one of the prefixes, a part at a time. */
+  /** Yields the base copy's entries whose keys start with any of the given prefixes, in one batch for each part. */
   async *#scan(unsorted: readonly Buffer[]): AsyncGenerator<SnapshotEntry[]> {
     const prefixes = unsorted.toSorted(Buffer.compare);
     const { partCount } = this.#base;
@@ -82,7 +82,7 @@ export class BaseSearch {
     for (let part = low; low < high; part = (low + high) >>> 1) {
       const lastKey = this.#lastKeys.get(part) ?? (await this.#read(part)).at(-1)?.key;
       if (lastKey !== undefined) this.#lastKeys.set(part, Buffer.from(lastKey));
-      // An empty part says nothing about the parts before it.
+      // An empty part has no key to compare, so keep searching the parts before it.
       if (lastKey === undefined || compareStart(lastKey, prefix) >= 0) high = part;
       else low = part + 1;
     }

@@ -42,13 +42,14 @@ export interface GuardedRequest<Write extends KeyWrite> {
 
 export type GuardedOutcome<Write> =
   /**
-   * Keys that are not in `written` already existed and were kept. Errors in `results` are `Refused` or `Interrupted`.
-   * `results` is undefined if the reply was lost.
+   * The write is finished. Keys that are not in `written` already existed and were kept.
+   * `results` has the reply for each written key, which may be a `Refused` or `Interrupted` error.
+   * It is undefined if the reply to EXEC was lost.
    */
   | { readonly kind: "done"; readonly written: readonly Write[]; readonly results: readonly Result[] | undefined }
   /** Nothing was written, and another try may succeed. */
   | { readonly kind: "cancelled" }
-  /** Nothing was written. */
+  /** The target refused a command with `error`, and nothing was written. */
   | { readonly kind: "refused"; readonly error: OperatingError }
   | { readonly kind: "unknown" };
 
@@ -63,7 +64,10 @@ export class GuardedWrite<Write extends KeyWrite> {
     this.#request = request;
   }
 
-  /** One try within `lane.attempt`. Call it again after an interruption, until it resolves. */
+  /**
+   * Runs the transaction or, if it was already sent, finds out its outcome.
+   * Call this inside `lane.attempt`, and call it again after each interruption.
+   */
   async advance(): Promise<GuardedOutcome<Write>> {
     return (this.#sent === undefined ? await this.#execute() : undefined) ?? (await this.#settle());
   }
@@ -73,7 +77,7 @@ export class GuardedWrite<Write extends KeyWrite> {
     const lane = this.#lane;
     const { database, writes, isReplacing, receipt, verify } = this.#request;
     const keys = writes.map(({ key }) => key);
-    // WATCH belongs to one connection, so the node must not change.
+    // Look up the leader only once, because WATCH and EXEC must use the same connection.
     const node = lane.target.leaderOf(keys[0] as Buffer);
     const checked = isReplacing ? [] : keys;
     const watched = [...(receipt ? [receipt.name] : []), ...checked];
@@ -108,7 +112,8 @@ export class GuardedWrite<Write extends KeyWrite> {
     const { database, receipt } = this.#request;
     if (receipt === undefined || this.#sent === undefined) return { kind: "unknown" };
     const { name, seconds } = receipt;
-    // EXPIRE writes even if SET NX does not. The WAIT that follows therefore also covers the earlier transaction.
+    // Add EXPIRE to force a write even if SET NX does nothing.
+    // A follower that confirms this write to the following WAIT must then have the earlier transaction too.
     const writes = [
       ["SET", name, 0, "NX", "EX", seconds],
       ["EXPIRE", name, seconds],

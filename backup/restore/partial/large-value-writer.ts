@@ -61,7 +61,10 @@ export class LargeValueWriter {
     outcomes.noteRefused(database, value.key, cause);
   }
 
-  /** @throws OperatingError `Changed` if another try may succeed, `Refused` or `NoRoom`. */
+  /**
+   * Makes one attempt to build the value under a work key and rename it to its real key.
+   * @throws OperatingError `Refused`, `NoRoom`, or `Changed` if another attempt may succeed.
+   */
   async #try(
     value: LargeValue,
     how: { readonly database: number; readonly form: WorkKeyForm; readonly onSent: (sizeBytes: number) => void },

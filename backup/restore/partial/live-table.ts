@@ -23,7 +23,7 @@ export const MAX_TRIES = 20;
 export const UNKNOWN =
   "the reply was lost, and the user may write no work key that would show the outcome; check the key";
 export const UNSTEADY = "the target has cancelled or lost every try to write it";
-/** The errors after which another form of work key may succeed. */
+/** Matches the errors that are caused by a work key's name. A name of another WorkKeyForm may then succeed. */
 export const WRONG_WORK_KEY = /^(NOPERM .*to access .*key|CROSSSLOT|ERR key is too long)/;
 
 export class LiveTable {

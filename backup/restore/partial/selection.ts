@@ -1,4 +1,4 @@
-/** The keys that a partial restore selects, and where in an archived table they can be: in which slots and log entries. */
+/** Decides which keys a partial restore selects, and which slots and log entries of the archive can contain them. */
 
 import { Argv } from "../../../node/base/argv.ts";
 import {

@@ -118,8 +118,8 @@ export class SmallValueWriter {
   }
 
   /**
-   * Finds out whether a RESTORE succeeded whose reply was lost, by repeating it on a work key.
-   * The receipt cannot show that, because a RESTORE can fail inside a successful transaction.
+   * Infers the result of a RESTORE whose reply was lost, by sending the same value to a work key.
+   * Knowing that the transaction ran is not enough, because a RESTORE can fail inside a successful EXEC.
    */
   async #rehearse({ key, data }: WholeValue, { database, formIndex }: Try): Promise<Result> {
     const { lane, workKeys } = this.#table;

@@ -1,7 +1,6 @@
 /**
- * Reads whole slots from the source's archive (the port SourceCopies).
- * At most one replayed copy is open at a time, which bounds memory and scratch space.
- * The next replay waits until the open copy is closed.
+ * Reads whole slots from the source's archive, either as a plain base copy or with the log replayed on top of it.
+ * Only one replayed slot is open at a time, to bound memory and scratch space. The next replay waits until it is closed.
  */
 
 import { join } from "node:path";

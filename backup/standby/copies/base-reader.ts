@@ -10,7 +10,7 @@ import { unpackPartOf } from "../../archive/objects.ts";
 import { readAhead } from "../../archive/read-ahead.ts";
 import type { ObjectStore } from "../../store/object-store.ts";
 
-/** Before compression a part has about 4 MiB. */
+/** How many parts of a base copy are prefetched. Each has about 4 MiB before compression. */
 const PARTS_AHEAD = 4;
 /** A batch is small enough to become garbage before the next young-generation GC. A whole part would survive that GC. */
 export const BATCH_BYTES = 384 * 1024;

@@ -1,4 +1,4 @@
-/** Brings a base copy up to a later position in a scratch database, and reads the result. */
+/** Replays a slot's log on its base copy in a scratch database, and reads the result as a snapshot. */
 
 import { mkdirSync } from "node:fs";
 import type { Clock } from "../../../node/base/clock.ts";
@@ -24,7 +24,10 @@ export interface Replay {
   readonly directory: string;
 }
 
-/** @throws OperatingError ScratchFull, ScratchFailed, ArchiveDamaged, the store's errors, and the signal's reason. */
+/**
+ * Installs the base copy in a scratch database, replays the step's log entries on it, and opens the result for reading.
+ * @throws OperatingError ScratchFull, ScratchFailed, ArchiveDamaged, the store's errors, and the signal's reason.
+ */
 export async function replaySlot(
   { table, base, step, directory }: Replay,
   { store, clock }: { readonly store: ObjectStore; readonly clock: Clock },

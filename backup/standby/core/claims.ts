@@ -1,9 +1,9 @@
 /**
- * Decides which of several replicators may change a table. A new process takes over at once, because it usually replaces a dead
- * one.
- * The displaced process waits as long as its rival reports to the manager or the slots keep changing.
- * It takes over again after a quiet period.
- * That period doubles with each takeover, so two processes that cannot see each other's progress do not interrupt each other
+ * Decides which of several replicator processes may change a table.
+ * A new process takes over at once, because it usually replaces a dead one.
+ * If the old process is still alive, it takes the table back once the new one has neither reported to the manager nor changed a
+ * slot for a while.
+ * This wait doubles with each takeover, so that two processes that cannot see each other's progress do not interrupt each other
  * forever.
  */
 
@@ -12,7 +12,10 @@ import type { StandbySlotStatus } from "../../../node/meta/tables/standby.ts";
 /** A claim's low byte comes from the process's random id, so that two processes that claim at once get different numbers. */
 const TAG_COUNT = 256;
 const PATIENCE_MS = 5000;
-/** The longer wait before a takeover while no manager answers. A rival that is copying a slot then looks the same as a dead one. */
+/**
+ * How long a displaced replicator waits before taking the table back, if no manager answers.
+ * The wait is long because only the manager can tell whether the other replicator is dead or just busy copying a slot.
+ */
 const UNINFORMED_PATIENCE_MS = 30_000;
 const MAX_DOUBLINGS = 12;
 

@@ -1,7 +1,7 @@
 /**
- * Decides whether a standby may be opened, and with which mark its slots are sealed.
- * The seal's number encodes the outcome and the request (docs/formats/standby.md).
- * A replicator that takes over can therefore report the same shortfall as the process that began to seal.
+ * Decides whether a promotion may open the standby for writes, and computes the seal to store in its slots.
+ * The seal's number encodes the promotion's request and outcome (docs/formats/standby.md).
+ * If another replicator takes over midway, it can therefore report the same shortfall.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -47,7 +47,7 @@ export interface SealOptions {
   /** Undefined if the promotion has reached its goal. */
   readonly loss: Loss | undefined;
   readonly promotion: Promotion;
-  /** The highest number of any mark in the slots. */
+  /** The highest cut number that any slot has stored. The seal gets a higher number. */
   readonly lastNumber: number;
 }
 

@@ -23,7 +23,7 @@ export interface TableView {
   readonly timeMs: number;
   /** The slots that have applied no cut: they are empty, or have only a base copy. */
   readonly unfilledSlots: ReadonlySet<number>;
-  /** Present once any slot is sealed. */
+  /** The cut at which the promotion has sealed the slots. Undefined if no slot is sealed yet. */
   readonly seal: CutMark | undefined;
 }
 
@@ -97,9 +97,11 @@ export function surveySlots(statuses: readonly StandbySlotStatus[], { digestOf, 
 }
 
 /**
- * Yields the sets of parts that might complete a cut: one set for each range of consecutive staged cuts.
- * Failovers make this necessary. A slot that lost an `apply` still has its part of an earlier cut.
- * A slot that lost a `discard` has an obsolete part.
+ * Yields the combinations of staged parts that might bring all slots to one cut.
+ * Each has the parts of one or more consecutive cuts.
+ * After a failover, parts of different cuts can be staged at once:
+ * - If a slot lost an `apply`, its part of an earlier cut is still staged, and is needed.
+ * - If a slot lost a `discard`, an obsolete part is still staged, and must be left out.
  */
 function* combineParts(staged: readonly Part[]): Generator<readonly Part[]> {
   const byMark = Map.groupBy(

@@ -30,8 +30,8 @@ interface CallOptions<Kind> {
 
 export class NodeLink extends RequestLink<Reply> {
   /**
-   * Allows one copy at a time, so that the node's database gets the keys in order.
-   * That takes a sixth less time than four copies at once.
+   * Limits this node to receiving one slot copy at a time, so that its database gets the keys in sorted order.
+   * This takes a sixth less time than sending four copies in parallel.
    */
   readonly copies = new Gate(1);
   readonly #clock: Clock;

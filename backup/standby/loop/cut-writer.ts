@@ -53,7 +53,7 @@ export class CutWriter {
   readonly #view: TableView;
   readonly #signal: AbortSignal;
   readonly #deps: CutWriterDeps;
-  /** Where each slot's entries begin. */
+  /** Each slot's current position in the source's log. The cut's entries follow this position. */
   readonly #positions: (SourcePosition | undefined)[];
   readonly #fills: ReadonlySet<SlotStep>;
 
@@ -73,7 +73,10 @@ export class CutWriter {
     this.progress = cause && { cause, doneSlots: totalSlots - copied.length, totalSlots, copiedBytes: 0 };
   }
 
-  /** Returns the table's new view. After a failure, the table needs a survey. */
+  /**
+   * Writes the plan to the slots, and returns the table's new state.
+   * If this fails, the caller must run `StandbyTable.survey` before the next change.
+   */
   async write(): Promise<TableView> {
     const { table } = this.#deps;
     table.beginChange();
@@ -96,7 +99,8 @@ export class CutWriter {
     assert(!positions.includes(undefined), "a cut has a position for every slot");
     const cut = { number: table.drawNumber(), timeMs: this.#plan.timeMs, digest: digestOf(positions) };
     const steps = new Map(this.#plan.steps.map((step) => [step.slot, step]));
-    // Include unfilled slots even if they do not change. The next replicator recognizes a filled slot only by the cut's mark.
+    // Include the slots that have only a base copy so far, even if the cut has no entries for them.
+    // After a restart, the replicator counts a slot as filled only if the slot has applied a cut.
     const slots = new Set([...steps.keys(), ...this.#view.unfilledSlots]);
     if (slots.size === 0) slots.add(0);
     const parts = [...slots].map((slot) => ({
@@ -189,7 +193,10 @@ export class CutWriter {
     await send(cutter.take(), { cut, last });
   }
 
-  /** Returns the copy's position. */
+  /**
+   * Streams a copy of the slot to its leader, which stores it without applying it yet.
+   * Returns the copy's position in the source's log.
+   */
   async #stageCopy(slot: number, cut: CutMark, open: () => Promise<SlotCopy>): Promise<SourcePosition> {
     const { table, archive } = this.#deps;
     const progress = present(this.progress, "a copy's progress");
@@ -204,10 +211,10 @@ export class CutWriter {
         }
         await table.call(slot, () => stager.finish(cut));
       } catch (error) {
-        // If the abort fails too, staging the slot's next part ends the copy.
+        // Ignore a failure of the abort. The leader drops the unfinished copy anyway when it receives the slot's next part.
         await stager.abort().catch(() => {});
-        // A leader forgets a copy when its leadership ends. Treat that as transient, so that the other slots keep their staged
-        // copies.
+        // `OutOfStep` means that the slot's leadership has changed, which discards an unfinished copy.
+        // Report it as transient, so that the retry keeps the copies already sent to the other slots.
         const isForgotten = error instanceof Setback && codeOf(error.cause) === "OutOfStep";
         throw isForgotten ? lostPart({ isTransient: true }) : error;
       }

@@ -29,7 +29,7 @@ export class LossJudge {
   #specChangedMs = 0;
   /** The time at which the goal last changed. Setting `acceptsLoss` does not change the goal. */
   #goalChangedMs = 0;
-  /** The start of the current stall, in which the slots answer but no cut brings them nearer to the goal. */
+  /** The monotonic time since which the standby has made no progress, although its slots are reachable. */
   #stalledSinceMs = 0;
 
   constructor(deps: LossJudgeDeps) {
@@ -98,8 +98,8 @@ export class LossJudge {
    */
   #findStall({ reached, timeMs }: TableView, { promote }: StandbySpec): Loss | undefined {
     if (!promote?.acceptsLoss || this.#deps.clock.monotonicMs() - this.#stalledSinceMs < PATIENCE_MS) return undefined;
-    // If the slots are not at one cut, opening the table would lose much more.
-    // So let the repair continue unless it keeps failing.
+    // Keep waiting if the slots are not at a common cut, because opening the table in that state would lose much more data.
+    // Give up only if the attempts to repair the slots keep failing.
     if (reached === undefined && (timeMs === 0 || !this.#deps.problems.isLasting)) return undefined;
     const reason = this.#deps.problems.problem?.reason;
     const cause = `acceptLoss was set, and the standby did not advance for ${PATIENCE_MS / 1000} s`;

@@ -38,7 +38,7 @@ export class ProblemTracker {
     return (this.#failure?.count ?? 0) > 1 && (this.problem?.reason ?? "SlotUnavailable") !== "SlotUnavailable";
   }
 
-  /** Returns the pause before the next attempt, in ms. */
+  /** Records a failed attempt. Returns the pause before the next attempt, in ms. */
   noteFailure(problem: StandbyProblem, isPromoting: boolean): number {
     const nowMs = this.#clock.monotonicMs();
     const { reason, message } = problem;

@@ -174,8 +174,8 @@ export class StandbyTable {
     { acceptsLag, signal }: { readonly acceptsLag: boolean; readonly signal: AbortSignal },
   ): Promise<void> {
     this.beginChange();
-    // Wait for the followers before sealing. A seal erases the staged part, which a slot needs to repeat an `apply` that a
-    // failover has lost.
+    // Wait for the followers before sealing, because a seal erases the slot's staged part.
+    // If a lagging follower became leader, it would need that part to repeat the last `apply`.
     const statuses = await this.#confirmView(view, acceptsLag);
     signal.throwIfAborted();
     const unsealed = this.#allSlots.filter((slot) => statuses[slot]?.sealed === undefined);

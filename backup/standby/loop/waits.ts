@@ -41,7 +41,7 @@ export async function runWithin<T>(
   }
 }
 
-/** Resolves early when the signal aborts. */
+/** Sleeps for `pauseMs`. If the signal aborts, it resolves early instead of rejecting. */
 export function pause(clock: Clock, pauseMs: number, signal: AbortSignal): Promise<void> {
   return delay(clock, pauseMs, signal).catch(() => {});
 }

@@ -1,7 +1,7 @@
 /**
- * Tracks the source's newest log object, and derives the current time from it.
- * A standby's delay counts from the earliest of three clocks: this machine's, the source's and the store's.
- * So a clock that is ahead cannot shorten the delay (docs/decisions/0058-restores-and-clocks.md).
+ * Tracks the source's newest log object, and estimates the current time for a delayed standby.
+ * The estimate is the earliest of three clocks: this machine's, the source's and the store's.
+ * A clock that is ahead therefore cannot shorten the delay (docs/decisions/0058-restores-and-clocks.md).
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -12,7 +12,7 @@ import { findLastLog } from "../../archive/log-times.ts";
 import { logKeyBefore } from "../../archive/names.ts";
 import type { ObjectStore, StoreCall } from "../../store/object-store.ts";
 
-/** How often a delayed standby, which reads far from the end, asks for the newest object. */
+/** How often a delayed standby looks up the newest log object. Its normal reads are too far behind to see that object. */
 const REFRESH_MS = 60_000;
 
 /** The earlier of the source's time and the store's when the object was stored. */

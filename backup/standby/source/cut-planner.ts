@@ -196,8 +196,9 @@ export class CutPlanner {
 }
 
 /**
- * Returns the time of the last entry that any slot has applied beyond `choice`, or 0.
- * A slot can be ahead after a failover in the standby. The other slots then catch up with it, regardless of the delay.
+ * Checks whether any slot has already applied entries after the moment `choice`. Returns the latest time of such an entry, or 0.
+ * A failover in the standby can leave some slots ahead of others. The others must then catch up, regardless of the configured
+ * delay.
  */
 async function findAheadMs(
   { log, standing, finder, signal }: Poll,

@@ -140,8 +140,9 @@ export class SourceWatch {
   }
 
   /**
-   * Describes the table that has replaced the source, if any. Another cluster's table counts only if it began after the source's
-   * log ended. Otherwise that cluster merely shares the archive.
+   * Returns a message if a new table of the same name has replaced the source.
+   * A table of another cluster counts only if its log began after the source's log ended.
+   * If the logs overlap, the two clusters merely share the archive.
    */
   async #describeReplacement(call: StoreCall): Promise<string | undefined> {
     const [store, { folder, table }] = [this.#store, this.#source];

@@ -1,4 +1,7 @@
-/** Finds where a restore would end for each of a standby's goals, or says why the archive has no such place. */
+/**
+ * Locates the moment that a standby should reach in the archive: the latest moment, a given time, or a named backup.
+ * If the archive does not have that moment, the result gives the reason.
+ */
 
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";

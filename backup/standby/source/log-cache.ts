@@ -43,7 +43,10 @@ export class LogCache {
     this.#clock = clock;
   }
 
-  /** @throws OperatingError ArchiveDamaged, also if the object is missing. */
+  /**
+   * Returns a log object's header, from the cache if possible.
+   * @throws OperatingError ArchiveDamaged if the object is damaged or missing.
+   */
   async header(key: string, call: StoreCall): Promise<LogHeader> {
     return this.#noteDamage(key, async () => {
       const { bytes } = this.#objects.get(key) ?? (await this.#fetchStart(key, call));

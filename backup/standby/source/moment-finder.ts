@@ -1,6 +1,6 @@
 /**
- * Reads the headers ahead of a standby, each once, and chooses the moment of its next cut. It reads ten minutes further than
- * that moment, so that the standby does not apply entries which the archive already shows to be void.
+ * Chooses the moment of a standby's next cut, from the headers of the log objects that it has not applied yet. Each is read once.
+ * It looks ten minutes beyond the chosen moment, to avoid applying entries that a failover of the source has since undone.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";

@@ -24,7 +24,10 @@ export interface Break {
 /** Keyed by slot. */
 export type Breaks = ReadonlyMap<number, Break>;
 
-/** Where a slot's chain starts: at the base copy `base`, or without it at the slot's position in the standby. */
+/**
+ * The point from which a slot's log entries are applied.
+ * It is the base copy `base` if the slot must be copied, and otherwise the slot's current position in the standby.
+ */
 export interface RouteStart extends ChainStart {
   readonly base?: StoredBase;
 }
@@ -151,7 +154,10 @@ export async function findRepair(
   return walkToBases(log, { place, ends: endsOf(place, header), positions, bases }, call);
 }
 
-/** A base copy on the moment's chain for each of the slots. It reads no entries, and seldom more than one header. */
+/**
+ * Returns a base copy for each of `slots`, from which the archived log leads to the moment `place`.
+ * The search reads no log entries, and seldom more than one log header.
+ */
 export async function findFill(
   log: SourceLog,
   { place, slots }: { readonly place: MomentPlace; readonly slots: readonly number[] },

@@ -68,8 +68,8 @@ export class MomentQueue {
   }
 
   /**
-   * Queues the moments that a log object adds.
-   * @param news its `isBehind` is true if the standby is already past the object's checkpoint.
+   * Queues the time span that this log object makes restorable.
+   * Nothing is queued if `isBehind` is set, which means that the standby is already past the object's log positions.
    */
   take(logKey: string, header: LogHeader, news: ObjectNews & { readonly isBehind: boolean }): void {
     const unmarked = this.#unmarked;
@@ -89,7 +89,10 @@ export class MomentQueue {
     this.#unmarked = { sizeBytes: 0, followsBreak: false };
   }
 
-  /** Returns the latest moment in the range. It stops earlier at a break in the log, or when the cut would exceed CUT_BYTES. */
+  /**
+   * Chooses the moment of the standby's next cut, normally the latest queued moment between `floorMs` and `limitMs`.
+   * An earlier moment is chosen to stop before a gap in the log, or to keep the cut within CUT_BYTES.
+   */
   choose({ floorMs, limitMs, done }: MomentRange): Choice | undefined {
     let best: CutMoment | undefined;
     let sizeBytes = 0;

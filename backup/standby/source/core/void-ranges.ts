@@ -27,7 +27,7 @@ interface Loss {
   readonly staleMs: number;
 }
 
-/** What a log object adds to those before it. */
+/** Describes how a log object's entries relate to those of the objects read before it. */
 export interface ObjectNews {
   /** True if entries that precede the object's runs were never seen. */
   readonly followsBreak: boolean;
@@ -44,7 +44,10 @@ export class VoidRanges {
   /** The voided ranges, indexed by slot. */
   #losses: Loss[][];
 
-  /** @param knownMs by slot, a time by which the slot's position is known to have been archived. */
+  /**
+   * @param positions the standby's position in each slot.
+   * @param knownMs maps a slot to a time at which the archive already had that position, if such a time is known.
+   */
   constructor(positions: Standing["positions"], knownMs: ReadonlyMap<number, number>) {
     this.#trails = positions.map((end = { term: 0, index: 0, crc: 0 }, slot) => {
       const newestMs = knownMs.get(slot) ?? Number.POSITIVE_INFINITY;
@@ -53,7 +56,7 @@ export class VoidRanges {
     this.#losses = positions.map(() => []);
   }
 
-  /** The slots in which every checkpoint so far is before the standby's position. */
+  /** The slots in which the standby is ahead of every log object read so far. */
   get unreachedSlots(): number[] {
     return this.#trails.flatMap(({ state }, slot) => (state?.newestMs === Number.POSITIVE_INFINITY ? slot : []));
   }
