@@ -6,13 +6,14 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
+import { statusOf } from "../kube/api-error.ts";
 import type { ReconcileResult } from "../runtime/controller.ts";
 import type { OperatorRuntime } from "../runtime/operator-runtime.ts";
 import type { Caches, NamespaceCaches } from "./caches.ts";
 import type { ClusterObserver } from "./cluster/observer.ts";
 import type { OperatorSettings } from "./core/settings.ts";
 import { type Blocker, retry } from "./core/task.ts";
-import { forbiddenOf, forbiddenOrThrow } from "./forbidden.ts";
+import { forbiddenOf } from "./forbidden.ts";
 import type { ManagerPoller } from "./manager-poller.ts";
 
 /** The services that all reconcilers share. */
@@ -57,15 +58,19 @@ export function stop(blocker?: Blocker): StepResult {
 
 /**
  * Runs the steps, writes the status, and returns the requeue delay.
- * If a step lacks an RBAC permission, the remaining steps are skipped and the status reports the missing permission.
- * @throws any other error of a step. If the step is inside `reportErrors` or `deferErrors`, the status is written first.
+ * If a step throws, the remaining steps are skipped, and the status reports the error.
+ * @throws that error after the status is written, unless it is a missing RBAC permission.
  */
 export async function runReconcile<C extends StepContext>(
   context: C,
   steps: readonly Step<C>[],
   writeStatus: (context: C) => Promise<void>,
 ): Promise<ReconcileResult> {
-  await runSteps(context, steps).catch((error) => record(context, stop(forbiddenOrThrow(error))));
+  await runSteps(context, steps).catch((error) => {
+    // A conflict only shows that the cached object was stale. The retry sees the current object, and writes its status.
+    if (statusOf(error) === 409) throw error;
+    record(context, stop(recordError(context, error)));
+  });
   await writeStatus(context);
   const { error, requeueAfterMs } = context.outcome;
   if (error !== undefined) throw error;
@@ -92,9 +97,7 @@ export function when<C extends StepContext>(condition: (context: C) => boolean, 
 export function reportErrors<C extends StepContext>(steps: Step<C>[]): Step<C> {
   return (context) =>
     runSteps(context, steps).catch((error) => {
-      const forbidden = forbiddenOf(error);
-      context.outcome.blocker = forbidden ?? retry("Failed", messageOf(error));
-      if (!forbidden) context.outcome.error = error;
+      context.outcome.blocker = recordError(context, error);
     });
 }
 
@@ -111,6 +114,13 @@ export function deferErrors<C extends StepContext>(steps: Step<C>[]): Step<C> {
 
 async function runSteps<C extends StepContext>(context: C, steps: readonly Step<C>[]): Promise<void> {
   for (const step of steps) if (!context.outcome.isStopped) record(context, await step(context));
+}
+
+/** Returns the blocker that reports `error`. Saves the error for a retry with backoff, unless it is a missing permission. */
+function recordError({ outcome }: StepContext, error: unknown): Blocker {
+  const forbidden = forbiddenOf(error);
+  if (!forbidden) outcome.error = error;
+  return forbidden ?? retry("Failed", messageOf(error));
 }
 
 function record({ outcome }: StepContext, result: StepResult): void {

@@ -21,6 +21,7 @@ const mark =
 const blocked: Step<Context> = () => waitFor("WaitingForNodes", "0 of 3");
 const broken: Step<Context> = () => Promise.reject(new Error("timeout"));
 const forbidden: Step<Context> = () => Promise.reject(new ApiError("no role", { status: 403, reason: "Forbidden" }));
+const stale: Step<Context> = () => Promise.reject(new ApiError("modified", { status: 409, reason: "Conflict" }));
 const [a, b] = [mark("a"), mark("b")];
 
 test.each<[string, Step<Context>[], string]>([
@@ -36,7 +37,8 @@ test.each<[string, Step<Context>[], string]>([
     "status Terminating",
   ],
   ["a missing permission skips the remaining steps, and is reported as Forbidden", [forbidden, a], "status Forbidden"],
-  ["an error outside a group of steps is thrown without a status write", [broken, a], "threw timeout"],
+  ["an error outside a group stops the list, and the status reports it", [broken, a], "status Failed, threw timeout"],
+  ["a conflict with a newer version of an object is retried without a report", [stale, a], "threw modified"],
   [
     "reportErrors puts an error in the status, and rethrows it after the status write",
     [blocked, reportErrors([broken, a]), b],

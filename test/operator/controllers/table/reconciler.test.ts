@@ -101,6 +101,15 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
   return { api, clusters, edit, world, told, known, events, messages, step, said, now, clock };
 }
 
+test("a PikaTable reports an unexpected error of a step as Failed", async () => {
+  const { world, step, said, clock } = scene();
+  await step();
+  clock.advance(10_000);
+  world.refusal = new Error("unexpected");
+  await expect(step()).rejects.toThrow("unexpected");
+  expect(said()).toEqual(["Reconciling Failed: unexpected"]);
+});
+
 describe("a table that a manager refuses", () => {
   test("reports the refusal, is retried every ten seconds, and becomes Stalled after the progress deadline", async () => {
     const { world, told, events, step, said, clock } = scene();
