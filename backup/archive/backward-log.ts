@@ -28,7 +28,7 @@ export interface HeadedObject extends ListedLog {
 export interface BackwardQuery {
   /** The key of the newest object to read. */
   readonly from: string;
-  /** Objects up to this time are not read. */
+  /** The backward reading stops before the first log object at or before this time. */
   readonly afterMs?: number;
   /** Called for each damaged or missing object. The object is then skipped, unless the callback throws. */
   readonly onDamage?: (error: OperatingError) => void;
@@ -53,7 +53,10 @@ export interface BrokenChain {
   readonly slot: number;
   /** The entry that directly precedes the part of the chain that was found. */
   readonly needed: LogPosition;
-  /** True if the chain has bypassed all of the slot's starts. False if the archive lacks the entry `needed`. */
+  /**
+   * True if the backward search went past all of the slot's `starts` without meeting one, as when a failover has undone them.
+   * False if the search stopped because the archive lacks the entry `needed`.
+   */
   readonly hasPassed: boolean;
 }
 
@@ -110,7 +113,7 @@ export async function followChains<Start extends ChainStart>(
       return { slot, needed, hasPassed: (starts[slot] ?? []).every(isPassed) };
     });
   const listSought = () => listBroken().filter(({ hasPassed }) => !hasPassed);
-  /** By slot, the time of the object at which the walk began to see only checkpoints that are behind the needed entry. */
+  /** For each slot, the time of the log object at which the search went past the needed entry without finding it. */
   const lackingMs = new Map<number, number>();
   for await (const object of listSought().length > 0 ? readBackwards(logs, query, call) : []) {
     const { key, timeMs, header } = object;

@@ -38,7 +38,7 @@ function noteDamage({ damaged }: Search, error: OperatingError): void {
 }
 
 interface SlotSearch {
-  /** The copies that are not too late for the moment, oldest first. */
+  /** The slot's base copies that were taken early enough to restore the moment, oldest first. */
   readonly listed: readonly ListedBase[];
   readonly checkpoint: SlotCheckpoint;
   readonly end: SlotEnd | undefined;
@@ -48,7 +48,8 @@ interface SlotSearch {
 function isOnChain({ copy: { timeMs, position } }: StoredBase, { checkpoint, end }: SlotSearch): boolean {
   const isOfCheckpoint = timeMs === checkpoint.base.timeMs && position.index === checkpoint.base.index;
   if (end === undefined) return isOfCheckpoint;
-  // After a failover, the chain that leads to the checkpoint may no longer contain `end`.
+  // The checkpoint's base copy is known to lead to `end` only if the checkpoint is at or after `end` in the same term.
+  // With another term, a failover may have undone `end`.
   const passesEnd = checkpoint.position.term === end.position.term && checkpoint.position.index >= end.position.index;
   return timeMs === end.baseMs || position.term === end.position.term || (isOfCheckpoint && passesEnd);
 }

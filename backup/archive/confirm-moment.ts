@@ -1,4 +1,4 @@
-/** Confirms that the objects which one moment needs are in the store. It reads documents and headers, but no bodies. */
+/** Checks that all objects needed to restore one moment exist. It reads only listings, JSON documents and log headers. */
 
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type MomentPlace, walkChains } from "./chains.ts";

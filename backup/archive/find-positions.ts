@@ -1,6 +1,7 @@
 /**
- * Finds entries in a table's archived log by term and index, and gives their CRCs, which a walk along the chains needs.
- * It also finds entries that a failover has voided since they were archived.
+ * Looks up entries in a table's archived log by term and index, and returns their CRCs.
+ * A named backup needs the CRCs to identify its last entries. Archived entries are found even if a failover has since undone
+ * them.
  */
 
 import { crc32 } from "node:zlib";
@@ -23,7 +24,10 @@ class PositionSearch {
     this.found = wanted.map(() => undefined);
   }
 
-  /** Returns whether the object's body has a position that is still missing. */
+  /**
+   * Records the wanted positions that appear in the header.
+   * Returns true if the caller must also call `takeBody`, because another wanted entry is in the object's body.
+   */
   takeHeader({ slots, runs }: LogHeader): boolean {
     for (const [slot, { position, sinceMs }] of slots.entries()) if (sinceMs > 0) this.#offer(slot, position);
     for (const { slot, previous, last } of runs) for (const position of [previous, last]) this.#offer(slot, position);

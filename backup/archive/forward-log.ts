@@ -1,6 +1,7 @@
 /**
- * Lists a table's log objects forwards, each once, for the readers of changes, the history and standbys.
- * An archiver stores its objects in order, but a second one may store an object whose key is before those that were read.
+ * Lists a table's log objects oldest first, each only once. Used by `pika changes`, `pika backup history` and standbys.
+ * Progress is tracked for each archiver process, because a second archiver may add an object whose key sorts before those already
+ * read.
  */
 
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";

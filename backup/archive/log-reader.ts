@@ -15,7 +15,7 @@ const FIRST_READ_BYTES = 16 * 1024;
 /** The time span of the first backward listing. A busy table stores 150 objects in this time. */
 const SPAN_MS = 300_000;
 const SPAN_GROWTH = 4;
-/** A backward listing widens its time span until a span contains this many objects. */
+/** `listLogsBackwards` lists ever longer time spans, and stops lengthening them once one has this many objects. */
 const FULL_SPAN_OBJECTS = 4000;
 const MAX_TIME_MS = 10 ** 14 - 1;
 

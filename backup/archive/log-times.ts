@@ -1,6 +1,7 @@
 /**
- * Detects wrong clocks around a moment, and finds the additional log objects that a restore then needs
- * (docs/decisions/0058-restores-and-clocks.md). It does not use this machine's clock.
+ * Detects wrong clocks around the time to restore, by comparing the times in the log objects' keys with their upload times
+ * (docs/decisions/0058-restores-and-clocks.md). This machine's clock is not used.
+ * It also finds later log objects that the restore needs because a node's clock went back.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -181,8 +182,9 @@ export class LogTimes {
   }
 
   /**
-   * Whether archiving was down between this object and the requested time. A short pause may only mean that the table was idle.
-   * It counts as an outage only if one of the `next` objects has a write from early in the pause.
+   * Whether the archiver or the store was down between this log object's upload and the requested time.
+   * A long pause always counts as an outage. A short one may only mean that the table was idle, so it counts only if the `next`
+   * objects contain a write that should have been uploaded by then.
    */
   async #isBeforeOutage({ storedMs = 0, header }: HeadedLog, next: readonly TimedLog[]): Promise<boolean> {
     const overdueMs = this.#place.timeMs - storedMs - STORED_WITHIN_MS;

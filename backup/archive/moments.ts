@@ -209,7 +209,7 @@ async function findPlace(store: ObjectStore, search: Search, call: StoreCall | u
   const { table: name, timeMs: askedMs, clock } = query;
   if (askedMs !== undefined && clock === "store") return findByStore(store, search, call);
   if (askedMs !== undefined && clock === undefined) {
-    // A wrong clock may be why the time is outside a table's windows.
+    // If the time is outside a table's windows, check whether a wrong clock is the cause, and report that instead.
     for (const { folder, windows } of candidates.toSorted((a, b) => b.table.id - a.table.id)) {
       if (covers(windows, askedMs)) break;
       const doubt = (await LogTimes.read(store, { folder, timeMs: askedMs }, call))?.findDoubt(name);
@@ -228,8 +228,9 @@ async function findPlace(store: ObjectStore, search: Search, call: StoreCall | u
 }
 
 /**
- * Throws if the moment is from another cluster although the restoring cluster has archived its own table of this name.
- * A new cluster has archived no table, so it may restore another cluster's.
+ * Guards against restoring another cluster's table by mistake. Throws if the restoring cluster has its own archived table of that
+ * name.
+ * A new cluster has archived nothing yet, so it may restore any cluster's table.
  */
 function refuseForeign(
   moment: Moment,

@@ -1,5 +1,5 @@
 /**
- * The key of every object of an archive (docs/formats/archive.md). Numbers are padded, so keys sort by time.
+ * Builds the keys of an archive's objects (docs/formats/archive.md). Numbers are padded, so keys sort by time.
  *
  *   <cluster>/backups/<name>.json
  *   <cluster>/checks/<number>-<run>
@@ -9,7 +9,8 @@
  *   <cluster>/<table id>-<hash seed>/base/<slot>/<time>-<run>/done.json
  *   <cluster>/<table id>-<hash seed>/log/<time>-<run>
  *
- * The hash seed tells two tables apart that got one id, which restored metadata can cause. Folders end with `/`.
+ * <run> is the random id of the archiver process. Folders end with `/`.
+ * A table's folder includes its hash seed, because a table id can be reused after the cluster's metadata was restored.
  */
 
 /** Names a log object or a base copy. */
@@ -30,7 +31,7 @@ function stampName({ timeMs, run }: Stamp): string {
   return `${padded(timeMs, TIME_DIGITS)}-${run}`;
 }
 
-/** The stamp of a log object's key, or undefined for a file that is not ours. */
+/** Parses the time and the archiver's id from the last segment of a key. Returns undefined if the segment has another format. */
 export function parseStamp(key: string): Stamp | undefined {
   const match = STAMP.exec(key.slice(key.lastIndexOf("/") + 1));
   return match === null ? undefined : { timeMs: Number(match[1]), run: match[2] as string };

@@ -1,4 +1,7 @@
-/** Reads whole objects and checks what no checksum shows: that their contents agree with their headers and their places. */
+/**
+ * Checks log objects and the parts of base copies for faults that a checksum cannot reveal.
+ * Examples are log entries that contradict their header, and a part that is stored under the wrong key.
+ */
 
 import { crc32 } from "node:zlib";
 import { ENTRY_HEADER_BYTES, EntryHeader, readHeader, viewOf } from "../../node/binlog/entry.ts";

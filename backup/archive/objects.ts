@@ -46,13 +46,16 @@ const tableFieldsSchema = z.object({
    * Ranges do not change yet, so there is one element, from time 0.
    */
   bounds: z.array(boundsSchema).min(1).optional(),
-  /** The names of the users that ACL SETUSER has made, so that a restore can say which are missing. 0.3.0 stores none. */
+  /**
+   * The names of the users created by ACL SETUSER. A restore does not recreate them, but lists them.
+   * Release 0.3.0 omits this field.
+   */
   dynamicUsers: z.array(z.string().regex(USER_NAME_PATTERN)).max(MAX_USERS_OF_TABLE).optional(),
   /** Stored only from feature level 5 on. */
   readOnly: z.literal(true).optional(),
 });
 
-/** table.json. The log replays only with this id, slot count and hash seed. The other fields are for people. */
+/** The table's description, stored as table.json. Replaying the log requires its `id`, `slots` and `hashSeed`. */
 export const archivedTableSchema = tableFieldsSchema.superRefine(({ distribution, bounds, slots }, context) => {
   const firstKeys = bounds?.at(-1)?.firstKeys;
   const isFitting = (distribution === "Range") === (firstKeys !== undefined);
@@ -207,7 +210,10 @@ export function* entriesOfRun(run: StoredObject): Generator<Buffer> {
   while (input.remaining > 0) yield input.raw(input.u32());
 }
 
-/** @param body keys and values in turn, each behind its length as a varint. */
+/**
+ * Encodes one part of a base copy.
+ * @param body alternating keys and values, each preceded by its length as a varint.
+ */
 export function packPart(header: PartHeader, body: Buffer, level?: number): Promise<Buffer> {
   return packContainer("part", { header: encode(PART_HEADER, header), body }, level);
 }

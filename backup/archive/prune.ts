@@ -46,12 +46,15 @@ const SAMPLED_HEADERS = 16;
 
 export interface PruneOptions extends StoreCall {
   readonly clusterId: string;
-  /** Moments before this time may be pruned, once the windows of the newest log object no longer include them. */
+  /**
+   * Objects that only serve restores to before this time may be deleted.
+   * If a table's windows begin earlier, that earlier time applies.
+   */
   readonly horizonMs: number;
   /**
-   * Closes the moments before `beforeMs` to new restores. Their objects stay for running restores until `horizonMs` passes those
-   * moments.
-   * `level` is the feature level of the log object that ends a table's windows.
+   * If set, new restores can no longer choose a moment before `beforeMs`.
+   * The objects of those moments stay until `horizonMs` passes them, so that running restores can finish.
+   * `level` is the feature level for the final log object, which marks a formerly archived table as no longer restorable.
    */
   readonly withdrawal?: { readonly beforeMs: number; readonly level: number };
   readonly nowMs: number;
@@ -69,7 +72,10 @@ export interface PruneOptions extends StoreCall {
 interface Table {
   readonly folder: string;
   readonly memory: TableMemory;
-  /** The copies that have a done.json, by slot, oldest first. A damaged one may still be repaired, so it counts. */
+  /**
+   * Each slot's complete base copies, oldest first. A copy with a damaged done.json is included, because someone may still repair
+   * it.
+   */
   readonly bases: ReadonlyMap<number, readonly ScannedBase[]>;
 }
 
@@ -157,7 +163,7 @@ class Pruner {
     return { advanceMs: nextCopyMs(forWindows, newestMs) - horizonMs, isLocked: isBaseLocked || isLogLocked };
   }
 
-  /** Deletes a table that is no longer archived, once all of it is before the horizon. */
+  /** Deletes the objects of a table that is no longer archived, once all of them are older than the retention period. */
   async pruneRetiredTable(folder: string): Promise<PassResult> {
     const { horizonMs, nowMs, withdrawal } = this.#options;
     const waitUntil = (advanceMs: number): PassResult => ({ advanceMs, isLocked: false });
@@ -198,7 +204,8 @@ class Pruner {
   }
 
   async #deleteTable(folder: string, bases: readonly ScannedBase[]): Promise<void> {
-    // Delete one object at a time, newest first. An archiver that resumes the table then finds an unbroken chain.
+    // Delete the log objects one at a time, newest first.
+    // If this is interrupted and the table is archived again, the remaining log has no holes.
     for await (const log of listLogsBackwards(this.#store, folder, this.#call)) await this.deleter.delete(log);
     await this.deleter.deleteAll(await listSettings(this.#store, folder, this.#call));
     await this.deleter.deleteDocument(tableKey(folder));

@@ -1,9 +1,9 @@
 /** Runs a limited number of store calls at once, and gives their results in order. */
 
 /**
- * Yields `work(item)` for each item in order, with at most `width` results in flight or waiting. A failure is thrown
- * when its turn comes. Calls that are in flight when the caller stops are awaited, and their results are dropped.
- * @param width may depend on the number of items that were taken so far.
+ * Runs `work` on up to `width` items at once, and yields the results in the items' order. A failure is thrown in that order too.
+ * If the caller stops early, the calls in flight are awaited, and their results are dropped.
+ * @param width a number, or a function of how many items have been started. Results that are not consumed yet count towards it.
  */
 export async function* readAhead<T, R>(
   items: Iterable<T> | AsyncIterable<T>,

@@ -18,7 +18,7 @@ export interface SlotSpan extends EntrySpan {
 
 export interface SpanSearch extends StoreCall {
   readonly folder: string;
-  /** The key at which the backward search starts. The caller has read no later object. */
+  /** The log object key at which the backward search starts. It must not be before any object that the caller has read. */
   readonly from: string;
   readonly spans: readonly SlotSpan[];
   /** Whether to yield the newest batch of entries first. Within a batch, the entries are always oldest first. */

@@ -24,7 +24,7 @@ import { readSpans, type SlotSpan, type SpanPart } from "./span-entries.ts";
 /** How many log objects are read ahead. Each has up to about 8 MiB before compression. */
 const LOGS_AHEAD = 4;
 const MAX_WAITING_BYTES = 16 * 1024 * 1024;
-/** The memory that is counted for a waiting entry in addition to its body. */
+/** The estimated memory overhead of each buffered log entry, on top of its bytes. */
 const ENTRY_OVERHEAD_BYTES = 512;
 
 export interface TailQuery<Value> {
@@ -56,7 +56,7 @@ export type TailEvent<Value> =
 
 interface LogObject extends ListedLog {
   readonly header: LogHeader;
-  /** Absent if only the header was read. */
+  /** The bytes of the log entries, one buffer for each element of `header.runs`. Absent if only the header was read. */
   readonly runs?: readonly Buffer[];
 }
 

@@ -1,4 +1,4 @@
-/** Chooses where the restore of one table starts and ends, for a time or the latest moment, whatever its clocks have done. */
+/** Locates a given time or the latest moment in one table's archive. It also handles archives written while a clock was wrong. */
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";

@@ -31,7 +31,10 @@ import { Retrier } from "./retrier.ts";
 import { TableArchiver } from "./table-archiver.ts";
 import { type ArchiverContext, archiveLevel } from "./table-context.ts";
 
-/** Together these bound the archiver's buffers, whatever the size of the tables. One value or entry may exceed them. */
+/**
+ * The next three limits bound the archiver's memory, whatever the size of the tables.
+ * Only a single huge value or entry can exceed them.
+ */
 const BACKLOG_BYTES = 32 * 1024 * 1024;
 const MAX_COPIES = 6;
 const MAX_PART_UPLOADS = 4;

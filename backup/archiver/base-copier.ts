@@ -21,7 +21,7 @@ import type { SlotChain } from "./core/slot-chain.ts";
 import type { CopyMessage } from "./node-links.ts";
 import { archiveLevel, nameOfNode, nodesOfSlot, problemOf, type TableContext } from "./table-context.ts";
 
-/** A log of this size replays in about a minute, so a small table need not be copied more often. */
+/** The log must reach this size before its growth triggers new base copies. That much log replays in about a minute. */
 const LEAST_LOG_BYTES = 1024 * 1024 * 1024;
 /**
  * How many slots of one table can have a base copy in progress.
@@ -50,7 +50,7 @@ export class BaseCopier {
     this.#context = context;
   }
 
-  /** Makes every slot's newest copy again, whatever the schedule says. */
+  /** Requests a new base copy of every slot now, regardless of the schedule. */
   replaceCopies(): void {
     this.#replacedMs = this.#context.log.chains.map((chain) => chain?.base.timeMs);
   }
@@ -143,7 +143,7 @@ export class BaseCopier {
   async #copyFrom(node: NodeId, slot: number, signal: AbortSignal): Promise<void> {
     const { log, links, wireTable, store, copies } = this.#context;
     const chain = log.chains[slot] as SlotChain;
-    // Log objects that are sealed by now hold nothing after this index.
+    // Require a snapshot at or after the last fetched entry. A restore from it then needs none of the log objects built so far.
     const start = { leastIndex: chain.position.index, logAfterMs: log.sealedMs };
     let writer: BaseWriter | undefined;
     let end: SnapshotEnd | undefined;
@@ -168,7 +168,7 @@ export class BaseCopier {
       });
       await this.#awaitChain(slot, { chain, position: copy.position }, signal);
       const key = baseDoneKey((writer as BaseWriter).folder);
-      // From here on the copy may exist even if the call fails, so its parts must stay.
+      // Keep the error handler from deleting the parts. Even a failed PUT may have stored done.json, which makes the copy valid.
       writer = undefined;
       await store.put(key, packDocument(copy, archiveLevel(this.#context)), { signal });
       if (log.chains[slot] !== chain || !chain.contains(copy.position)) {

@@ -15,8 +15,8 @@ const SLOT_AHEAD = problem(
 );
 
 /**
- * Returns the table's report, with a ClockWrong problem if the newest log object's key is too far in the future.
- * That key has the latest time of any slot.
+ * Returns the table's report, and adds a ClockWrong problem if any slot's time is too far ahead of `wallMs`.
+ * The latest time of all slots is taken from the key of the newest log object.
  */
 export function reportWithClock({ report, stored }: TableArchiver, wallMs: number): TableBackup {
   const leadMs = (parseStamp(stored?.key ?? "")?.timeMs ?? 0) - wallMs;

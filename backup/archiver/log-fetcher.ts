@@ -1,6 +1,7 @@
 /**
- * Polls the leaders of one table for new log entries. It finds a new leader by asking the replicas in turn, so it needs no
- * manager for that. A chain is given up only when no replica can continue it.
+ * Polls the leaders of one table for new log entries.
+ * After a failover, it finds the new leader by asking each replica in turn, so it works without a manager.
+ * It leaves a gap in a slot's archived log only if no replica has the next entries.
  */
 
 import { messageOf } from "../../node/base/errors.ts";

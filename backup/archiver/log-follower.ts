@@ -85,7 +85,7 @@ export class LogFollower {
     try {
       this.#fetcher.hurry();
       await this.#round(signal);
-      // A slot that was handed over is read from its new leader.
+      // Skip the slots that this node has handed over. The regular polls fetch those from their new leaders.
       const slots = this.#listSlotsOn(node).filter((slot) => {
         const leader = this.#fetcher.findLastLeader(slot);
         return leader === undefined || leader.node === node || leader.answeredMs < noticedMs;

@@ -16,8 +16,8 @@ import { TableDescriber } from "./table-describer.ts";
 const SEAL_MS = 2000;
 const SEAL_BYTES = 8 * 1024 * 1024;
 /**
- * How many log headers are read at startup. Their checkpoints let the archiver rewind after a failover that happened while it was
- * down.
+ * How many log headers are read at startup. If a failover happened while the archiver was down, the new leader may lack the
+ * newest archived position. The older headers supply earlier positions to continue from.
  */
 const RESUMED_HEADERS = 8;
 
@@ -65,7 +65,7 @@ export class LogUploader {
     });
   }
 
-  /** Stores table.json if it is missing or damaged, although this process has stored it before. */
+  /** Reads table.json from the store again, and rewrites it if it is missing or damaged. */
   describeAgain(signal: AbortSignal): Promise<void> {
     this.#describer.forget();
     return this.#describer.describe(signal);
@@ -92,7 +92,7 @@ export class LogUploader {
     return window.untilMs > stored.untilMs && (hasLaterEntries || ageMs >= IDLE_SEAL_MS);
   }
 
-  /** Seals what has been fetched, and resolves when it is stored. */
+  /** Packs all fetched entries into a log object, and uploads it. Retries until the upload succeeds. */
   async upload(signal: AbortSignal): Promise<void> {
     const { log, clock, store, folder, run, backlog } = this.#context;
     this.#isWanted = false;

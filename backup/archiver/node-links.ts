@@ -117,7 +117,10 @@ export class NodeLinks {
     );
   }
 
-  /** Gives a snapshot's messages to `take`, up to its end. The node sends more only as fast as `take` resolves. */
+  /**
+   * Requests a slot's snapshot from the node, and passes each of its messages to `take`.
+   * A chunk is acknowledged only after `take` has resolved, which throttles the node.
+   */
   async copy(
     node: NodeId,
     ask: ArchiveCopy,

@@ -11,7 +11,7 @@ import type { TableArchiver } from "./table-archiver.ts";
 
 const HOLD_MS = 500;
 const POLL_MS = 50;
-/** How long an archiver that stops waits for a node or the managers to stop too. */
+/** After its own stop signal, the archiver waits this long to see whether the nodes or managers are being stopped too. */
 const SIGNAL_SKEW_MS = 2000;
 /**
  * How long a stopping archiver waits for a node to stop if the managers are down, which suggests that the whole cluster is

@@ -24,7 +24,11 @@ export interface SizedTable {
   readonly sizeBytes: number;
 }
 
-/** @throws OperatingError `MomentLost` if the archive will never have the positions, or an error of the store. */
+/**
+ * Waits until the table is archived up to the backup's log positions, and checks that it can be restored there.
+ * Returns the table's entry for the backup's document.
+ * @throws OperatingError `MomentLost` if the archive will never have those positions, or an error of the store.
+ */
 export async function saveRecordedTable(context: ArchiverContext, job: RecordedJob): Promise<SizedTable> {
   const { store, topology } = context;
   const { recorded, timeMs, archiver, signal } = job;

@@ -16,7 +16,7 @@ import type { ObjectStore } from "../store/object-store.ts";
 import { type EarlierRetention, GRACE_MS, RetentionTime } from "./core/retention-time.ts";
 import type { TableArchiver } from "./table-archiver.ts";
 
-/** A longer pause between log objects means an outage or a jump of the clocks. */
+/** A pause between log objects that exceeds this time indicates an outage or a clock jump. */
 const LONGEST_PAUSE_MS = 3_600_000;
 
 export interface Horizons {

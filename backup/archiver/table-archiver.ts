@@ -145,8 +145,8 @@ export class TableArchiver {
   }
 
   /**
-   * Waits for a log object whose window ends at or after `timeMs`. After a gap or a first base copy, the window may also begin
-   * after `timeMs`.
+   * Waits until the table is archived up to `timeMs`. Returns the newest log object, and the start of its window as `fromMs`.
+   * `fromMs` is after `timeMs` if that time lies in a gap or before the first base copy.
    */
   async reach(timeMs: number, signal: AbortSignal): Promise<{ readonly log: StoredLog; readonly fromMs: number }> {
     const { clock, log } = this.#context;

@@ -65,7 +65,10 @@ export function problem(reason: string, message: string): BackupProblem {
   return { reason, message: message.slice(0, MAX_PROBLEM_LENGTH) };
 }
 
-/** @param prefix says what failed. */
+/**
+ * Converts an error to a problem for the archiver's report.
+ * @param prefix text to put before the error's message, naming the operation that failed.
+ */
 export function problemOf(error: unknown, prefix = ""): BackupProblem {
   const code = codeOf(error) ?? "";
   return problem(/^[A-Z][a-z][A-Za-z]{0,62}$/.test(code) ? code : "BackupFailed", prefix + messageOf(error));

@@ -89,7 +89,7 @@ export class TableDescriber {
     if (level < SETTINGS_LEVEL) return false;
     const newest = (await listSettings(store, folder, { signal })).at(-1);
     const isCurrent = newest ? isWanted(await read(newest.key)) : first === undefined || isReplaced || isWanted(first);
-    // The key must sort last, whatever the clocks say.
+    // Give the key a later time than the newest description has, even if a clock went back. Readers use the last key.
     if (!isCurrent) await put(settingsKey(folder, { timeMs: Math.max(log.sealedMs, (newest?.timeMs ?? 0) + 1), run }));
     return false;
   }

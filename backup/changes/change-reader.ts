@@ -147,7 +147,10 @@ export class ChangeReader {
   }
 }
 
-/** Compares a log object's header with a cursor, to find the new, voided and revived entries and any gap. */
+/**
+ * Compares a log object's header with a cursor.
+ * It finds new entries, gaps, entries that a failover has undone (`voided`), and undone entries that are valid again (`revived`).
+ */
 class ObjectWalk {
   readonly newRuns: { readonly slot: number; readonly bytes: Buffer; readonly firstIndex: number }[] = [];
   readonly voided: SlotSpan[] = [];

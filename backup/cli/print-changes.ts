@@ -124,7 +124,7 @@ class ChangePrinter {
     return cursor;
   }
 
-  /** Returns whether there was an event. */
+  /** Prints the events that are new in the archive, and saves the cursor. Returns whether it printed any. */
   async #printNew(reader: ChangeReader): Promise<boolean> {
     const { clock, signal } = this.#deps;
     let hasPrinted = false;
@@ -156,8 +156,8 @@ class ChangePrinter {
   }
 
   /**
-   * Warns when the archive becomes stale or recovers. Only its end time distinguishes a stopped archive from that of an idle
-   * table.
+   * Prints a warning when the archive ends more than STALE_MS ago, and again when it has caught up.
+   * Without this check, a stopped archiver would look like a table without writes.
    */
   #checkEnd({ table, slots }: Cursor, nowMs: number): void {
     const endMs = slots.reduce((least, slot) => Math.min(least, slot?.completeMs ?? 0), nowMs);

@@ -42,8 +42,8 @@ interface Promised {
 }
 
 /**
- * Asks the cluster what it has archived. Returns the reason as a string if there is no usable answer.
- * Call it before reading the archive, so that everything in the answer must already be stored.
+ * Asks the cluster which tables and windows it has archived. If there is no usable answer, returns the reason as a string.
+ * Call this before reading the archive. Otherwise objects stored in between would be reported as missing.
  */
 async function askCluster(store: ObjectStore, query: VerifyQuery): Promise<Promised | string> {
   if (query.readStatus === undefined) return "no cluster was asked; name its managers with --manager";

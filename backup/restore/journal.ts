@@ -30,12 +30,15 @@ const PERMIT_MS = 3000;
 const LEASE_MS = 5000;
 
 const tallySchema = z.object({
-  /** Slots are restored in ascending order. The counts cover the slots that are done. */
+  /**
+   * The number of finished slots. Slots are restored in order, so this is also the next slot.
+   * The counts below cover only finished slots.
+   */
   doneSlots: countSchema,
   keyCount: countSchema,
   /** The keys without an expiry. */
   lastingCount: countSchema,
-  /** Keys that existed at the moment, and had expired when they were to be written. */
+  /** The number of keys that existed at the restored moment, but were skipped because they have expired since. */
   expiredCount: countSchema,
   /** Like `expiredCount`, for hash fields. Absent in a journal of version 0.3.0. */
   expiredFieldCount: countSchema.optional(),
@@ -124,7 +127,7 @@ export class Journal {
     deps.signal.addEventListener("abort", () => this.#renewed.resolve());
   }
 
-  /** Whether a `save` has succeeded. */
+  /** Whether this process has taken ownership of the journal, by saving it at least once. */
   get isClaimed(): boolean {
     return this.#permitUntilMs !== undefined;
   }
@@ -164,8 +167,9 @@ export class Journal {
   }
 
   /**
-   * Returns the journal as a stored record, to include in the copy that replaces its slot.
-   * Applying that copy may undo a later `save`, as a failover can.
+   * Returns the journal as a stored record. A whole-slot copy of the journal's slot must include it, or it would erase the
+   * journal.
+   * The copy may overwrite a newer `save`. That is tolerated, because a failover can roll the journal back too.
    */
   toRecord(): StoredRecord {
     return {

@@ -11,7 +11,10 @@ export interface KeySink {
   noteExpired?(database: number, key: Buffer): void;
   /** May resolve before the target has the batch. */
   write(database: number, batch: readonly WholeValue[]): Promise<void>;
-  /** Resolves once the value's pages are no longer needed. @param onSent is called with the size of each batch of pieces. */
+  /**
+   * Writes a value that is too large for one command. Resolves once the value's source data is no longer needed.
+   * @param onSent is called with the size of each batch that was sent.
+   */
   writeLarge(database: number, value: LargeValue, onSent: (sizeBytes: number) => void): Promise<void>;
   writeLibrary?(library: Library): Promise<void>;
 }

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { scratchError } from "./scratch-directory.ts";
 
-/** A slot, or the links of transactions. */
+/** Names a spool file: either a slot's number, or "links" for the file that records which entries belong to the same transaction. */
 export type SpoolName = number | "links";
 
 const SIZE_BYTES = 4;

@@ -64,8 +64,9 @@ export class RestoreSource {
   }
 
   /**
-   * Returns advice on how to restore the same moment again without a journal.
-   * A relative time or "latest" would select a later moment, so the advice then gives an absolute `--time`.
+   * Returns the advice for repeating an interrupted partial restore with the same moment.
+   * If the user gave a relative time or none, the same command would now select a later moment.
+   * The advice then includes an absolute `--time`.
    */
   describeRerun({ timeMs, isCheckpoint }: FixedMoment): string {
     const isFixed = this.time === undefined ? this.#request.backup !== "" || isCheckpoint : "timeMs" in this.time;

@@ -108,8 +108,8 @@ class Restore {
       const found = lane && (await this.#insist(lane, () => this.#inspect(lane)));
       if (found === "restored") return output.line("the target has been restored before; there is nothing to do");
       if (lane !== undefined && this.#request.acceptMissing) return await this.#acceptMissing(lane, found);
-      // With `--once`, only report the earlier result. A supervisor reruns this command, and each run must not copy the table
-      // again.
+      // An earlier run has ended with refused keys. With `--once`, just report that result again.
+      // A supervisor reruns the command after each failure, and would otherwise copy the whole table every time.
       if (found?.entry.tally.hasEnded && this.#request.once) return this.#conclude(found.entry);
       const source = await this.#plan(found);
       const { moment } = source.plan;
@@ -145,7 +145,10 @@ class Restore {
     return new Patience(this.#request.patience, this.#deps).insist(() => lane.attempt(work));
   }
 
-  /** The options that choose the moment and the expiries, as text. A relative time stays relative, so the same command resumes. */
+  /**
+   * The options that select the moment and the expiry mode, as the text that the journal stores.
+   * A relative `--time` is not resolved, so that repeating the same command matches the journal and resumes the restore.
+   */
   get #choice(): string {
     const { table, backup, clock, expiries = "keep" } = this.#request;
     const time = this.#source.time && formatTypedTime(this.#source.time);

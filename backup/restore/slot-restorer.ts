@@ -1,8 +1,10 @@
 /**
- * Restores one slot at a time. Two kinds of data go straight to the target: inline records whose keys the log never touches, and
- * the result of a log that only overwrites keys.
- * Everything else is rebuilt in a scratch data plane, and written from there.
- * The plane's code is loaded on demand, because loading takes as long as restoring 20 MB.
+ * Restores one slot at a time. Two kinds of data go straight to the target:
+ * - the base copy's inline records (values without separate pages) whose keys the log never touches;
+ * - the final values from a log that only sets and deletes strings.
+ *
+ * Everything else is rebuilt in a scratch database, and written from there.
+ * That database's code is imported on demand, because loading it takes as long as restoring 20 MB.
  */
 
 import { join } from "node:path";
@@ -38,7 +40,7 @@ import { readSlotLog, type SlotLog, surveySlotLog } from "./slot-log.ts";
 import { countExpiringFields, readLibraries, readValue } from "./stored-value.ts";
 
 const MIB = 1024 * 1024;
-/** Opening a plane is slow, so small slots share one until it holds this much. */
+/** Small slots share one scratch database until it holds this many bytes, because opening a new one is slow. */
 const PLANE_BYTES = 32 * MIB;
 const SLOT_OVERHEAD_BYTES = 64 * 1024;
 const READ_RECORDS = 1000;
@@ -53,7 +55,10 @@ export interface SlotJob extends SlotLog {
   readonly sizeBytes: number;
 }
 
-/** The subset of a slot's base copy and log that a partial restore needs. It is used only if those log entries need no replay. */
+/**
+ * Narrows a slot's base copy and log to the keys of a partial restore.
+ * It is used only if the log just sets or deletes those keys. Otherwise the whole slot is replayed.
+ */
 export type Shortcut = Required<Pick<SlotJob, "parts" | "isRelevant">>;
 
 export interface SlotRestorerDeps {

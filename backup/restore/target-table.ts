@@ -12,7 +12,7 @@ import { errorReplyOf, unlessRefused } from "../../operator/redis/server.ts";
 import type { KeyWriterDeps } from "../../operator/redis/writer/key-writer.ts";
 import type { TargetPlan } from "../../operator/redis/writer/values.ts";
 
-/** `ungated`: the target cannot keep clients out. */
+/** The target's reply to PKRESTORE STATE. `ungated` means that it does not support PKRESTORE, and so cannot keep clients out. */
 export type GateState = "none" | "restoring" | "restored" | "ungated";
 
 export interface KeyCounts {
@@ -57,7 +57,10 @@ export function clockOf(target: RoutedServer): KeyWriterDeps["clock"] {
   return { wallMs: () => target.nowMs(), monotonicMs: () => target.clock.monotonicMs() };
 }
 
-/** Tries `work` once, on new connections that send no PKRESTORE BEGIN. Undefined if it fails. */
+/**
+ * Runs `work` once, with a short timeout, and returns undefined if it fails.
+ * It uses new connections that do not send PKRESTORE BEGIN, so they cannot close the table to clients.
+ */
 export async function tryBriefly<Result>(
   known: RoutedServer,
   work: (lane: Lane) => Promise<Result>,
@@ -107,7 +110,10 @@ export async function report(lane: Lane, verb: "REPORT" | "END", progress: Resto
   await lane.call(lane.target.entry, ["PKRESTORE", verb, JSON.stringify(progress)]);
 }
 
-/** Opens the table without a finished restore. A table that was created for a restore refuses, and stays closed. */
+/**
+ * Reopens the table to clients after an abandoned restore.
+ * A table that was created for a restore refuses this and stays closed, which is not treated as an error.
+ */
 export async function abortGate(lane: Lane): Promise<void> {
   await unlessRefused(lane.call(lane.target.entry, ["PKRESTORE", "ABORT"]));
 }

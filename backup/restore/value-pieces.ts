@@ -1,4 +1,7 @@
-/** Gives the writer a stored value that is too large for one RESTORE. Pages are read as the pieces are sent. */
+/**
+ * Splits a value that is too large for one RESTORE into several write commands.
+ * The value is read page by page while they are sent.
+ */
 
 import { assert, present } from "../../node/base/assert.ts";
 import { finishSteps } from "../../node/base/steps.ts";

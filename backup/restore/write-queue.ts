@@ -60,9 +60,9 @@ export class WriteQueue implements KeySink {
   }
 
   /**
-   * Skips the journal and the work keys of a restore or import that was writing to the archived table at the moment.
-   * With `--expiries drop`, the work keys would stay forever.
-   * An import's marker has no expiry, so it is restored together with the unfinished value that it marks.
+   * Returns false for the temporary keys of another restore or import that was running when the table was archived.
+   * These are its journal and its expiring work keys, which `--expiries drop` would make permanent.
+   * The key with which an import marks an unfinished value has no expiry. It is restored, together with that value.
    */
   takes(database: number, record: StoredRecord): boolean {
     const isTemporary = recordExpireAtMs(record.value, 0) !== 0 && isWorkKey(record.key.toString("latin1"));

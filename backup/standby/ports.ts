@@ -37,8 +37,8 @@ export interface CutPlan {
   /** Whether the goal is reached with this cut. A backlog is divided into cuts of a bounded size where the archive allows that. */
   readonly isFinal: boolean;
   /**
-   * Set on the last cut of a promotion to the latest moment, if the archive has later entries that cannot be applied.
-   * It gives the reason.
+   * Explains why the archive's newest writes cannot be applied, if so.
+   * Set only on the last cut of a promotion to the latest moment.
    */
   readonly leftOut?: string | undefined;
   /** Frees the plan's memory and files. */
@@ -78,8 +78,8 @@ export interface SourceArchive {
   /** Finds the source table, which all later calls then use. `known` is the source that the manager has recorded. */
   find(known: StandbyReply["source"], signal: AbortSignal): Promise<StandbySource>;
   /**
-   * Plans the next cut, without waiting for new objects. Any `standing` is allowed, because the planner's state is only a cache.
-   * Only one plan may be open at a time.
+   * Plans the next cut from the objects that the archive has now. `standing` need not be where the previous plan ended.
+   * The previous plan must be closed first.
    */
   plan(standing: Standing, goal: Goal, signal: AbortSignal): Promise<Plan>;
   /** Resolves if the store answers one small request. It may be called before `find`, and during any other call. */

@@ -74,7 +74,7 @@ export class Replicator {
   #isReading = false;
   #promoted: Pick<StandbyReport, "promoted" | "promotionTag"> | undefined;
 
-  /** @param options.run 16 random hex digits. */
+  /** @param options.run the random id of this process, as 16 hex digits. */
   constructor({ run }: { readonly run: string }, deps: ReplicatorDeps) {
     this.#run = run;
     this.#deps = deps;

@@ -47,8 +47,9 @@ function explainStsReply(error: Error, status: number): S3Failure {
 }
 
 /**
- * Explains an error of the SDK's credential chain. An unwrapped error comes from STS, because the chain's other sources wrap
- * theirs.
+ * Explains an error of the SDK's credential chain.
+ * An unrecognized error is attributed to STS, because the other credential sources throw CredentialsProviderError or
+ * TokenProviderError.
  */
 export function explainCredentialFailure(error: unknown, proxy: string | undefined): S3Failure {
   if (error instanceof Error && /^(Credentials|Token)ProviderError$/.test(error.name)) {

@@ -61,7 +61,7 @@ export function explainProxyReply(status: number, target: string): S3Failure {
   return { code: "ProxyRefused", cause: `the proxy refuses to connect to ${target} (${status})`, remedy };
 }
 
-/** For a connection to a proxy that failed before the proxy answered. */
+/** Explains why a connection to a proxy failed before the proxy answered. */
 export function explainProxyFailure(error: unknown): S3Failure {
   if (UNTRUSTED.test(codeOf(error) ?? "")) return describeUntrusted("proxy", error);
   const reason = NOT_TLS.test(messageOf(error)) ? "it does not speak TLS, so write http:// in its URL" : textOf(error);

@@ -37,7 +37,10 @@ const LOCKED = /^(RetentionPolicyNotMet|ObjectUnderActiveHold|ObjectLocked(ByBuc
 const STYLE = "addressingStyle (--addressing-style)";
 const ENCRYPTION = "serverSideEncryption (--sse-algorithm)";
 
-/** AWS reports a missing KMS permission as S3's AccessDenied, so only the reply's text tells the two apart. */
+/**
+ * Explains an error reply that comes from KMS, or returns undefined for other replies.
+ * It also checks the message text, because AWS reports a missing KMS permission with S3's ordinary AccessDenied code.
+ */
 function explainKmsReply(error: Error, status: number, { isPut }: FailedRequest): S3Failure | undefined {
   const name = nameOf(error);
   const isKmsCode = /^kms[.:]/i.test(name);
@@ -65,7 +68,10 @@ function explainKmsReply(error: Error, status: number, { isPut }: FailedRequest)
   return unusable(name.includes("NotFound") ? "does not exist" : "cannot be used", remedy);
 }
 
-/** Explains the error replies that one of the store's optional settings causes or fixes. */
+/**
+ * Explains an error reply that concerns the addressing style, the encryption setting or the proxy.
+ * Returns undefined for other replies.
+ */
 function explainSettings(error: Error, status: number, request: FailedRequest): S3Failure | undefined {
   const name = nameOf(error);
   const reply = `${status} ${name}`.trim();

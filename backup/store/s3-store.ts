@@ -156,8 +156,8 @@ class S3Store implements ObjectStore {
       const page = await this.#retry("list", call, (send) =>
         this.#client.sdk.send(new ListObjectsV2Command(input), send),
       );
-      // Validate the listing, because an incomplete one would mislead retention.
-      // The SDK parses any web server's page as an empty listing.
+      // Reject a malformed listing, because retention would draw wrong conclusions from it.
+      // If the endpoint is an ordinary web server, for example, the SDK parses its page as an empty listing.
       const isStuck = page.IsTruncated && (!page.NextContinuationToken || page.NextContinuationToken === token);
       if (isStuck || (page.IsTruncated ?? page.Name) === undefined) {
         const style =

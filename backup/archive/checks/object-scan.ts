@@ -27,7 +27,7 @@ export interface ScanOptions extends CatalogTable, StoreCall {
   readonly after: string;
   /** The last log object to read. */
   readonly lastKey: string;
-  /** The moments that must be restorable now. */
+  /** Returns the time spans that the archive currently claims to be restorable. Gaps in the log outside them are not reported. */
   readonly promised: () => Spans;
 }
 

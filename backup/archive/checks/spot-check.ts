@@ -31,7 +31,7 @@ export async function hasObject(store: ObjectStore, key: string, call: StoreCall
 
 export class SpotCheck {
   readonly suspicions: Suspicion[] = [];
-  /** The keys of the objects that the check found. A caller can poll these, which is cheaper than another check. */
+  /** The keys of the objects that were found to exist. Checking later that they still exist is cheaper than a new spot check. */
   readonly seenKeys = new Set<string>();
   readonly #store: ObjectStore;
   readonly #folder: string;
@@ -54,7 +54,11 @@ export class SpotCheck {
     else this.seenKeys.add(key);
   }
 
-  /** @param isReplacing whether the slot's newest copy is being made again, and so may be missing. */
+  /**
+   * Checks that the objects at both ends of the table's windows exist: one slot's oldest needed and newest base copies, and the
+   * start of the log.
+   * @param isReplacing whether a slot's newest copy is being replaced. Such a copy may be missing, and is not checked.
+   */
   async checkWindows(newest: LogHeader, isReplacing: (slot: number) => boolean): Promise<void> {
     const slot = this.#round % newest.slots.length;
     const baseMs = newest.slots[slot]?.base.timeMs ?? 0;
@@ -83,7 +87,10 @@ export class SpotCheck {
     await this.#checkCopy(candidates, { slot, timeMs, isCertain: false });
   }
 
-  /** Checks the newest complete one of `candidates`, and returns its time. */
+  /**
+   * Finds the newest complete base copy among `candidates`, and checks that one of its parts exists.
+   * Returns the copy's time, or undefined if no copy is complete.
+   */
   async #checkCopy(
     candidates: readonly ListedBase[],
     { slot, timeMs, isCertain }: { readonly slot: number; readonly timeMs: number; readonly isCertain: boolean },
@@ -105,8 +112,9 @@ export class SpotCheck {
   }
 
   /**
-   * Checks that the beginning of the log is not missing. The log must begin before `copyMs`, the time of the copy that the first
-   * window starts from. Alternatively, it may begin directly after the copies of all slots.
+   * Checks that the oldest needed log objects have not been deleted.
+   * The log is complete if it begins before `copyMs`, the time of the base copy from which the oldest window starts.
+   * A log that begins later is also complete if it continues directly from every slot's base copy.
    */
   async #checkOldestLog({ fromMs, copyMs }: { readonly fromMs: number; readonly copyMs: number }): Promise<void> {
     for await (const { key, timeMs } of listLogs(this.#store, this.#folder, { ...this.#call, pageSize: 2 })) {

@@ -75,9 +75,9 @@ export function liesBefore({ copy }: ChainStart, run: LogRun, needed: LogPositio
 }
 
 /**
- * Returns the moments for which a backward walk may start at this header: its windows, cut off at the earliest checkpoint time of
- * any slot.
- * The cut is needed because a header repeats the windows of earlier objects, even if a failover has since rewound its checkpoint.
+ * Returns the times that can be restored from this header's log positions.
+ * These are its windows, up to the time of the slot that is furthest behind.
+ * The windows alone could claim too much, because they do not shrink when a failover rewinds a slot.
  */
 export function momentsOf({ windows, slots }: LogHeader): Spans {
   const untilMs = slots.reduce((least, { timeMs }) => Math.min(least, timeMs), Number.MAX_SAFE_INTEGER);
@@ -89,7 +89,7 @@ export function sortForWalk<Base extends ChainStart>(bases: readonly Base[]): Ba
   return bases.toSorted((a, b) => b.copy.position.index - a.copy.position.index || b.copy.timeMs - a.copy.timeMs);
 }
 
-/** The runs of a log object that belong to the chains, in the order in which they are applied. */
+/** Returns the ranges of entries that a restore must apply from this log object, in order. */
 export function countedRuns(log: ChainLog, header: LogHeader): CountedRun[] {
   return log.runs.map((run) => {
     const { slot, previous, last } = header.runs[run] as LogRun;

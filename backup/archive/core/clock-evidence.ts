@@ -8,7 +8,7 @@
 
 import { MAX_CLOCK_OFFSET_MS } from "../../../node/meta/reports/clock-report.ts";
 
-/** If the table's time is constantly ahead by at most this much, the store's clock is assumed to be the cause. */
+/** If the nodes' clocks are always ahead of the store's by at most this much, the store's clock is assumed to be the wrong one. */
 const MAX_USUAL_LEAD_MS = 60_000;
 /** Upload times before this date are ignored, because some copying tools give every file a fixed early date. */
 const EARLIEST_STORED_MS = Date.UTC(2020, 0);
@@ -27,7 +27,10 @@ export interface TimedLog {
   readonly storedMs?: number | undefined;
 }
 
-/** How far the table's time was ahead of the store's clock. 0 if the store gives no time. */
+/**
+ * Returns how far the nodes' clocks were ahead of the store's: the time in the object's key minus its upload time.
+ * Returns 0 if the upload time is unknown.
+ */
 export function leadOf({ timeMs, storedMs = 0 }: TimedLog): number {
   return storedMs < EARLIEST_STORED_MS ? 0 : timeMs - storedMs;
 }

@@ -16,7 +16,10 @@ export function startsOf({ slots, runs }: LogHeader): number[] {
 
 export class Continuity {
   readonly #copies: ReadonlyMap<number, readonly BaseCopy[]>;
-  /** By slot, the highest index so far. The objects of two archivers alternate, and either may be ahead. */
+  /**
+   * Each slot's highest log index in any header so far. The last header alone is not enough, because it may be from a second
+   * archiver that lags.
+   */
   #indexes: readonly number[] = [];
   /** The latest restorable time in the log headers visited so far. */
   #untilMs = -1;

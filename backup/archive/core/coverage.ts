@@ -17,7 +17,10 @@ export interface CheckedBase extends StoredBase {
 export interface CheckedLog {
   readonly key: string;
   readonly header: LogHeader;
-  /** For each run, the CRCs of its entries. Undefined if the body is damaged. A body that was not read counts as intact. */
+  /**
+   * The CRCs of the log entries, in one array for each element of `header.runs`.
+   * Undefined if the object's body is damaged. "unread" if the body was not downloaded, in which case it is assumed to be intact.
+   */
   readonly crcs: readonly (readonly number[])[] | "unread" | undefined;
 }
 
@@ -43,7 +46,10 @@ function* basesUpTo(sorted: readonly CheckedBase[], index: number): Generator<Ch
 
 export class CoverageWalk {
   readonly #bases: ReadonlyMap<number, readonly CheckedBase[]>;
-  /** The walks that have not reached a base copy, by slot. Any that remain after the last log object are gaps. */
+  /**
+   * For each slot, the log entries that the backward search is still looking for.
+   * Any that remain after the oldest log object are missing from the archive.
+   */
   #open: Gap[][] = [];
   #started: Spans = [];
   #lost: Spans = [];
@@ -92,7 +98,11 @@ export class CoverageWalk {
     }
   }
 
-  /** Walks back through the run. Returns the moments that also need the entries before the run. */
+  /**
+   * Moves a backward search across one run of log entries.
+   * Returns the moments for which the search must continue. The others have reached a base copy, or are lost because the run is
+   * damaged.
+   */
   #cross({ slot, needed, moments }: Gap, run: LogRun, crcs: RunCrcs | undefined): Spans {
     if (crcs === undefined || !hasEntry(run, crcs, needed)) {
       this.#lost = unite(this.#lost, moments);

@@ -1,4 +1,4 @@
-/** Where a restore of a named backup starts and ends. Pure. */
+/** Types and helpers that locate a moment in the archive, either by its time or by a named backup's log positions. Pure. */
 
 import type { NamedBackup, SavedTable } from "../objects.ts";
 import type { LogPosition } from "./chain.ts";
@@ -10,7 +10,11 @@ export interface SlotEnd {
   readonly baseMs?: number | undefined;
 }
 
-/** Locates a moment in the archive. These fields suffice to find the same chains again. */
+/**
+ * Locates a moment to restore in the archive: the table's folder, the time, and the log object from which the search goes
+ * backwards.
+ * These fields are enough to find the same base copies and log entries again.
+ */
 export interface MomentPlace {
   readonly folder: string;
   readonly timeMs: number;
@@ -26,9 +30,8 @@ export function placeOf({ timeMs }: NamedBackup, { folder, log, ends }: SavedTab
 }
 
 /**
- * Returns the latest time that an entry of the moment may have. A reader follows each slot's chain to its end, and skips later
- * entries.
- * A moment with `ends` has no time limit, because its chains end exactly at the moment.
+ * Returns the time after which log entries must be skipped when restoring this moment.
+ * Returns Infinity if the moment has `ends`, because those log positions then decide where the restore stops.
  */
 export function latestEntryMs({ timeMs, ends }: MomentPlace): number {
   return ends === undefined ? timeMs : Number.POSITIVE_INFINITY;

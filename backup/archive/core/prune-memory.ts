@@ -9,14 +9,14 @@
 
 const HOUR_MS = 3_600_000;
 /**
- * A table is pruned at least this often. The interval exceeds a day, so that a table with daily base copies is pruned only once a
- * day.
+ * The longest time for which retention may skip a table.
+ * It is a little over a day, so that it adds no extra pass for a table whose daily base copies already cause one.
  */
 const MAX_SKIP_MS = 25 * HOUR_MS;
 /** The backoff after a bucket's lock has refused a delete. It doubles from `initialMs` up to `maxMs`. */
 const LOCKED_WAIT = { initialMs: HOUR_MS, maxMs: 12 * HOUR_MS };
 
-/** The facts about a table that a retention run has without a request to the store. */
+/** The inputs for deciding whether a table needs pruning. They are known without any request for that table's objects. */
 export interface TableFacts {
   readonly nowMs: number;
   readonly horizonMs: number;
@@ -35,7 +35,7 @@ export interface PassResult {
 export class TableMemory {
   /** `logAfterMs` of base copies, by their folder. */
   readonly logAfterMs = new Map<string, number>();
-  /** For the log object of a named backup, the time of each slot's base copy. */
+  /** Caches the time of each slot's base copy for a named backup, keyed by the backup's log object. */
   readonly baseTimes = new Map<string, readonly number[]>();
   #last: (TableFacts & PassResult) | undefined;
   /** The number of consecutive passes in which a bucket's lock refused a delete. */

@@ -15,13 +15,13 @@ export interface EntryPlace {
   readonly index: number;
 }
 
-/** A failover has voided the slot's entries after `afterIndex`, of the terms up to `untilTerm`. */
+/** Identifies the log entries that a failover has undone: those with an index above `afterIndex` and a term up to `untilTerm`. */
 export interface Rewind {
   readonly afterIndex: number;
   readonly untilTerm: number;
 }
 
-/** The entries after `kept`, on the chain that ends with `last`. */
+/** A range of one slot's log entries: those after `kept`, up to and including `last`. */
 export interface EntrySpan {
   readonly kept: EntryPlace;
   readonly last: EntryPlace;
@@ -37,12 +37,12 @@ export interface TrailStep {
   readonly gapFromMs?: number;
 }
 
-/** What one run or checkpoint of a log object means for its slot. */
+/** One change that a log object reveals in a slot's log: new entries, a gap, or the effect of a failover. */
 export interface ObjectStep extends TrailStep {
   readonly slot: number;
   /** The time of the run's first entry. For a checkpoint, the time of the log object. */
   readonly timeMs: number;
-  /** `at` is the run's index in the header, and `firstIndex` is the log index of its first new entry. Absent for a checkpoint. */
+  /** The step's new log entries, if it has any. They are in `header.runs[at]`, from the log index `firstIndex` on. */
   readonly run?: { readonly at: number; readonly firstIndex: number };
   /** The log position at which the reader first sees this slot. Set only in the slot's first step. */
   readonly start?: EntryPlace | undefined;
@@ -67,14 +67,14 @@ function isLaterThan(checkpoint: TimeOfTerm, entry: TimeOfTerm): boolean {
 export interface TrailState {
   /** The latest entry that was seen. */
   readonly newest: EntryPlace;
-  /** The last entry that is still valid. */
+  /** The last entry that is still valid. It is before `newest` if a failover has undone entries. */
   readonly end: EntryPlace;
   /** The time of `newest`, or a later one. */
   readonly newestMs: number;
   readonly completeMs: number;
   /**
-   * The run id of an archiver whose chain has reached `end`, or "". If that archiver later falls behind `end`, there was a
-   * failover.
+   * The id of an archiver process that has archived up to `end`, or "".
+   * If the same process later records an earlier position, a failover has undone entries.
    */
   readonly archiver: string;
 }
@@ -141,7 +141,8 @@ export class SlotTrail {
   /** Takes the checkpoint of an object after its runs. */
   takeCheckpoint({ position, timeMs }: SlotCheckpoint, archiver = ""): TrailStep {
     const { state } = this;
-    // A time of 0 means that the archiver has not heard from the slot's leader since the chain began or was rewound.
+    // Ignore a checkpoint without a time. The archiver has just started or rewound this slot, and does not know yet how current
+    // it is.
     if (timeMs === 0) return {};
     const end = placeOf(position);
     const completeMs = Math.max(state?.completeMs ?? 0, timeMs);

@@ -1,7 +1,7 @@
 /**
- * Detects within minutes that objects have disappeared from the archive, at a cost that does not grow with the tables.
- * It probes one table and one named backup at a time. Most causes affect all tables, so the first finding triggers a check of
- * every table.
+ * Detects within minutes that objects have disappeared from the archive.
+ * To keep the cost constant, it probes only one table and one named backup at a time.
+ * Once it finds damage, it checks every table, because most causes, such as a lifecycle rule, affect all of them.
  */
 
 import { delay } from "../../../node/base/clock.ts";
@@ -52,7 +52,10 @@ export class ArchiveGuard {
   readonly #deps: ArchiveGuardDeps;
   readonly #periodic: PeriodicCheck;
   readonly #loading: Retrier;
-  /** The tables and the ids of backups that were checked since the start, or since the last finding. */
+  /**
+   * The tables and backup ids that have had their initial check. Both sets are cleared when damage is found, to check everything
+   * again.
+   */
   #checked = new WeakSet<TableGuard>();
   #checkedBackups = new Set<string>();
   /**
@@ -90,7 +93,7 @@ export class ArchiveGuard {
     return { check: this.#periodic.report, backups, problem: this.#periodic.problem };
   }
 
-  /** Rejects only with the signal's reason, or for a programmer's error. */
+  /** Runs the archive checks until the signal aborts. Rejects only with the signal's reason, or because of a bug. */
   async run(signal: AbortSignal): Promise<void> {
     // Wait for the first topology, which provides the cluster id and the tables.
     while (this.#deps.guards().length + this.#deps.backups().length === 0)

@@ -64,7 +64,7 @@ type Content = z.infer<typeof contentSchema>;
 type RecordContext = Pick<ArchiverContext, "store" | "topology" | "run" | "logger">;
 
 export class CheckRecord {
-  /** Callers change it in place, and then call `save`. */
+  /** The checks' findings and progress. Callers modify this object in place, and then call `save`. */
   content: Content = { damage: {}, lostBackups: [] };
   isLoaded = false;
   readonly #context: RecordContext;
@@ -76,7 +76,7 @@ export class CheckRecord {
     this.#context = context;
   }
 
-  /** Reads the newest record. A damaged one counts as none, so the check begins again. */
+  /** Loads the newest saved state of the archive checks. If that is damaged, it is ignored and the checks start over. */
   async load(signal: AbortSignal): Promise<void> {
     const { store, topology, logger } = this.#context;
     const listed = await Array.fromAsync(store.list(checksFolder(topology().clusterId), { signal }));

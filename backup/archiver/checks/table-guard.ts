@@ -1,11 +1,12 @@
 /**
- * Keeps one table's windows accurate when objects disappear or are damaged.
- * It examines each suspicion, removes the lost moments from the windows, and requests new base copies. It deletes nothing.
+ * Keeps one table's windows accurate when archived objects disappear or are damaged.
+ * It examines suspected damage, removes unrestorable moments from the windows, and requests new base copies. It deletes nothing.
  *
  * Invariants
- * 1. Only a walk over the log (verify-table.ts) withdraws a moment.
- *    So a false suspicion costs only requests and at most one round of base copies.
- * 2. If the end of the open window is lost, all chains restart. A base copy that was in flight then does not count.
+ * 1. A moment is removed only after verify-table.ts has confirmed its loss.
+ *    So a false alarm costs only some requests and at most one round of base copies.
+ * 2. If the newest moment is lost, every slot starts over with a new base copy.
+ *    Copies that are in progress at that time are discarded.
  */
 
 import { delay } from "../../../node/base/clock.ts";
@@ -361,7 +362,11 @@ export class TableGuard {
     return { key: folder, problem: `${formatTime(window.untilMs)} cannot be restored` };
   }
 
-  /** Finds which promised or withdrawn moments can be restored. `endMs` is the end of the open window. */
+  /**
+   * Verifies the table's whole log, to find which moments can be restored.
+   * This includes moments that earlier damage removed from the windows.
+   * In the result, `endMs` is the end of the current window.
+   */
   async #walk(suspicions: readonly Suspicion[], signal: AbortSignal) {
     const { store, folder } = this.#context;
     return await this.#parts.walks.run(async () => {
@@ -434,7 +439,7 @@ export class TableGuard {
     this.#hasRestarted = true;
   }
 
-  /** Resolves with a log object that was sealed after this call. */
+  /** Makes the uploader store a new log object now, and returns that object. */
   async #storeLog(signal: AbortSignal): Promise<StoredLog> {
     const { clock, log } = this.#context;
     const { uploader } = this.#parts;

@@ -16,7 +16,11 @@ export class LagTrend {
     return this.#growingCount >= GROWING_SAMPLES;
   }
 
-  /** @param nowMs is monotonic. @param lagMs how far the slowest slot's archived log is behind its leader. */
+  /**
+   * Records the current lag.
+   * @param nowMs the monotonic time.
+   * @param lagMs how far the slowest slot's archived log is behind its leader.
+   */
   note(nowMs: number, lagMs: number): void {
     const last = this.#sample;
     if (lagMs < BEHIND_MS) this.#growingCount = 0;

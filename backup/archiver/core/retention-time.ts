@@ -1,15 +1,17 @@
 /**
- * Decides how far the windows are clipped and how far retention deletes (docs/decisions/0058-restores-and-clocks.md). Pure.
+ * Decides when old moments leave the windows, and when their objects are deleted (docs/decisions/0058-restores-and-clocks.md).
+ * Pure.
  *
  * Invariants
- * 1. A moment's objects are deleted only GRACE_MS after the moment has left the windows.
- *    A running restore has that long to finish.
- * 2. A jump of the wall clocks counts only once it has lasted for GRACE_MS. The monotonic clock measures both periods.
+ * 1. A moment's objects stay for GRACE_MS after the moment has left the windows, so that a running restore can finish.
+ * 2. A forward jump of the wall clocks is ignored until it has lasted for GRACE_MS.
+ *
+ * The monotonic clock measures both periods.
  */
 
 export const GRACE_MS = 86_400_000;
 
-/** The initial state of retention, derived from the log objects of one day before this process began. */
+/** The state with which retention starts in a new process. It is derived from the log objects that were stored a day earlier. */
 export interface EarlierRetention {
   /** A time that has certainly passed, even if the clocks jumped in the last day. */
   readonly trustedMs: number;

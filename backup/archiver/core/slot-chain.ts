@@ -1,14 +1,14 @@
 /**
- * The archived part of one slot's log: where it ends, up to which time it is complete, and the base copy that it builds on.
- * A failover can void archived entries. The chain is then rewound to a position that the new leader has.
+ * Tracks one slot's chain: its archived log entries, in unbroken sequence from a base copy.
+ * If a failover undoes archived entries, the chain is rewound to a position that the new leader also has.
  */
 
 import type { LogPosition } from "../../../node/wire/replication/binlog-sync.ts";
 import type { SlotCheckpoint } from "../../archive/objects.ts";
 
 /**
- * How many recent positions are kept for a rewind. They are thinned out so that each is about twice as old as the next.
- * At five fetches a second, they reach back several minutes.
+ * How many earlier log positions are remembered, to find one that a new leader shares after a failover.
+ * They are spaced exponentially, so at five fetches a second they reach back several minutes.
  */
 const MAX_KNOWN = 12;
 const MAX_TERMS = 8;
@@ -17,18 +17,18 @@ const NO_BASE: SlotCheckpoint["base"] = { timeMs: 0, index: 0, sizeBytes: 0, sto
 export class SlotChain {
   /** The archive has all entries up to this time. */
   timeMs = 0;
-  /** The slot's time in its leader's last answer. */
+  /** The slot's current time, as its leader last reported it. */
   nowMs = 0;
   /** `sinceMs` and `base` have the same meaning as in SlotCheckpoint. */
   sinceMs = 0;
   base = NO_BASE;
-  /** Counts answers that reached the end of the leader's log. */
+  /** How many fetches have caught up with the end of the leader's log. */
   caughtUpCount = 0;
   /** Positions on the chain, newest first. */
   #known: LogPosition[];
   /**
-   * The position of the base copy. It always counts as a known position, so a rewind goes back past the copy only if a failover
-   * has voided the copy.
+   * The position of the newest base copy. It is always offered as a rewind target, unlike the thinned-out positions in `#known`.
+   * A rewind therefore invalidates the copy only if the new leader really lacks that position.
    */
   #basePosition: LogPosition | undefined;
   /** The first known index of each recent term, oldest first. */

@@ -30,7 +30,10 @@ export interface SealedLog {
   readonly header: LogHeader;
   readonly body: readonly Buffer[];
   readonly sizeBytes: number;
-  /** The moments that can be restored from this object's own checkpoint. */
+  /**
+   * The time span that can be restored from this log object's positions.
+   * Undefined if there is none, as before the first base copy.
+   */
   readonly window: RestorableWindow | undefined;
 }
 
@@ -57,7 +60,10 @@ export class TableLog {
     this.chains = Array.from({ length: slotCount }, () => undefined);
   }
 
-  /** Continues an archive. @param headers of its newest log objects, newest first. */
+  /**
+   * Restores the state that an earlier archiver process left in the archive.
+   * @param headers the headers of the newest log objects, newest first.
+   */
   resume(headers: readonly LogHeader[], sealedMs: number): void {
     this.sealedMs = sealedMs;
     const [newest, ...older] = headers;
@@ -72,7 +78,10 @@ export class TableLog {
     this.#isOpen = sinceMs !== undefined && sinceMs <= (newest.windows.at(-1)?.untilMs ?? 0);
   }
 
-  /** Begins a new chain for the slot at `start`. This leaves a gap after the old chain, so the window closes. */
+  /**
+   * Restarts archiving the slot at the position `start`, which leaves a gap in its log.
+   * The current window ends here. A new one begins once the slot has a new base copy.
+   */
   restart(slot: number, start: LogPosition): void {
     this.chains[slot] = new SlotChain(start);
     this.#isOpen = false;

@@ -8,7 +8,7 @@ export const CURSOR_FORMAT = 1;
 const placeSchema = z.object({ term: countSchema, index: countSchema });
 
 const slotSchema = z.object({
-  // The fields of TrailState.
+  // The next five fields record how far this slot's log has been read. See TrailState.
   newest: placeSchema,
   end: placeSchema,
   newestMs: countSchema,

@@ -2,11 +2,11 @@
  * The feed of `pika import --follow --changes`. It reads a table's archive and reports the keys that have changed.
  *
  * Invariants
- * 1. The archive belongs to the source. Two checks prove this: the source's node is a member of the managers' cluster, and a new
- *    backup of its table has appeared in the archive.
- * 2. If a failover loses a write, its key is reported again. The reader reports it if the write was archived, and RecentReads
- *    otherwise.
- * 3. The reader is used by one task at a time.
+ * 1. The archive is that of the import's source. At startup, the feed checks that the source node belongs to the managers'
+ *    cluster. It then requests a backup from those managers, and checks that the backup appears in this archive.
+ * 2. If a failover of the source loses a write, its key is reported again.
+ *    ChangeReader supplies the key if the write was archived, and RecentReads supplies it otherwise.
+ * 3. Only one task at a time uses the ChangeReader.
  */
 
 import type { ChangeFeed, FeedListener } from "../../../migrate/import/follow/ports.ts";
@@ -196,8 +196,9 @@ export class ArchiveFeed implements ChangeFeed {
   }
 
   /**
-   * Polls the slots' terms, and periodically confirms that the recent reads are archived, so that their list stays short.
-   * A full scan of the source is confirmed after it ends.
+   * Polls the topology for failovers of the source.
+   * When RecentReads needs it, also confirms that the values read are archived, so that their keys can be forgotten.
+   * That step is postponed during a full scan.
    */
   async #confirmForever(): Promise<void> {
     const { clock } = this.#deps;

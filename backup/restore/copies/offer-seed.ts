@@ -1,4 +1,8 @@
-/** Decides whether a restore tries to send copies of slots, and offers the source's hash seed to a target that has no keys yet. */
+/**
+ * Decides whether a restore tries to send whole slots instead of single keys.
+ * That requires the target to hash its keys as the source did, so this module also asks an empty target to adopt the source's
+ * hash seed.
+ */
 
 import { codeOf } from "../../../node/base/errors.ts";
 import type { SeedSource } from "../../../node/meta/api/backup-api.ts";
@@ -48,8 +52,8 @@ export async function offerSeed(
     lane.disconnect();
     lane.target.noteFailure();
   };
-  // The first interruption is expected and not reported. Nodes close the connections that authenticated under the table's former
-  // id.
+  // Retry the first interruption silently, because it is expected.
+  // A new hash seed gives the table a new id, and the nodes then close the table's existing connections.
   await offer()
     .catch((error: unknown) => (codeOf(error) === "Interrupted" ? patience.insist(offer) : Promise.reject(error)))
     .catch((error: unknown) => {

@@ -146,7 +146,8 @@ export class SlotCopier {
     const base = withDatabases(planned.base);
     const endBytes = status.doneBytes + sizeOf(planned);
     const { counts, isLogLeft } = await this.#split({ slot, base, parts, rest, endBytes }).catch((error: unknown) => {
-      // Fall back to writing key by key, which may still fit into the scratch space. The SlotRest file is not compressed.
+      // If the scratch disk is full, fall back to writing key by key. That may need less space than the uncompressed SlotRest
+      // file.
       throw codeOf(error) === "ScratchFull" ? new CopyFailure(error) : error;
     });
     this.#next = slot + 1 < plan.slots.length ? { slot: slot + 1, survey: this.#survey(slot + 1) } : undefined;
@@ -187,7 +188,7 @@ export class SlotCopier {
     const entries = { slot: slot.slot, endIndex: this.#deps.log.cut.endOf(slot.slot) };
     const source = { spool: this.#deps.log.spool, signal };
     const log = await (this.#next?.slot === slot.slot ? this.#next.survey : this.#survey(slot.slot));
-    // A retry must survey the log again, because the second pass below consumes the survey's counts.
+    // Discard the cached scan of the log. The code below consumes its counts, so a retry of this slot must scan again.
     this.#next = undefined;
     const splitter = new SlotSplitter({
       hashKey,

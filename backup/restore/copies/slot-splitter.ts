@@ -39,7 +39,7 @@ export interface SlotSplitterDeps {
   readonly log: Overwrites | TouchedKeys;
   /** Keys that expire at or before this time are not restored. */
   readonly goneUntilMs: () => number;
-  /** Returns false for a key that must stay out of the copy, so that the key-by-key writer decides about it. */
+  /** Whether the key may be sent as part of the slot's copy. Special keys, such as the restore's journal, go to `toRest` instead. */
   readonly isOrdinary: (database: number, record: StoredRecord) => boolean;
   /** Adds an item to the copy. restore-copies.ts defines `tag`. */
   readonly toCopy: (tag: number, item: SnapshotEntry) => void;

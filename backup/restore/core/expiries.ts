@@ -21,7 +21,10 @@ export interface RestoreTimes {
   readonly opensMs: number;
 }
 
-/** A resumed restore writes its finished slots again if their shifted expiries have been running for longer than this. */
+/**
+ * With `--expiries shift`, restored TTLs keep counting down while a restore is interrupted.
+ * If they have lost more than this much time, the resumed restore writes its finished slots again.
+ */
 export const MAX_SHIFT_LOSS_MS = 60_000;
 /**
  * The restore speed that is assumed at the start. The estimate treats it as one extra second of measurement, so its influence

@@ -29,7 +29,10 @@ export interface OverwriteLimits {
   readonly memoryBytes: number;
 }
 
-/** `key` and `value` are argument positions in the command. A deletion has no value. `expireAtMs` is 0 for never. */
+/**
+ * One key that a command sets or deletes. `key` and `value` are indexes into the command's arguments.
+ * `value` is undefined for a deletion, and `expireAtMs` is 0 for no expiry.
+ */
 interface Write {
   readonly key: number;
   readonly value: number | undefined;
@@ -50,8 +53,9 @@ export class Overwrites {
   }
 
   /**
-   * The first pass: counts the entry's writes. Returns false if the log needs a replay, in which case this object must be
-   * discarded.
+   * Counts the writes of one log entry, in the first pass over the log.
+   * Returns false if the entry does more than set or delete strings, or exceeds a limit.
+   * The caller must then discard this object and replay the log.
    */
   noteEntry(body: Buffer): boolean {
     return this.#visit(body, ({ key, value }, argv) => {
@@ -118,7 +122,7 @@ function writesOf(argv: Argv, nowMs: number): Write[] | undefined {
   switch (name) {
     case "set": {
       if (count === 3) return [{ key: 1, value: 2, expireAtMs: 0 }];
-      // With exactly five words, an expiry option leaves no room for a condition such as NX.
+      // Accept only the form `SET key value EX 10`, with any expiry option. Five words leave no room for a condition such as NX.
       const unit = count === 5 && options.readForSet(argv) ? options.unit : undefined;
       return unit === undefined ? undefined : setUntil(2, 4, unit);
     }

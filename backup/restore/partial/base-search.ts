@@ -99,7 +99,7 @@ export class BaseSearch {
   }
 }
 
-/** Zero if the key has the prefix, and otherwise the key's order relative to it. */
+/** Returns 0 if the key starts with the prefix, a negative number if it sorts before the prefix, and a positive number otherwise. */
 function compareStart(key: Buffer, prefix: Buffer): number {
   for (let at = 0; at < prefix.length; at++) {
     const difference = (key[at] ?? -1) - (prefix[at] as number);

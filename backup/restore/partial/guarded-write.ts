@@ -1,14 +1,15 @@
 /**
  * Writes keys of one slot to a live table in one transaction, at most once.
- * A work key, the receipt, reveals the outcome even if the reply is lost.
+ * The transaction also sets a work key, the "receipt". If the reply is lost, the receipt shows whether the transaction ran.
  *
  *   WATCH receipt keys… · EXISTS key… · MULTI · SET receipt 1 · the writes · EXEC · WAIT
  *
  * Invariants
- * 1. The keys that the transaction writes are known before EXEC, because WATCH cancels it if a client creates one of them.
- * 2. The receipt exists if and only if the transaction took effect. A failover keeps or loses both together.
- * 3. After an EXEC that no follower has confirmed, `SET receipt 0 NX` decides the outcome. It either finds the receipt, or
- *    cancels an EXEC that is still in flight. The keys themselves are never read back, because a client may have changed them.
+ * 1. EXISTS decides which keys are written. If a client creates one of them before EXEC, WATCH cancels the transaction.
+ * 2. The receipt has the value 1 if and only if the transaction took effect. A failover keeps or loses both together.
+ * 3. If no follower has confirmed the EXEC, `SET receipt 0 NX` settles the outcome. Either the receipt already exists, or this
+ *    write triggers the WATCH and cancels an EXEC that is still in flight.
+ *    The restored keys are never read back, because a client may have changed them.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -56,7 +57,7 @@ export type GuardedOutcome<Write> =
 export class GuardedWrite<Write extends KeyWrite> {
   readonly #lane: Lane;
   readonly #request: GuardedRequest<Write>;
-  /** Set from the moment at which EXEC is sent. */
+  /** The outcome to report if the transaction turns out to have run. Undefined until EXEC is sent. */
   #sent: Extract<GuardedOutcome<Write>, { kind: "done" }> | undefined;
 
   constructor(lane: Lane, request: GuardedRequest<Write>) {

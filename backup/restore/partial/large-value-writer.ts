@@ -29,7 +29,7 @@ export class LargeValueWriter {
     this.#table = table;
   }
 
-  /** Resolves once the value's outcome is noted. */
+  /** Writes one large value, with retries, and records the result in the table's `outcomes`. */
   async write(database: number, value: LargeValue, onSent: (sizeBytes: number) => void): Promise<void> {
     const { outcomes, workKeys } = this.#table;
     if ((await this.#table.dropSettled(database, [value])).length === 0) return;

@@ -19,7 +19,7 @@ export interface LiveTableDeps {
 
 /** A key is given up after this many cancelled transactions or lost pieces. */
 export const MAX_TRIES = 20;
-/** Why a key was not restored. */
+/** UNKNOWN and UNSTEADY are reasons that the user sees for a key that was not restored. */
 export const UNKNOWN =
   "the reply was lost, and the user may write no work key that would show the outcome; check the key";
 export const UNSTEADY = "the target has cancelled or lost every try to write it";
@@ -114,7 +114,7 @@ export class LiveTable {
     if (!workKeys.isEmpty) await lane.attempt(() => workKeys.clear()).catch(() => {});
   }
 
-  /** @param timeMs 0 for never. */
+  /** Whether an expiry time has passed on the target's clock. A `timeMs` of 0 means no expiry. */
   hasPassed(timeMs: number): boolean {
     return timeMs !== 0 && timeMs <= this.lane.target.nowMs();
   }

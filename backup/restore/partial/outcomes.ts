@@ -17,7 +17,7 @@ class NamedCount {
     if (this.count++ < NAMED_COUNT) this.#names.push(nameKey(database, key));
   }
 
-  /** Example: `: "a", "b" and 5 more`. Empty for none. */
+  /** The first few key names as a suffix for a message, such as `: "a", "b" and 5 more`. Empty if the count is 0. */
   get examples(): string {
     return this.count === 0 ? "" : [`: ${this.#names.join(", ")}`, ...andMore(this.count - NAMED_COUNT)].join(" ");
   }

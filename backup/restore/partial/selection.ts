@@ -108,7 +108,7 @@ function slotsOf({ prefix, rest }: Pattern, layout: SlotLayout): number[] {
   return slot === undefined ? slotsBetween(layout, prefix, findEndOf(prefix)) : [slot];
 }
 
-/** The least key above all keys that have the prefix. Undefined if there is none. */
+/** Returns the exclusive upper bound of the keys with this prefix, such as `ac` for `ab`. Returns undefined if there is no bound. */
 function findEndOf(prefix: Buffer): Buffer | undefined {
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   return last < 0 ? undefined : Buffer.concat([prefix.subarray(0, last), Buffer.of((prefix[last] as number) + 1)]);

@@ -29,7 +29,10 @@ const REDIS_SLOT_BITS = 14;
 
 export class SmallValueWriter {
   readonly #table: LiveTable;
-  /** Keys share a transaction if their Redis hash slots agree in this many leading bits. CROSSSLOT errors raise the number. */
+  /**
+   * A guess at how many leading bits of a Redis hash slot select the target table's slot.
+   * Keys that agree in these bits share a transaction. The guess is raised after a CROSSSLOT error.
+   */
   #slotBits = 0;
 
   constructor(table: LiveTable) {

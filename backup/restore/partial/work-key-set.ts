@@ -1,7 +1,8 @@
 /**
- * The work keys that a partial restore has in a live table: receipts, and large values that are not whole yet. Each name is
- * used once, so a command that arrives late from a broken connection cannot touch a later try. Every write of a work key
- * sets its expiry in the same transaction.
+ * Tracks the work keys that a partial restore creates in a live table.
+ * They hold large values under construction, and the receipts that prove that a transaction ran (guarded-write.ts).
+ * Each name is used only once, so a delayed command from a broken connection cannot affect a later attempt.
+ * Every write of a work key sets its expiry in the same transaction.
  */
 
 import { randomUUID } from "node:crypto";

@@ -1,4 +1,7 @@
-/** Divides a slot's source entries into the pieces of `StandbySlot.stage`. Each entry is a big-endian u32 length and its body. */
+/**
+ * Packs a slot's log entries into pieces of bounded size, one for each call of `StandbySlot.stage`.
+ * Each entry is encoded as a big-endian u32 length and its body, and may span pieces.
+ */
 
 import { MAX_PIECE_BYTES } from "../../../node/shard/standby/standby-slot.ts";
 

@@ -17,12 +17,15 @@ import type { TableView } from "./survey.ts";
 const OUTCOMES = ["complete", "unread", "apart", "short"] as const;
 type Outcome = (typeof OUTCOMES)[number];
 
-/** A seal's number divided by this is the tag of the promotion request. No table makes this many cuts. */
+/**
+ * A seal's number is `tag * TAG_UNIT` plus a cut number, where the tag identifies the promotion request.
+ * No table makes enough cuts for the two parts to overlap.
+ */
 const TAG_UNIT = 2 ** 36;
 
 /**
- * How far a standby stays behind while it waits for its promotion's backup.
- * The backup may appear in the archive later than the writes that follow it.
+ * While a promotion waits for its named backup to appear, the standby stays at least this far behind the source.
+ * Later writes can reach the archive before the backup's document does, and the standby must not apply them.
  */
 const BACKUP_GRACE_MS = 60_000;
 
@@ -44,7 +47,7 @@ export interface Loss {
 }
 
 export interface SealOptions {
-  /** Undefined if the promotion has reached its goal. */
+  /** Why the promotion stops short of its backup, time or latest moment. Undefined if it got there. */
   readonly loss: Loss | undefined;
   readonly promotion: Promotion;
   /** The highest cut number that any slot has stored. The seal gets a higher number. */
@@ -73,8 +76,8 @@ export function canDoWithoutArchive({ promote }: StandbySpec): boolean {
 }
 
 /**
- * Returns the latest time of a cut that certainly does not pass the promotion's goal.
- * For a backup it returns 0, because only the archive knows the backup's time.
+ * Returns the time up to which the standby can safely advance without passing the promotion's backup or time.
+ * For a backup, it returns 0, because the spec does not contain the backup's time.
  */
 export function findPromotionLimitMs({ promote }: StandbySpec): number {
   return promote?.backup === undefined ? (promote?.timeMs ?? Number.POSITIVE_INFINITY) : 0;

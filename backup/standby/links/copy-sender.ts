@@ -11,9 +11,9 @@ import type { MessageOf } from "../../../node/wire/messages.ts";
 import type { SnapshotEntry } from "../../../node/wire/replication/snapshot.ts";
 import type { NodeLink } from "./node-link.ts";
 
-/** The same size as a snapshot's chunks. A chunk is one frame, and is too small for the allocator to map it separately. */
+/** The size of one chunk, which is sent as one frame. As for snapshots, it is small enough that malloc does not use mmap for it. */
 const CHUNK_BYTES = 96 * 1024;
-/** The node writes one half of the window while the other half arrives. */
+/** How many chunks may be in flight. The node writes half of them to disk while the other half arrives. */
 const WINDOW_CHUNKS = 32;
 const WINDOW_BYTES = WINDOW_CHUNKS * CHUNK_BYTES;
 
@@ -68,7 +68,7 @@ export class CopySender implements CopyStager {
     await this.#link.call("standbyCopyEnd", end, { reply: "done", silenceMs: Number.POSITIVE_INFINITY });
   }
 
-  /** It never rejects, since a node aborts the copy by itself when the link closes. */
+  /** Asks the node to discard the copy. A failure is ignored, because the node also discards the copy when the link closes. */
   async abort(): Promise<void> {
     this.#onEnd();
     await this.#link.call("standbyCopyAbort", { copy: this.#copy }, { reply: "done" }).catch(() => undefined);

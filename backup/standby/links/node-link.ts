@@ -24,7 +24,7 @@ interface CallOptions<Kind> {
   readonly reply: Kind;
   /** The size of the data that the node holds in memory until it replies. */
   readonly sizeBytes?: number;
-  /** See `Replies.next`. */
+  /** How long to wait for the reply. Defaults to SILENCE_MS. Infinity waits for as long as the link is open. */
   readonly silenceMs?: number;
 }
 

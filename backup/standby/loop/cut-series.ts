@@ -61,8 +61,8 @@ export class CutSeries {
   }
 
   /**
-   * Writes the cut, closes the plan, and returns the table's new view.
-   * Returns undefined without writing if an idle cut comes too soon.
+   * Writes the cut to the standby, closes the plan, and returns the table's new state.
+   * A cut that only advances the time is skipped if the previous cut was less than IDLE_CUT_MS ago. The result is then undefined.
    */
   async write({ table, spec, signal }: Round, view: TableView, plan: CutPlan): Promise<TableView | undefined> {
     const { clock, logger, archive } = this.#deps;

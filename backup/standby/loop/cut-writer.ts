@@ -112,8 +112,9 @@ export class CutWriter {
 
     await this.#stageAll(parts);
     this.#signal.throwIfAborted();
-    // Apply the copies first, because a staged copy is lost if its leader changes.
-    // If they fail, the table may still be at its last cut.
+    // Apply the whole-slot copies before the other slots' log entries.
+    // Copies are more likely to fail, because a change of leader loses them.
+    // If one fails before anything else is applied, all slots are still at the previous cut.
     await table.apply(parts.filter((part) => this.#isReplayed(part)));
     await table.apply(parts.filter((part) => !this.#isReplayed(part)));
     return { positions, reached: cut, timeMs: cut.timeMs, unfilledSlots: new Set(), seal: undefined };
@@ -160,8 +161,9 @@ export class CutWriter {
   /** Returns the parts that are still to be staged. */
   async #resumeRepair(parts: readonly PlannedPart[]): Promise<readonly PlannedPart[]> {
     const { table } = this.#deps;
-    // Confirm the slots first, for two reasons. The node does not check the slot's position when it stages a copy.
-    // Staging a copy also erases the previous part, which the followers must have applied by then.
+    // Call `confirmParts` before sending any copy, for two reasons:
+    // - It checks the slots' positions, which a node does not do when it receives a copy.
+    // - It waits for the followers to apply the previous cut, whose staged entries the copy erases.
     const unstaged = await table.confirmParts(parts);
     if (table.hasLostTrack) throw lostPart();
     const progress = present(this.progress, "a repair's progress");

@@ -1,6 +1,7 @@
 /**
- * The source's archive as the replicator uses it. Every call ends as soon as its signal aborts, even if the store hangs.
- * Every failure is a `Setback`, and counts against the archive's health.
+ * Wraps the source's archive for the replicator. Every call ends as soon as its signal aborts, even if the store hangs.
+ * Failures are thrown as retryable errors. They are also recorded in `health`, from which a promotion decides whether the archive
+ * is lost.
  */
 
 import { AssertionError } from "../../../node/base/assert.ts";

@@ -7,7 +7,7 @@ import type { PromotionMoment, StandbyReport } from "../../../node/meta/api/stan
 import type { Standing } from "../ports.ts";
 import type { GuardedArchive } from "./guarded-archive.ts";
 
-/** An answer is cached for this long, because planning may read all entries of a cut. */
+/** How long the result of a check is reused. A check is expensive, because it may read all log entries of a cut. */
 const ANSWER_MS = 1000;
 
 export class MomentChecker {

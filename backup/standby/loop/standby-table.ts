@@ -1,6 +1,6 @@
 /**
- * All slots of a standby table, and what the replicator knows about them. It does not use the archive.
- * A failed call throws a `Setback`.
+ * The replicator's operations on the slots of a standby table, and its cached view of their state.
+ * Nothing here uses the archive. A failed call throws an error that makes the replicator retry.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -25,7 +25,7 @@ const LASTING_REFUSALS: ReadonlySet<string> = new Set(["Unclaimed", "OutOfStep",
 
 export class StandbyTable {
   readonly id: number;
-  /** The claim that `survey` stores and all changes carry. */
+  /** This replicator's claim. `survey` stores it in the slots, and every later write request includes it. */
   claim = 0;
   readonly #clock: Clock;
   readonly #slots: StandbySlots;
@@ -34,7 +34,7 @@ export class StandbyTable {
   #isViewCurrent = false;
   #hasLostTrack = false;
   #lastNumber = 0;
-  /** The source position that each slot is expected to have. A slot has no entry while it applies a part. */
+  /** The position in the source's log that each slot should have. A slot is absent from the map while it is applying a cut. */
   #expected = new Map<number, SourcePosition | undefined>();
   #auditCount = 0;
 
@@ -71,7 +71,10 @@ export class StandbyTable {
     return ++this.#lastNumber;
   }
 
-  /** Call it before a change. Unless `advance` follows, the next change needs a survey. */
+  /**
+   * Marks the cached view as outdated. Call it before changing the slots, and call `advance` once the change has succeeded.
+   * Otherwise `survey` must read the slots' state again.
+   */
   beginChange(): void {
     this.#isViewCurrent = false;
   }
@@ -165,8 +168,8 @@ export class StandbyTable {
   }
 
   /**
-   * Seals all slots at the view's positions. When it resolves, the followers on live nodes have the data and the seals.
-   * With `acceptsLag`, a follower that lags is treated like one that is down.
+   * Seals all slots at their positions in `view`, and waits until the followers on live nodes have the data and the seals.
+   * A lagging follower makes the call fail, unless `acceptsLag` is set.
    */
   async seal(
     view: TableView,

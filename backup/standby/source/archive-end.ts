@@ -15,7 +15,7 @@ import type { ObjectStore, StoreCall } from "../../store/object-store.ts";
 /** How often a delayed standby looks up the newest log object. Its normal reads are too far behind to see that object. */
 const REFRESH_MS = 60_000;
 
-/** The earlier of the source's time and the store's when the object was stored. */
+/** Returns the earlier of a log object's two times: the source's time in its key, and the store's upload time. */
 export function earliestTimeOf(log: TimedLog): number {
   return log.timeMs - Math.max(0, leadOf(log));
 }
@@ -37,7 +37,7 @@ export class ArchiveEnd {
     this.#seenMs = clock.monotonicMs();
   }
 
-  /** How long no new object has been seen. */
+  /** The time since a new log object was last seen. */
   get quietMs(): number {
     return this.#clock.monotonicMs() - this.#seenMs;
   }

@@ -18,7 +18,10 @@ export class ArchiveFollower implements SourceArchive {
     this.#deps = deps;
   }
 
-  /** What the manager has recorded wins over an earlier result, since another replicator may have reported first. */
+  /**
+   * Finds the source table, and caches the result.
+   * If the manager has recorded a different source (`known`), that one is used. Another replicator may have reported it first.
+   */
   async find(known: StandbyReply["source"], signal: AbortSignal): Promise<StandbySource> {
     const earlier = this.#found?.source;
     const fits = (field: "folder" | "hashSeed") => known?.[field] === undefined || known[field] === earlier?.[field];

@@ -64,12 +64,15 @@ export class CutMaker {
     this.#logger = deps.logger;
   }
 
-  /** Whether the last walk has met a gap. */
+  /** Whether planning has found missing log entries since the standby last advanced. */
   get hasGap(): boolean {
     return this.#gapMs !== undefined;
   }
 
-  /** Resets the gap's grace period. Call it when the standby's positions have changed. */
+  /**
+   * Resets the timer that waits GAP_GRACE_MS for missing log entries to appear.
+   * Call it when the standby's positions have changed.
+   */
   forgetGap(): void {
     this.#gapMs = undefined;
   }
@@ -89,7 +92,11 @@ export class CutMaker {
     return { kind: "cut", timeMs: 0, steps, isFinal: false, close: async () => {} };
   }
 
-  /** @throws OperatingError ArchiveDamaged if a slot needs a copy that the archive does not have. */
+  /**
+   * Reads the log entries, and finds any base copies, that bring the standby to the requested moment.
+   * Returns `waiting` while a new gap in the log may still close.
+   * @throws OperatingError ArchiveDamaged if a slot needs a base copy that the archive does not have.
+   */
   async make(request: CutRequest, signal: AbortSignal): Promise<MadeCut | Waiting> {
     const { positions } = request;
     let query: RouteQuery = { place: request.place, positions, breaks: new Map() };
@@ -125,8 +132,9 @@ export class CutMaker {
   }
 
   /**
-   * Plans the copies of the slots that have a break. It keeps the requested moment if that is restorable and some slots need no
-   * copy, which spares them a large cut. Otherwise it jumps to the moment from `findLast`.
+   * Plans a cut in which some slots must be copied whole, because the archived log does not continue from their positions.
+   * It prefers the requested moment, which keeps the cut small for the other slots.
+   * It uses the later moment from `findLast` if all slots must be copied, or if the requested moment cannot be restored.
    */
   async #repair(query: RouteQuery, { findLast }: CutRequest, signal: AbortSignal): Promise<Repair> {
     const [log, call] = [this.#log, { signal }];

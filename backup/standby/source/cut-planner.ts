@@ -1,11 +1,13 @@
 /**
- * Plans a standby's next cut in the archive of one source table.
+ * Plans a standby's next cut from the source table's archive.
  *
  * Invariants
- * 1. A cut has the same entries as a restore of its moment, and is not before the standby's time.
- * 2. No slot goes back on its chain. A slot is copied only if it has no position, or the archived log does not continue from its
- *    position.
- * 3. The planner's state is only a cache. If the standby is not where the last plan led, the planner reads the archive again.
+ * 1. A cut includes the same log entries as a restore to the same moment.
+ *    Its time is never before that of the standby's last cut.
+ * 2. A slot never moves backwards in the source's log. It is copied whole only if it is empty, or if the archived log does not
+ *    continue from its position.
+ * 3. The planner's state is only a cache. If the standby is not where the last plan should have taken it, the planner reads the
+ *    archive again.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -144,8 +146,8 @@ export class CutPlanner {
   }
 
   /**
-   * Steps through the finder's moments, and plans the first cut that changes something.
-   * If only a promotion's last cut is left, plans that cut.
+   * Plans the next cut, skipping moments at which the standby would not change.
+   * Once a promotion's backup or time is within one cut's reach, plans the cut that ends exactly there.
    */
   async #advance(poll: Poll): Promise<Plan> {
     const { standing, finder, signal, limitMs, end } = poll;

@@ -11,7 +11,10 @@ import { sortNamesakes } from "../../changes/select-table.ts";
 import type { ObjectStore, StoreCall } from "../../store/object-store.ts";
 import type { Waiting } from "./goal-places.ts";
 
-/** A running archiver stores at least one log object in this time, even for an idle table. */
+/**
+ * After this long without a new log object, the standby checks whether its source was replaced.
+ * A running archiver stores objects more often than this, even for an idle table.
+ */
 const QUIET_MS = IDLE_SEAL_MS + 10_000;
 const CHECK_MS = 10_000;
 const START_OVER = "delete the standby and create it again";

@@ -18,7 +18,10 @@ export class FinderCache {
     this.#expected = { standing, moment };
   }
 
-  /** Call it before each plan. Returns whether a slot has another position than at the last call. */
+  /**
+   * Updates the cached finder to the standby's current positions, or drops it if they are unexpected. Call this before each plan.
+   * Returns whether any slot's position has changed since the last call.
+   */
   moveTo(standing: Standing): boolean {
     const [before, expected] = [this.#standing, this.#expected];
     if (expected !== undefined && isSameStanding(standing, expected.standing))

@@ -32,8 +32,9 @@ export async function isBeforeEnd(
 }
 
 /**
- * Returns the place at which a restore of the latest moment would end, if that is beyond `choice`.
- * Problems of the archive are returned instead of thrown.
+ * For a promotion to the latest moment: returns where a restore of that moment would end, or undefined if `choice` already gets
+ * there.
+ * An error in LATEST_PROBLEMS is returned instead of thrown.
  */
 export async function findLatest(
   poll: Poll,
@@ -51,8 +52,9 @@ export async function findLatest(
         return place;
     }
     if (choice !== undefined) return undefined;
-    // A slot is past the last moment that all slots have, as can happen after a cut by positions.
-    // No cut by time can include that slot, so cut at the newest checkpoint's positions.
+    // One of the standby's slots is already past the latest restorable time.
+    // An earlier cut at exact log positions can cause that.
+    // A slot cannot go back, so end at the positions in the newest log object instead of at a time.
     const newest = (await log.end.read(call)).log;
     if (newest === undefined || !isComplete(newest.header) || finder.voids.isBehind(newest.header, positions)) {
       return finder.done === undefined ? new OperatingError("ArchiveBehind", describeBehind(poll)) : undefined;
@@ -65,8 +67,9 @@ export async function findLatest(
 }
 
 /**
- * Plans the last cut of a promotion to a time or a backup. A slot may stay ahead of that moment, if none of its later entries is
- * a client's write.
+ * Plans the last cut of a promotion to a time or a backup.
+ * Returns `passed` if the standby has already applied a client's write from after that moment.
+ * Other later entries, such as no-ops, are tolerated.
  */
 export async function planEnd(poll: Poll, end: MomentPlace): Promise<Plan> {
   const { log, standing, finder, signal } = poll;
@@ -80,8 +83,8 @@ export async function planEnd(poll: Poll, end: MomentPlace): Promise<Plan> {
     return isOther ? undefined : own;
   });
   const from = finder.firstKey ?? (await log.end.read(call)).log?.key ?? end.logKey;
-  // For a promotion to a time, even an HDEL that looks like a field expiry counts as a write.
-  // It may be the mistake that the user wants to exclude.
+  // A leader logs the expiry of hash fields as an HDEL. A promotion to a backup tolerates such an entry after its moment.
+  // A promotion to a time does not, because the HDEL could be the very mistake that the user wants to exclude.
   const isWanted = ends === undefined ? hasCommands : isNoExpiry;
   const later = await findLaterEntries(log, { positions: suspects, moment: end, from, isWanted }, call);
   if (later.wanted !== undefined)

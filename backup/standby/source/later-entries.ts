@@ -37,7 +37,10 @@ export interface LaterEntries {
   readonly wanted?: { readonly slot: number; readonly timeMs: number };
 }
 
-/** Whether the entry has commands. Others only move the slot's time, or belong to the source's consensus. */
+/**
+ * Whether the log entry contains commands. The other kinds of entry only advance the slot's time, or serve the consensus
+ * protocol.
+ */
 export function hasCommands(_: Buffer, { kind }: EntryHeader): boolean {
   return kind === KIND_COMMANDS;
 }

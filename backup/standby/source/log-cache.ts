@@ -72,7 +72,9 @@ export class LogCache {
   }
 
   /**
-   * @param keepsAfterMs the object is cached for the next cut if the time in its key is later than this.
+   * Returns a log object's header and entries, from the cache if possible.
+   * @param keepsAfterMs a downloaded object is cached only if its time is later than this, because the next cut may then need it
+   * too.
    * @throws OperatingError ArchiveDamaged
    */
   async unpack(

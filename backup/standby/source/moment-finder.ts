@@ -101,8 +101,9 @@ export class MomentFinder {
   }
 
   /**
-   * Restarts the reading once if no log object, up to the newest, reaches some slot's position.
-   * That position was archived before `startMs` and has been voided since. Returns whether it restarted.
+   * Handles a slot that is ahead of every log object since `startMs`, which means that a failover of the source has undone its
+   * position.
+   * The headers are read again with that knowledge, at most once. Returns true if the reading was restarted.
    */
   #readAgain(): boolean {
     const slots = this.voids.unreachedSlots;

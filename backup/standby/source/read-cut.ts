@@ -20,14 +20,17 @@ import type { Breaks, RouteStart } from "./routes.ts";
  * that limit.
  */
 const MEMORY_BYTES = 48 * 1024 * 1024;
-/** Before compression, a log object has up to about 8 MiB. */
+/** How many log objects are prefetched. Each has up to about 8 MiB before compression. */
 const LOGS_AHEAD = 4;
 
 export interface CutJob {
   readonly place: MomentPlace;
   readonly chains: Chains<RouteStart>;
   readonly breaks: Breaks;
-  /** The parent of the directory for a large cut, and a name that only this replicator uses there. */
+  /**
+   * Where a cut that is too large for memory is spooled: in a subdirectory of `parent`, named after this replicator's unique
+   * `id`.
+   */
   readonly scratch: { readonly parent: string; readonly id: string };
 }
 
@@ -91,7 +94,10 @@ export async function readCut(
   }
 }
 
-/** Returns the slots whose first entry does not follow the standby's position. */
+/**
+ * Reads the cut's log entries into the spool.
+ * Returns the slots that must be copied instead, because their first entry does not follow the standby's position.
+ */
 async function spoolEntries(
   cache: LogCache,
   { job: { place, chains }, cut, spool }: { readonly job: CutJob; readonly cut: Cut; readonly spool: LogSpool },

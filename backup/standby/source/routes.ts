@@ -1,4 +1,7 @@
-/** Walks each slot's chain back from a moment to the standby's position, or to a base copy if the position is not on it. */
+/**
+ * Finds the archived log entries that bring each slot of a standby from its position to a given moment.
+ * If the log does not continue from a slot's position, it finds a base copy to start from instead.
+ */
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";
@@ -87,7 +90,8 @@ export async function findRoute(
   call: StoreCall,
 ): Promise<Route> {
   const header = await log.cache.header(place.logKey, call);
-  // Fail early if the source has not yet made a base copy after a known gap. That avoids a long walk.
+  // A slot with a gap in its log needs a base copy from after the gap.
+  // If there is none yet, fail now, before the slow search below.
   requireCopiesAfterGaps(place, header, known);
   const ends = endsOf(place, header);
   const breaks = new Map(known);
@@ -142,7 +146,11 @@ async function walkToBases(
   return chains;
 }
 
-/** The chains to the moment, from a base copy in each slot that has a break. @throws OperatingError ArchiveDamaged */
+/**
+ * Finds the log entries that bring each slot to the moment `place`.
+ * The slots in `breaks` start from a base copy, and the others from their current positions.
+ * @throws OperatingError ArchiveDamaged
+ */
 export async function findRepair(
   log: SourceLog,
   { place, positions, breaks }: RouteQuery,

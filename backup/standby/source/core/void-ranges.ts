@@ -41,7 +41,7 @@ function includes({ kept, last }: Loss, position: SlotPosition): boolean {
 
 export class VoidRanges {
   readonly #trails: SlotTrail[];
-  /** The voided ranges, indexed by slot. */
+  /** For each slot, the ranges of log positions that failovers have undone. */
   #losses: Loss[][];
 
   /**
