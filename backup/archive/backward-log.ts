@@ -51,7 +51,7 @@ export interface ChainQuery<Start extends ChainStart> extends Omit<BackwardQuery
 
 export interface BrokenChain {
   readonly slot: number;
-  /** The entry that directly precedes the part of the chain that was found. */
+  /** The log entry that the backward search needed next when it stopped. */
   readonly needed: LogPosition;
   /**
    * True if the backward search went past all of the slot's `starts` without meeting one, as when a failover has undone them.

@@ -69,7 +69,7 @@ async function readCandidates(store: ObjectStore, slot: SlotSearch, search: Sear
 }
 
 export interface SlotBases {
-  /** The copies at which the slot's walk may end, newest first. */
+  /** The base copies from which the slot might be restored, newest first. */
   readonly candidates: readonly StoredBase[];
   /** The base copy in `candidates` that is known to lead to the moment, if there is one. Using it needs no search through the log. */
   readonly certain: StoredBase | undefined;
@@ -124,7 +124,10 @@ function brokenChain({ timeMs, damaged }: Search, problem: string): OperatingErr
   return brokenMoment(timeMs, damaged.length === 0 ? problem : `${problem} (damaged: ${nameSome(damaged)})`);
 }
 
-/** @throws OperatingError ArchiveDamaged if a chain is broken, ArchiveTooNew, or an error of the store. */
+/**
+ * Finds the base copy and the log entries that restore each slot to the moment.
+ * @throws OperatingError ArchiveDamaged if any of them is missing, ArchiveTooNew, or an error of the store.
+ */
 export async function walkChains(store: ObjectStore, moment: MomentPlace, call: StoreCall = {}): Promise<Chains> {
   const { folder, timeMs, logKey } = moment;
   const start = await readLogHeader(store, logKey, call);

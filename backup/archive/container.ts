@@ -23,7 +23,7 @@ const FORMAT = 1;
 const ZSTD = 1;
 const KINDS = { log: 1, part: 2 } as const;
 const SHA256_BYTES = 32;
-/** Level 1 keeps up with a disk on one core. */
+/** The Zstandard compression level. At level 1, one core compresses as fast as a disk delivers the data. */
 const ZSTD_LEVEL = 1;
 const MIN_CHUNK_BYTES = 64;
 /** Above the largest log entry, and below the size at which zlib's counts wrap. */

@@ -15,7 +15,10 @@ export interface Pruned {
   deletedBytes: number;
 }
 
-/** True if a bucket's lock refused the work. Other errors are thrown. */
+/**
+ * Awaits a put or delete. Returns true if the bucket's object lock refused it, and false if it succeeded.
+ * Other errors are thrown.
+ */
 export async function isRefusedByLock(work: Promise<unknown>): Promise<boolean> {
   try {
     await work;

@@ -57,8 +57,8 @@ class PositionSearch {
 }
 
 /**
- * Searches the log backwards for `positions`, starting at `logKey`.
- * The search ends LOG_MARGIN_MS before `timeMs`, the time at which the slots' logs ended at those positions.
+ * Searches the log backwards for `positions`, starting at the object `logKey`.
+ * `timeMs` is when the positions were recorded. The search gives up LOG_MARGIN_MS before that time.
  * @returns each slot's position with its CRC, or undefined for an entry that the archive does not have.
  * @throws OperatingError ArchiveDamaged, ArchiveTooNew, or an error of the store.
  */

@@ -11,7 +11,7 @@ import { lastLogKey, logKeyBefore, type Stamp } from "./names.ts";
 /** One listing in this many also looks back for objects that were stored late, even without a sign of a second archiver. */
 const LOOK_BACK_LISTINGS = 30;
 
-/** Which objects have been read. It is plain data, and is never changed in place. */
+/** A reader's progress through a table's log objects. It is immutable, serializable data. */
 export interface LogMark {
   /** Objects before this time are not read. */
   readonly floorMs: number;

@@ -10,7 +10,7 @@ import { type LogHeader, unpackLogHeader } from "./objects.ts";
 
 /** When two archivers store the same entry, the times in their objects' keys may differ by this much. */
 export const LOG_MARGIN_MS = 600_000;
-/** Enough for the header of a table with some hundred slots. */
+/** How many bytes are requested first when reading a log header. This is enough for a table with a few hundred slots. */
 const FIRST_READ_BYTES = 16 * 1024;
 /** The time span of the first backward listing. A busy table stores 150 objects in this time. */
 const SPAN_MS = 300_000;

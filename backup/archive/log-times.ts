@@ -17,8 +17,8 @@ import type { LogHeader, LogRun } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";
 
 /**
- * The forward search from a moment ends after this many objects without a sign of a wrong clock.
- * For a busy table, that is nearly three hours.
+ * Limits the search for wrong clocks after the requested time. It stops once this many log objects have had plausible times.
+ * For a busy table, that is nearly three hours of log.
  */
 const ORDINARY_OBJECTS = 5000;
 const FIRST_SUSPECTS = 64;

@@ -54,7 +54,7 @@ export interface MomentQuery {
  * from the archive again.
  */
 export interface FixedMoment extends MomentPlace {
-  /** Set if the slots end at the checkpoint of the log object `logKey`. */
+  /** Set if the restore ends at the log positions in the header of the log object `logKey`, instead of at `timeMs`. */
   readonly isCheckpoint?: true | undefined;
   readonly backup?: string | undefined;
 }
@@ -152,7 +152,7 @@ function choose(candidates: readonly Candidate[], { table: name, timeMs }: Momen
     timeMs === undefined ? windows.length > 0 : covers(windows, timeMs),
   );
   if (new Set(fitting.map(({ table }) => table.clusterId)).size > 1) throw ambiguous(name, fitting.map(describe));
-  // Ids grow, so they say which table is the later one even if a clock was wrong.
+  // Prefer the most recently created table. Compare ids first, because they ascend even if a clock was wrong.
   const [chosen] = fitting.toSorted((a, b) => b.table.id - a.table.id || endOf(b) - endOf(a));
   // A damaged object at the end of the log may have covered the requested time. It may also hide the true latest moment.
   const [damage] = candidates.flatMap((candidate) => candidate.damage);

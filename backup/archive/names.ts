@@ -77,7 +77,7 @@ export function logKey(table: string, stamp: Stamp): string {
   return `${logFolder(table)}${stampName(stamp)}`;
 }
 
-/** Sorts before the keys of all log objects of `timeMs` and later. */
+/** Returns the key after which a listing must start to get the log objects from `timeMs` on. */
 export function logKeyBefore(table: string, timeMs: number): string {
   return `${logFolder(table)}${padded(timeMs, TIME_DIGITS)}`;
 }

@@ -31,7 +31,8 @@ function checkRun(object: StoredObject, run: LogRun, table: ArchivedTable): numb
 }
 
 /**
- * Returns the CRCs of each run's entries.
+ * Checks that a log object is intact, and that its entries match its header and table.
+ * Returns the entries' CRCs, in one array for each element of `header.runs`.
  * @throws OperatingError ArchiveDamaged.
  */
 export async function checkLog(object: StoredObject, table: ArchivedTable): Promise<number[][]> {

@@ -27,7 +27,7 @@ import { POSITION } from "../../node/wire/replication/binlog-sync.ts";
 import type { SnapshotEntry } from "../../node/wire/replication/snapshot.ts";
 import { damagedObject, packContainer, type StoredObject, unpackBody, unpackHeader } from "./container.ts";
 
-/** The ranges of a table from a time on: each slot's first key in base64, by slot number. */
+/** The key ranges of a Range table, valid from `fromMs` on. `firstKeys` has each slot's first key in base64, by slot number. */
 const boundsSchema = z.object({ fromMs: countSchema, firstKeys: firstKeysSchema });
 
 const tableFieldsSchema = z.object({
@@ -51,7 +51,7 @@ const tableFieldsSchema = z.object({
    * Release 0.3.0 omits this field.
    */
   dynamicUsers: z.array(z.string().regex(USER_NAME_PATTERN)).max(MAX_USERS_OF_TABLE).optional(),
-  /** Stored only from feature level 5 on. */
+  /** Present if the table is read-only. It is stored only from feature level 5 on. */
   readOnly: z.literal(true).optional(),
 });
 
@@ -145,7 +145,7 @@ const LOG_HEADER = record({
   windows: list(record({ fromMs: U64, untilMs: U64 })),
   /** The size of the entries archived since the newest round of base copies began. */
   logBytes: U64,
-  /** The checkpoints, indexed by slot. */
+  /** Each slot's checkpoint: how far its log is archived, and which base copy that log continues from. */
   slots: list(SLOT_CHECKPOINT),
   /**
    * The runs of entries, in the order in which the body has them. The runs of one slot are in the order in which they were
@@ -204,7 +204,7 @@ export async function unpackLog(object: StoredObject): Promise<{ header: LogHead
   return { header, runs };
 }
 
-/** The entries in the bytes of one run, as views. */
+/** Yields each log entry in `run.bytes`, without copying. */
 export function* entriesOfRun(run: StoredObject): Generator<Buffer> {
   const input = readerOf(run);
   while (input.remaining > 0) yield input.raw(input.u32());

@@ -121,7 +121,8 @@ class Pruner {
     for (const { key, backup } of backups.sort((a, b) => a.backup.timeMs - b.backup.timeMs)) {
       const isExpired = backup.timeMs < (withdrawal?.beforeMs ?? horizonMs) && !heldKeys.has(key);
       if (isExpired) isLocked ||= await isRefusedByLock(this.deleter.deleteDocument(key));
-      // A backup that a lock keeps is still listed, so it must stay restorable.
+      // If the bucket's object lock prevents deleting an expired backup, keep its data too.
+      // Users can still see and choose that backup.
       if (isExpired && !isLocked) continue;
       kept.push(...backup.tables.map((saved) => placeOf(backup, saved)));
     }
@@ -195,8 +196,8 @@ class Pruner {
     const header = await this.#readHeader(newest);
     if (header === undefined || header.windows.length === 0) return false;
     const key = logKey(folder, { ...(parseStamp(newest) as Stamp), timeMs: beforeMs });
-    // Reset `sinceMs`. Otherwise an archiver that resumed the chains would open a window at their first base copies, which may
-    // have been deleted.
+    // Reset `sinceMs`, so that the table gets new base copies if it is ever archived again.
+    // The archiver would otherwise build on the old copies, which may have been deleted by then.
     const slots = header.slots.map((checkpoint) => ({ ...checkpoint, sinceMs: 0 }));
     const bytes = await packLog({ ...header, slots, windows: [], runs: [] }, Buffer.alloc(0), level);
     await this.#store.put(key, bytes, this.#call);
@@ -266,8 +267,8 @@ class Pruner {
   }
 
   /**
-   * Returns the base copies to keep for the windows. Each slot keeps its copies from the oldest one that the horizon or a later
-   * checkpoint needs.
+   * Returns the base copies that must be kept so that every moment from `horizonMs` on stays restorable.
+   * For each slot, these are the oldest copy that such a moment needs, and all newer copies.
    */
   async #basesOfWindows(
     table: Table,
@@ -287,7 +288,8 @@ class Pruner {
         need(base.slot, base.timeMs);
       sampled.push(...(await this.#keysAfter(folder, first.key)));
     }
-    // Restores that have begun may still need the moments between the horizon and the windows.
+    // Also keep the base copies for `horizonMs`, even if the windows now begin later.
+    // A restore that is already running may need them.
     if (horizonMs < (timeMs ?? Number.POSITIVE_INFINITY) && oldest.values().some((oldestMs) => oldestMs > 0)) {
       const after = logKeyBefore(folder, horizonMs);
       for await (const { key } of listLogs(this.#store, folder, { ...this.#call, after, pageSize: 2 })) {
@@ -305,8 +307,8 @@ class Pruner {
   }
 
   /**
-   * Returns the keys of the log objects shortly after `after`. Their checkpoints may need an older base copy, if a failover
-   * voided the copy that serves the horizon.
+   * Returns the keys of the log objects that closely follow the key `after`.
+   * Retention checks their headers too, because a failover may have invalidated a base copy and made them depend on an older one.
    */
   async #keysAfter(folder: string, after: string): Promise<string[]> {
     const untilMs = (parseStamp(after)?.timeMs ?? 0) + LOG_MARGIN_MS;

@@ -93,7 +93,7 @@ export async function* tailLog<Value>(
   yield merger.release(Number.POSITIVE_INFINITY);
 }
 
-/** Reads a span from the objects up to the key `from`. */
+/** Reads a range of one slot's log entries, searching backwards from the log object `from`. */
 type ReadSpan = (span: SlotSpan, from: string) => AsyncIterable<SpanPart>;
 
 class Merger<Value> {

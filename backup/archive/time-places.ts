@@ -40,8 +40,8 @@ export function endsOfCheckpoint({ slots }: LogHeader): SlotEnd[] {
 }
 
 /**
- * Returns the moment at the log object's checkpoint. Its `timeMs` decides only which keys had expired, and is the earlier of the
- * table's time and the store's time.
+ * Returns a moment that includes every log entry up to the end of this log object, regardless of the entries' times.
+ * Its `timeMs` only decides which keys had expired. It is the earlier of the object's own time and its upload time.
  */
 function placeAtCheckpoint(folder: string, log: HeadedLog, note: string): TimePlace {
   const timeMs = log.timeMs - Math.max(0, leadOf(log));
@@ -66,9 +66,9 @@ export async function placeAtTime(
 }
 
 /**
- * Returns the latest moment, which is normally the end of the window.
- * If a clock was ahead, later writes may have earlier times or lie beyond that end.
- * The moment is then the newest checkpoint, which includes all those writes.
+ * Returns the latest restorable moment, which is normally the end of the newest window.
+ * If a node's clock was ahead, the entries' times are out of order, and stopping at a time could miss writes.
+ * The moment then includes every entry up to the newest log object.
  */
 export async function placeAtLatest(
   store: ObjectStore,

@@ -25,7 +25,7 @@ const PARALLEL_READS = 8;
 const MAX_PROBLEMS = 1000;
 
 export interface ArchiveProblem {
-  /** The object's key, or the closest known name if the key is unknown. */
+  /** The key of the affected object. If the key of a missing object is unknown, this names its folder or the next object. */
   readonly key: string;
   readonly problem: string;
 }
@@ -59,7 +59,11 @@ interface NamedWalk {
   isStarted: boolean;
 }
 
-/** Returns the time that represents a named backup in a CoverageWalk. None of the backup's base copies is later. */
+/**
+ * Returns the time at which to verify a named backup.
+ * For a backup with log positions, this is the time of its newest base copy, because CoverageWalk ignores copies after the given
+ * time.
+ */
 function walkTimeOf({ timeMs, ends }: MomentPlace): number {
   return ends?.reduce((latest, { baseMs = 0 }) => Math.max(latest, baseMs), 0) ?? timeMs;
 }
@@ -76,7 +80,7 @@ class TableCheck {
   #problemCount = 0;
   #listed: ReadonlyMap<number, readonly ListedBase[]> = new Map();
   readonly #bases = new Map<number, CheckedBase[]>();
-  /** `slot/time` of each copy that has a done.json. */
+  /** The complete base copies (those with a done.json), as `<slot>/<timeMs>` strings. */
   readonly #done = new Set<string>();
   /**
    * The missing base copies: a checkpoint refers to them, but they have no done.json.

@@ -1,4 +1,4 @@
-/** `pika backup run` as a process: the composition of store, links to the nodes, manager client, log and metrics. */
+/** The entry point of `pika backup run`. It wires up the store, the links to the nodes, the manager client, logging and metrics. */
 
 import { randomBytes } from "node:crypto";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";

@@ -39,7 +39,10 @@ export class BaseCopier {
   readonly #context: TableContext;
   /** Copies from before this time are to be replaced. */
   #dueMs = 0;
-  /** By slot, the time of the base copy that must be replaced. Each slot needs its own time, because the slots' clocks may differ. */
+  /**
+   * For each slot, the time of the base copy that `replaceCopies` has marked for replacement.
+   * A single cut-off time would not do, because the slots' clocks may differ.
+   */
   #replacedMs: readonly (number | undefined)[] = [];
   #scheduled = { afterMs: 0, timeMs: 0 };
   /** By slot, the time of the last attempted copy. The time is part of a copy's keys, so each attempt needs a different time. */
@@ -118,7 +121,10 @@ export class BaseCopier {
     log.logBytes = 0;
   }
 
-  /** Tries the replicas in turn, the leader last. Resolves with the last failure if none gave a copy. */
+  /**
+   * Makes a base copy of the slot, trying each follower and then the leader.
+   * Returns undefined on success, and otherwise the last failure.
+   */
   async #copySlot(slot: number, signal: AbortSignal): Promise<BackupProblem | undefined> {
     const [leader, ...followers] = nodesOfSlot(this.#context, slot);
     // Rotate the followers by slot number, to spread the load among them.
@@ -172,7 +178,8 @@ export class BaseCopier {
       writer = undefined;
       await store.put(key, packDocument(copy, archiveLevel(this.#context)), { signal });
       if (log.chains[slot] !== chain || !chain.contains(copy.position)) {
-        // If a bucket's lock refuses this delete, the voided copy stays. That is harmless, because no chain leads to it.
+        // The copy became invalid during the upload, as after a failover, so delete its done.json.
+        // If the bucket's object lock prevents that, no harm is done: a restore uses only copies from which the log continues.
         await isRefusedByLock(store.delete(key, { signal }));
         throw voidCopy();
       }

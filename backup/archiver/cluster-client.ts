@@ -1,6 +1,7 @@
 /**
- * What the archiver and the replicator need of their cluster: its secret, internal TLS, the managers, links to the
- * nodes, and a port for health and metrics.
+ * Connects an archiver or a replicator to its cluster.
+ * It provides the cluster secret, internal TLS, the manager client, the links to the nodes, and the HTTP server for health and
+ * metrics.
  */
 
 import { randomBytes } from "node:crypto";

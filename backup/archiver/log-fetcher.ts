@@ -42,7 +42,7 @@ interface Poll {
    */
   refusals: number;
   leader: NodeId | undefined;
-  /** The node that answered at `answeredMs`. */
+  /** The last node that answered as the slot's leader. Unlike `leader`, it is not cleared when a request fails. */
   lastLeader: NodeId | undefined;
   followers: NodeId[];
   /** These three are monotonic times. `answeredMs` is the send time of the last request that the leader answered. */
@@ -118,7 +118,7 @@ export class LogFetcher {
   /** Polls each slot that is due. Returns true if the next round should start at once. */
   async round(signal: AbortSignal): Promise<boolean> {
     const nowMs = this.#context.clock.monotonicMs();
-    // Poll first the slots that have waited longest, because a full backlog ends a round early.
+    // Poll the least recently answered slots first. A round stops early when the upload backlog is full, which could starve them.
     const due = this.#polls.filter(({ dueMs }) => dueMs <= nowMs).sort((a, b) => compare(a.answeredMs, b.answeredMs));
     const asked = [false, true].flatMap((acceptsFollower) => {
       const polls = due.filter(({ step }) => (step === "followers") === acceptsFollower);

@@ -1,10 +1,12 @@
 /**
- * Follows one table's log to its end (docs/decisions/0062-archiving-at-a-stop.md). It polls the leaders, and reads the remaining
- * entries from a node that stops or drops the table. Once no replica is left, it extends the window to include the last write.
+ * Fetches one table's log up to its very last write (docs/decisions/0062-archiving-at-a-stop.md).
+ * It polls the leaders, and reads the remaining entries from each node that stops or drops the table.
+ * Once all replicas are gone, it extends the window to include the last write.
  *
  * Invariants
- * 1. Only one request at a time may advance a slot's chain.
- * 2. A window extends past a leader's last answer only if every slot of the table has ended and is archived to its end.
+ * 1. Only one request at a time fetches entries of a slot.
+ * 2. The window normally ends no later than any leader's last reply.
+ *    It goes further only once all slots have stopped taking writes, and are fetched completely.
  */
 
 import { delay } from "../../node/base/clock.ts";
@@ -28,7 +30,7 @@ const DELETION_MS = 5000;
 
 /** A node that has announced that it takes no more writes to the table, and whose last log entries the archiver has fetched. */
 interface EndedNode {
-  /** `NodeLinks.openedCount` and the linked nodes at the time when that final read began. */
+  /** The values of `NodeLinks.openedCount` and `linkedNodes` when `readLast` began for this node. They reveal later reconnections. */
   readonly openedCount: number;
   readonly linked: ReadonlySet<NodeId>;
   /** The slots whose logs the node refused to send. */
@@ -74,8 +76,8 @@ export class LogFollower {
   }
 
   /**
-   * Reads the logs of a node that acknowledges no more writes to this table. Never rejects.
-   * @param isStoreFailing says that a full backlog will not shrink soon.
+   * Fetches the remaining log entries from a node that is stopping or dropping this table. Never rejects.
+   * @param isStoreFailing whether uploads are failing. If so, a full upload backlog makes this give up instead of waiting.
    */
   async readLast(node: NodeId, isStoreFailing: () => boolean): Promise<void> {
     const { clock, links, logger, table } = this.#context;

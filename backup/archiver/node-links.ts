@@ -94,7 +94,7 @@ export class NodeLinks {
     return this.#links.values().some(({ isStopping }) => isStopping);
   }
 
-  /** Whether the node is linked, and its protocol version announces the end of its logs. */
+  /** Whether the node is connected, and is recent enough to notify the archiver before it stops or drops a table. */
   reportsEnds(node: NodeId): boolean {
     const channel = this.#links.get(node)?.channel;
     return channel !== undefined && (channel.version ?? ARCHIVE_END_VERSION) >= ARCHIVE_END_VERSION;

@@ -14,8 +14,8 @@ const POLL_MS = 50;
 /** After its own stop signal, the archiver waits this long to see whether the nodes or managers are being stopped too. */
 const SIGNAL_SKEW_MS = 2000;
 /**
- * How long a stopping archiver waits for a node to stop if the managers are down, which suggests that the whole cluster is
- * stopping.
+ * Replaces SIGNAL_SKEW_MS if no manager answers.
+ * The whole cluster is then probably stopping, so the archiver waits longer for the nodes to begin their shutdown.
  */
 const UNMANAGED_SKEW_MS = 8000;
 /**

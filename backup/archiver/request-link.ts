@@ -30,7 +30,10 @@ export class Replies<Reply> {
     this.#wake?.();
   }
 
-  /** @param silenceMs Infinity waits for as long as the link is open. */
+  /**
+   * Waits for the next reply.
+   * @param silenceMs the timeout. With Infinity, it waits for as long as the link is open.
+   */
   async next(clock: Clock, silenceMs = SILENCE_MS): Promise<Reply> {
     let timer: Timer | undefined;
     while (this.#queue.length === 0 && this.#error === undefined) {

@@ -90,7 +90,7 @@ export class Retention {
       return [{ timeMs: log.timeMs, fromMs: fromMs ?? Number.POSITIVE_INFINITY }];
     };
     const logs = (await Array.fromAsync(readAhead(tables, SMALL_READS, read))).flat();
-    // Without any table, there is no second clock to confirm this machine's clock, so it is not trusted yet.
+    // If no table is archived, `wallMs` comes from this machine's clock alone. Nothing confirms it, so set `trustedMs` to 0.
     if (logs.length === 0) return { trustedMs: tables.length > 0 ? wallMs : 0, horizonMs: 0 };
     const lastMs = Math.max(...logs.map(({ timeMs }) => timeMs));
     const trustedMs = dayAgoMs - lastMs > LONGEST_PAUSE_MS ? lastMs : wallMs;

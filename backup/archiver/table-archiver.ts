@@ -122,8 +122,9 @@ export class TableArchiver {
   }
 
   /**
-   * Waits until each slot has a base copy and is archived up to its entry in `positions`, and returns the next stored log object.
-   * It does not wait for a position that can never be reached.
+   * Waits until each slot has a base copy and is fetched up to its entry in `positions`.
+   * Then uploads a log object, and returns it.
+   * It stops waiting for a position that a failover has undone.
    */
   async archiveUpTo(positions: readonly SlotPosition[], signal: AbortSignal): Promise<StoredLog> {
     const { clock, log } = this.#context;
@@ -209,8 +210,9 @@ export class TableArchiver {
   }
 
   /**
-   * Periodically notifies the replicas which log entries to keep. Each checkpoint is sent one period late, so that a new leader
-   * still has the entries that a rewind needs.
+   * Periodically sends the archived log positions to the replicas, which keep all later entries.
+   * The positions sent are KEEP_MS old on purpose. After a failover, the archiver may have to fetch again from a slightly earlier
+   * position.
    */
   async #keep(signal: AbortSignal): Promise<void> {
     const { clock, links, topology } = this.#context;

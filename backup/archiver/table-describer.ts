@@ -42,7 +42,10 @@ function describeTable(clusterId: ClusterId, table: TopologyTable, level: number
 
 export class TableDescriber {
   readonly #context: TableContext;
-  /** The last description that was stored or refused, with its level. `retryMs` is monotonic. */
+  /**
+   * The encoded description that `describe` last tried to store.
+   * If the bucket's object lock refused it, `retryMs` is the monotonic time of the next attempt. Otherwise it is Infinity.
+   */
   #handled: { readonly bytes: Buffer; readonly retryMs: number } | undefined;
 
   constructor(context: TableContext) {

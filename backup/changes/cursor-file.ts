@@ -1,4 +1,4 @@
-/** The file of `pika changes --cursor-file`. It holds no key and no value. */
+/** Reads and writes the file of `pika changes --cursor-file`. The file contains none of the table's keys or values. */
 
 import { readFileSync } from "node:fs";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";

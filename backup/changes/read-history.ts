@@ -13,7 +13,7 @@ const MAX_GAPS = 100;
 
 export interface HistoryRequest extends ChangeFilter {
   readonly folder: string;
-  /** Undefined: from the first moment that can be restored. */
+  /** The start of the time range. Defaults to the earliest restorable moment. */
   readonly sinceMs: number | undefined;
   readonly untilMs: number | undefined;
   readonly limit: number;
@@ -45,8 +45,8 @@ export async function readHistory(store: ObjectStore, request: HistoryRequest, c
   const problems = new Map<string, ArchiveProblem>();
   let gaps: Spans = [];
   let completeMs = 0;
-  // Start earlier, to see the first slot's part of a flush that began before `sinceMs`.
-  // Otherwise the reported time would restore a half-flushed table.
+  // Start reading a little early, because a flush may have reached some slots just before `sinceMs`.
+  // The history must show when the flush began. Restoring to a later time would give a half-flushed table.
   const query = { folder, sinceMs: Math.max(0, sinceMs - PARTS_APART_MS), untilMs };
   for await (const event of tailLog(store, { ...query, select: (...entry) => readChanges(...entry, request) }, call)) {
     if (event.kind === "rewind") history.rewind(event.slot, event);

@@ -37,7 +37,8 @@ export async function sortNamesakes(
   tables: readonly CatalogTable[],
   { signal }: StoreCall,
 ): Promise<CatalogTable[]> {
-  // Newer tables have higher ids. Restored metadata can reuse an id, and the time of the newest log object then breaks the tie.
+  // Sort by id, because newer tables have higher ids.
+  // An id can be reused after the cluster's metadata was restored. The time of the newest log object then breaks the tie.
   const dated = await Array.fromAsync(tables, async (one) => {
     const isRepeated = tables.some((other) => other !== one && other.table.id === one.table.id);
     const [key = ""] = isRepeated ? await newestLogKeys(store, one.folder, { count: 1, signal }) : [];

@@ -54,7 +54,11 @@ export class ArchiveReader {
     this.#call = { signal: deps.signal };
   }
 
-  /** @param fixed the moment of a restore that is resumed. It stays restorable while its objects exist. */
+  /**
+   * Finds the moment to restore, and the base copies and log objects that it needs.
+   * @param fixed the moment from the journal, when resuming. It is accepted even if it has left the windows, as long as its
+   * objects exist.
+   */
   async plan(choice: MomentQuery, fixed: FixedMoment | undefined): Promise<RestorePlan> {
     const [store, call] = [this.#store, this.#call];
     this.#moment = fixed && { ...fixed, backup: choice.backup };

@@ -36,7 +36,7 @@ const tallySchema = z.object({
    */
   doneSlots: countSchema,
   keyCount: countSchema,
-  /** The keys without an expiry. */
+  /** How many of the keys in `keyCount` have no expiry. */
   lastingCount: countSchema,
   /** The number of keys that existed at the restored moment, but were skipped because they have expired since. */
   expiredCount: countSchema,
@@ -49,7 +49,7 @@ const tallySchema = z.object({
   libraryCount: countSchema,
   /** The keys and libraries that the target has refused. They are included in the other counts. */
   missing: missingSchema.optional(),
-  /** All slots are done and counted, and only `missing` keeps the table closed. */
+  /** Set if the restore has written all slots, but left the table closed because the target refused the keys in `missing`. */
   hasEnded: z.literal(true).optional(),
 });
 export type Tally = z.infer<typeof tallySchema>;
@@ -94,7 +94,10 @@ export function isJournal(database: number, { key, value }: StoredRecord): boole
   return hasJournalName(database, key) && decodeJson(entrySchema, String(inlineStringOf(value) ?? "")).ok;
 }
 
-/** @throws OperatingError `TargetNotEmpty` if the key holds something else. */
+/**
+ * Reads the restore's journal from the target. Returns undefined if there is none.
+ * @throws OperatingError `TargetNotEmpty` if the journal's key holds any other value.
+ */
 export async function readJournal(lane: Lane): Promise<FoundJournal | undefined> {
   const { target } = lane;
   const text = await lane.call(target.leaderOf(JOURNAL_KEY), ["GET", JOURNAL_KEY]).catch((error: unknown) => {
@@ -201,8 +204,8 @@ export class Journal {
   }
 
   /**
-   * Whether this process may overwrite the stored journal `text`. Earlier values are accepted, because a failover of the target
-   * can roll the journal back.
+   * Whether this process may overwrite the stored journal `text`, because no other restore has taken it over.
+   * An outdated version of the journal is accepted, because a failover of the target can undo its latest writes.
    */
   async #isOurs(lane: Lane, text: string | undefined): Promise<boolean> {
     const before = this.#found?.entry;

@@ -1,4 +1,7 @@
-/** Where the restorer of slots sends keys: a closed table, a live table, or a dry run. Calls come one at a time. */
+/**
+ * The interface through which SlotRestorer writes keys. A full restore, a partial restore and a dry run each implement it.
+ * Calls never overlap.
+ */
 
 import type { StoredRecord } from "../../node/commands/keys/stored-key.ts";
 import type { WholeValue } from "../../operator/redis/writer/key-writer.ts";
@@ -9,7 +12,7 @@ export interface KeySink {
   takes(database: number, record: StoredRecord): boolean;
   /** Called for a key that `takes` accepted but that has expired since the moment. */
   noteExpired?(database: number, key: Buffer): void;
-  /** May resolve before the target has the batch. */
+  /** Writes a batch of small values. It may resolve while the batch is still in flight. */
   write(database: number, batch: readonly WholeValue[]): Promise<void>;
   /**
    * Writes a value that is too large for one command. Resolves once the value's source data is no longer needed.

@@ -13,7 +13,7 @@ export class RestoreStatus {
   /** Uncompressed bytes of base copies and log. */
   doneBytes = 0;
   totalBytes = 0;
-  /** Set while the log is downloaded, which comes before the first slot. */
+  /** The progress of downloading the log. Set only during that phase, which precedes the writing of the slots. */
   download: { doneBytes: number; readonly totalBytes: number } | undefined;
 
   constructor(clock: Clock) {

@@ -6,7 +6,7 @@ import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import type { PlannedSlot } from "./archive-reader.ts";
 import { scratchError } from "./scratch-directory.ts";
 
-/** An upper bound: the log of all slots, and twice the largest slot with its log. */
+/** Returns an upper bound for a restore's scratch space: the log of all slots, plus twice the largest slot's base copy and log. */
 export function estimateScratchBytes(slots: readonly PlannedSlot[]): number {
   return sumLogBytes(slots) + 2 * slots.reduce((most, slot) => Math.max(most, slot.base.sizeBytes + slot.logBytes), 0);
 }
@@ -45,7 +45,7 @@ function sumLogBytes(slots: readonly PlannedSlot[]): number {
 export function measureFreeBytes(directory: string): number {
   try {
     const { availableBytes, sizeBytes } = measureFileSystem(directory);
-    // Some network file systems report no size.
+    // Some network file systems report a size of 0. Treat their space as unlimited.
     return sizeBytes === 0 ? Number.POSITIVE_INFINITY : availableBytes;
   } catch (error) {
     throw scratchError(error, directory);

@@ -51,7 +51,7 @@ export const KIND = { record: 1, expiry: 3, keyspaceRecord: 5 } as const;
 export interface SlotJob extends SlotLog {
   readonly base: BaseCopy;
   readonly parts: AsyncIterable<Iterable<SnapshotEntry>>;
-  /** The slot's share of the progress. */
+  /** How many bytes the restore's progress advances when this slot is done. */
   readonly sizeBytes: number;
 }
 

@@ -1,4 +1,4 @@
-/** A record of a base copy or of the scratch database, as a value for the writer. */
+/** Converts the records of a base copy or of the scratch database to values that can be written to the target. */
 
 import { finishSteps } from "../../node/base/steps.ts";
 import { dumpAsRdb } from "../../node/commands/keys/dump-rdb.ts";
@@ -40,7 +40,10 @@ export interface Library {
  */
 export const WHOLE_BYTES = 1024 * 1024;
 
-/** @param stored a record that does not expire by `goneUntilMs`. */
+/**
+ * Converts a stored record to a value that can be written to the target, either whole or in pieces.
+ * @param stored a record that has not expired at `goneUntilMs`.
+ */
 export function readValue(
   stored: StoredRecord,
   pages: PageSource,

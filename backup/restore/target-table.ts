@@ -89,7 +89,10 @@ export async function readGate(lane: Lane): Promise<GateState> {
   }
 }
 
-/** Closes the table for clients, and lets this lane and all later connections in. False if the target has no gate. */
+/**
+ * Closes the table to clients with PKRESTORE BEGIN. The restore's own connections keep their access.
+ * Returns false if the target does not support PKRESTORE.
+ */
 export async function closeGate(lane: Lane): Promise<boolean> {
   const { target } = lane;
   try {

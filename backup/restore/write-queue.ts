@@ -31,7 +31,7 @@ const NAME_IN_USE = "the restore's journal has this name; restore the key with -
 export interface WriteQueueDeps {
   readonly target: RoutedServer;
   readonly patience: Patience;
-  /** Resolves while this process may write to the target. */
+  /** Waits until this process holds the lease on the restore's journal, and so may write to the target. */
   readonly permit: () => Promise<void>;
 }
 
@@ -170,7 +170,7 @@ export class WriteQueue implements KeySink {
   }
 }
 
-/** Returns the values that the target refuses. */
+/** Writes a batch of values to one node, and returns those that it refuses. */
 async function writeToNode(writer: KeyWriter, values: readonly WholeValue[]): Promise<Refusal[]> {
   const outcomes = await writer.writeBatch(values, true).catch((error: unknown) => {
     if (codeOf(error) !== "Refused") throw error;

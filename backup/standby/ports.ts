@@ -9,7 +9,7 @@ import type { StoredBase } from "../archive/core/chain.ts";
 
 /** How far the standby may go. */
 export type Goal =
-  /** The archive's newest moment that is at least `delayMs` old, and not after `untilMs`. */
+  /** Keep following the source, up to the newest archived moment that is at least `delayMs` old and not after `untilMs`. */
   | { readonly kind: "follow"; readonly delayMs: number; readonly untilMs?: number | undefined }
   | ({ readonly kind: "promote" } & Pick<Promotion, "backup" | "timeMs">);
 
@@ -27,10 +27,10 @@ export interface SlotStep {
   entries(signal: AbortSignal): AsyncIterable<Buffer>;
 }
 
-/** The next cut. A restore of `timeMs` has the same entries. */
+/** The plan for the standby's next cut. After it, the standby has applied the same log entries as a restore to `timeMs` would. */
 export interface CutPlan {
   readonly kind: "cut";
-  /** The cut's time. It is 0 for a plan of the first fill that has only base copies. */
+  /** The cut's time. It is 0 if the plan only loads base copies into a new standby. */
   readonly timeMs: number;
   /** One step for each slot that changes. Empty if only the time advances. */
   readonly steps: readonly SlotStep[];
@@ -58,14 +58,14 @@ export type Plan =
 export interface Standing {
   /** Each slot's position in the source's log. Undefined for a slot that has no data. */
   readonly positions: readonly (SourcePosition | undefined)[];
-  /** The time of its last cut, or 0. After a failover in the standby, slots may be before or after that cut. */
+  /** The time of the standby's last cut, or 0. After a failover in the standby, single slots may be before or after that cut. */
   readonly timeMs: number;
 }
 
 /** A slot's data at one position of the source. */
 export interface SlotCopy {
   readonly state: SnapshotState;
-  /** In the order of their keys, in batches of a bounded size. */
+  /** The slot's database entries, sorted by key, in batches of a bounded size. */
   readonly entries: AsyncIterable<readonly SnapshotEntry[]>;
   close(): Promise<void>;
 }

@@ -1,14 +1,14 @@
 /**
  * Applies the source's archive to a standby table, and promotes the table (docs/decisions/0071-standby-tables.md).
  * The replicator stores no state of its own, so it may be killed at any moment.
- * Each round surveys the slots if needed, plans a cut, and writes it.
- * A round is interrupted if the desired state changes, a slot falls back, or the archive is lost.
+ * Each round reads the slots' state if needed, plans a cut, and writes it.
+ * A round is interrupted if the spec changes, a slot loses data in a failover, or a promotion gives up on the archive.
  *
  * Invariants
- * 1. No part of a cut is applied until all of its parts are staged.
- * 2. Once a promotion request has arrived, no newly planned cut passes its goal.
- *    This does not hold if the archive lacks the goal, or the standby has already passed it.
- * 3. `promoted` is reported only when all slots are sealed at one cut, or with a shortfall that says that they are not.
+ * 1. No slot applies its part of a cut until all slots have stored (staged) theirs.
+ * 2. Once a promotion is requested, no new cut goes past its backup or time.
+ *    The exception is a moment that cannot be reached, because the archive lacks it or the standby is already past it.
+ * 3. `promoted` is reported only when all slots are sealed. If they are not at the same cut, the report includes a shortfall.
  */
 
 import { AssertionError } from "../../node/base/assert.ts";
@@ -186,7 +186,10 @@ export class Replicator {
     return loss === undefined ? this.#advance(round, view) : this.#promote(round, view, loss);
   }
 
-  /** The part of a round that needs the archive. */
+  /**
+   * Plans the next cut from the archive and writes it. Finishes a promotion if its goal is reached.
+   * Returns the pause before the next round, in ms.
+   */
   async #advance(round: Round, view: TableView): Promise<number> {
     const { signal } = round;
     this.#isReading = true;

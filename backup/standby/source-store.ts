@@ -9,9 +9,9 @@ import { openStore } from "../store/open-store.ts";
 import { parseStoreAddress } from "../store/store-address.ts";
 
 /**
- * Opens the source's store for reading. It sends no request, so it fails only for bad options.
- * If the archive's directory is missing, each read fails, as with a missing bucket.
- * The directory would otherwise look like an archive without new writes.
+ * Opens the source's store for reading. Opening sends no request, so it fails only for invalid options.
+ * With a file:// URL, reads fail if the directory does not exist. A missing directory would otherwise look like a source without
+ * new writes.
  */
 export async function openSourceStore(location: StoreLocation, deps: { readonly clock: Clock }): Promise<ObjectStore> {
   const address = parseStoreAddress(location);

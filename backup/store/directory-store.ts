@@ -40,7 +40,7 @@ function ignoreMissing(error: unknown): undefined {
   if (codeOf(error) !== "ENOENT") throw error;
 }
 
-/** Node's recursive mkdir is not used, for the reason in node/base/files/directories.ts. */
+/** Creates a directory and its parents, one level at a time. Node's recursive mkdir can hang (see node/base/files/directories.ts). */
 async function makeDirectories(path: string): Promise<void> {
   const make = () =>
     mkdir(path, DIRECTORY_MODE).catch((error: unknown) => {

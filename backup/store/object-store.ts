@@ -29,7 +29,10 @@ export interface StoreLocation {
 export interface ListedObject {
   readonly key: string;
   readonly sizeBytes: number;
-  /** The object's upload time by the store's clock, accurate to a second or better. A copy of the object has a later time. */
+  /**
+   * The object's upload time by the store's clock, accurate to a second or better.
+   * In a copied archive, it is the time of the copying.
+   */
   readonly storedMs?: number | undefined;
 }
 

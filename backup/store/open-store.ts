@@ -6,9 +6,8 @@ import type { ObjectStore, StoreLocation } from "./object-store.ts";
 import { parseStoreAddress } from "./store-address.ts";
 
 /**
- * Sends no request and creates no directory, so it fails only for bad options.
- * @param deps.clock times the pauses between retries. In a command that only waits for the store, it must keep the
- * process alive.
+ * Opens a bucket or a directory. It sends no request and creates no directory, so it fails only for invalid options.
+ * @param deps.clock used for the pauses between retries. In a CLI command, its timers must keep the process from exiting.
  */
 export async function openStore(location: StoreLocation, deps: { readonly clock: Clock }): Promise<ObjectStore> {
   const address = parseStoreAddress(location);

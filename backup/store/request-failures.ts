@@ -47,7 +47,10 @@ export function isOverloaded(name: string, status: number): boolean {
   return (status >= 500 && status !== 501) || status === 429 || status === 408 || /^RequestTimeout$|Throttl/.test(name);
 }
 
-/** @param target the host that the proxy was asked for. */
+/**
+ * Explains an HTTP error status from a proxy.
+ * @param target the host that the proxy was asked to reach.
+ */
 export function explainProxyReply(status: number, target: string): S3Failure {
   if (status === 407) {
     const remedy = "give the right user and password in HTTPS_PROXY or HTTP_PROXY, as http://user:password@host:port";

@@ -46,7 +46,7 @@ async function readCertificates(caFile: string): Promise<string> {
 export async function createBucketClient(options: ClientOptions): Promise<BucketClient> {
   const { endpoint, addressingStyle, proxies = {}, idleTimeoutMs = IDLE_TIMEOUT_MS } = options;
   const ownCa = options.caFile === "" ? undefined : [await readCertificates(options.caFile)];
-  // STS and a proxy may have public certificates although the store has a private one.
+  // For STS and proxies, trust the default CAs as well. They may have public certificates even if the store uses a private CA.
   const anyCa = ownCa && [...ownCa, ...getCACertificates()];
   const route = { proxies, proxyCa: anyCa, tunnelTimeoutMs: Math.min(TUNNEL_TIMEOUT_MS, idleTimeoutMs / 2) };
   const toStore = new StoreAgents({ ...route, serverCa: ownCa });
@@ -99,7 +99,7 @@ function withExplainedFailures(provider: CredentialProvider, agents: StoreAgents
   return Object.assign(explained, provider);
 }
 
-/** TLS protects the bytes in flight, so the signature need not hash them a second time. */
+/** Omits the body's SHA-256 from the signature of uploads over HTTPS. TLS already protects the body's integrity. */
 function skipPayloadHashOverTls(sdk: S3Client): void {
   sdk.middlewareStack.add(
     (next) => (args) => {

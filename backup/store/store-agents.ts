@@ -1,7 +1,8 @@
 /**
- * The HTTP agents of an S3 client. They choose a proxy for each host by the proxy variables, and no other traffic uses them.
- * Node's `proxyEnv` is not used: it cannot verify an https:// proxy with a private CA, and it reads NO_PROXY by other
- * rules than the rest of the program. No message has a proxy's user or password.
+ * The HTTP agents that only the S3 client uses. They choose a proxy for each host from HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
+ * Node's `proxyEnv` option does not suffice: it cannot verify an https:// proxy with a private CA, and it interprets NO_PROXY
+ * differently from the rest of pika.
+ * Error messages never include a proxy's user name or password.
  */
 
 import type { ClientRequest, ClientRequestArgs } from "node:http";
@@ -49,7 +50,10 @@ export class StoreAgents {
     this.httpsAgent.destroy();
   }
 
-  /** A plain request goes to the proxy with an absolute URL, because most proxies allow tunnels only to port 443. */
+  /**
+   * Routes http:// requests through the proxy, if one applies.
+   * They use an absolute URL instead of a CONNECT tunnel, because most proxies allow tunnels only to port 443.
+   */
   #routeHttp(): void {
     // Node's types lack this method, which each request calls before it writes its headers.
     const agent = this.httpAgent as typeof this.httpAgent & {

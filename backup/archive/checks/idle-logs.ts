@@ -28,7 +28,10 @@ function isSameCheckpoint(a: LogHeader, b: LogHeader): boolean {
   });
 }
 
-/** @param stretch consecutive objects of one archiver process. */
+/**
+ * Yields the log objects of `stretch`, but skips sequences of empty ones, which it finds by bisection.
+ * @param stretch consecutive log objects of one archiver process.
+ */
 async function* thinOut(
   store: ObjectStore,
   stretch: readonly ListedLog[],

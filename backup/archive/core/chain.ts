@@ -113,7 +113,10 @@ export class ChainWalk<Base extends ChainStart = StoredBase> {
   readonly #slots: SlotWalk<Base>[];
   readonly #logs: ChainLog[] = [];
 
-  /** @param bases by slot, the copies that are not after the moment. */
+  /**
+   * @param ends each slot's last log position, from which the search goes backwards.
+   * @param bases each slot's base copies that were taken at or before the moment to restore.
+   */
   constructor(ends: readonly LogPosition[], bases: readonly (readonly Base[])[]) {
     this.#ends = ends;
     this.#slots = ends.map((needed, slot) => {
@@ -122,7 +125,7 @@ export class ChainWalk<Base extends ChainStart = StoredBase> {
     });
   }
 
-  /** The slots that have not reached a base copy, and the entry that each of them needs next. */
+  /** The slots whose backward search has not reached a base copy yet, each with the log entry that it must find next. */
   get open(): { readonly slot: number; readonly needed: LogPosition }[] {
     return this.#slots.flatMap(({ base, needed }, slot) => (base === undefined ? [{ slot, needed }] : []));
   }

@@ -1,7 +1,7 @@
 /**
- * Computes which moments can be restored. It does the walk of chain.ts for all moments at once, in one pass over the log objects,
- * newest first.
- * Moments that need the same entry of a slot share one walk, so memory does not grow with the log.
+ * Computes which moments can be restored, in one pass over the log objects, newest first.
+ * As in chain.ts, a "walk" follows a slot's log backwards to a base copy, but here this is done for all moments at once.
+ * Walks that arrive at the same log entry are merged, so memory does not grow with the log.
  */
 
 import { findFirst } from "../../../node/base/find-first.ts";
@@ -118,7 +118,11 @@ export class CoverageWalk {
     return left;
   }
 
-  /** Ends the walk for the moments at or after this copy's time. Returns the earlier moments, which need an older copy. */
+  /**
+   * Handles a backward search that has reached a base copy. Moments at or after the copy's time are restorable if the copy is
+   * intact.
+   * Returns the earlier moments, which need an older copy.
+   */
   #end(moments: Spans, { copy, isIntact }: CheckedBase): Spans {
     const served = [{ fromMs: copy.timeMs, untilMs: Number.MAX_SAFE_INTEGER }];
     if (!isIntact) this.#lost = unite(this.#lost, intersect(moments, served));

@@ -1,10 +1,10 @@
 /**
  * The state that retention keeps between its runs, to save requests. Pure.
- * The horizon is the earliest moment that must stay restorable. No object of a table can be deleted until the horizon passes one
- * of its base copies, so most runs skip the table.
+ * The "horizon" is the earliest moment that must stay restorable. A table's old objects become deletable only when the horizon
+ * moves past a newer base copy, so most runs can skip the table.
  *
- * Invariant: this state only delays the pruning of a table and caches immutable objects.
- * The store alone determines what is deleted, so empty or outdated state is always safe.
+ * Invariant: this state affects only when a table is pruned, never what is deleted.
+ * It caches only immutable data, so it may safely be empty or outdated.
  */
 
 const HOUR_MS = 3_600_000;
@@ -28,7 +28,7 @@ export interface TableFacts {
 export interface PassResult {
   /** How far the horizon must advance before another pass can delete more. */
   readonly advanceMs: number;
-  /** Whether a lock refused to delete something that is older than the retention. */
+  /** Whether the bucket's object lock prevented the deletion of an expired object. */
   readonly isLocked: boolean;
 }
 

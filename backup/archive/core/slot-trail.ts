@@ -1,10 +1,13 @@
 /**
- * Follows one slot's log forwards through the runs and checkpoints of log objects (docs/formats/archive.md). It recognizes
- * entries that a second archiver repeats, entries that a failover has voided or brought back, and entries that the archive lacks.
- * A new leader may log nothing, so a checkpoint that goes back is often the only sign of a failover.
+ * Tracks a reader's position in one slot's archived log, from the headers of the log objects (docs/formats/archive.md).
+ * It detects:
+ * - duplicate entries from a second archiver;
+ * - entries that a failover has undone ("voided"), or that a later failover has made valid again ("revived");
+ * - entries that are missing from the archive.
  *
- * A slot never uses one term and index for two entries, and a new leader has a higher term. So an entry is new exactly if it
- * comes after all earlier ones by term, and then by index.
+ * A new leader may write no entries. The only sign of its failover is then that the slot's position in a header moves backwards.
+ * An entry is new if its (term, index) is higher than all those seen before.
+ * This works because a slot never reuses such a pair, and each new leader has a higher term.
  */
 
 import { MAX_CLOCK_OFFSET_MS } from "../../../node/meta/reports/clock-report.ts";
@@ -40,7 +43,7 @@ export interface TrailStep {
 /** One change that a log object reveals in a slot's log: new entries, a gap, or the effect of a failover. */
 export interface ObjectStep extends TrailStep {
   readonly slot: number;
-  /** The time of the run's first entry. For a checkpoint, the time of the log object. */
+  /** The time of the first entry in `run`. For a step without `run`, the time of the log object. */
   readonly timeMs: number;
   /** The step's new log entries, if it has any. They are in `header.runs[at]`, from the log index `firstIndex` on. */
   readonly run?: { readonly at: number; readonly firstIndex: number };
@@ -69,7 +72,7 @@ export interface TrailState {
   readonly newest: EntryPlace;
   /** The last entry that is still valid. It is before `newest` if a failover has undone entries. */
   readonly end: EntryPlace;
-  /** The time of `newest`, or a later one. */
+  /** An upper bound for the time of the entry `newest`. */
   readonly newestMs: number;
   readonly completeMs: number;
   /**
@@ -80,9 +83,10 @@ export interface TrailState {
 }
 
 /**
- * Feeds a log object's runs, and then its checkpoints, to the slots' trails. Returns the resulting steps.
+ * Advances every slot's SlotTrail by one log object. Returns the new entries, gaps and failovers that the object reveals.
  * @param trails indexed by slot. Missing trails are added.
- * @param object.run the archiver's run id. If it is "", a rewound checkpoint is detected only by its time.
+ * @param object.run the id of the archiver process that wrote the object.
+ * If it is "", only the times can tell a failover from a lagging archiver.
  */
 export function takeObject(
   trails: SlotTrail[],
@@ -138,7 +142,10 @@ export class SlotTrail {
     return { ...step, firstIndex: (seen ?? previous).index + 1 };
   }
 
-  /** Takes the checkpoint of an object after its runs. */
+  /**
+   * Compares the slot's position in a log header with the entries seen so far, to detect a failover or a gap.
+   * Call this after `takeRun` for all runs of that log object.
+   */
   takeCheckpoint({ position, timeMs }: SlotCheckpoint, archiver = ""): TrailStep {
     const { state } = this;
     // Ignore a checkpoint without a time. The archiver has just started or rewound this slot, and does not know yet how current
@@ -165,15 +172,15 @@ export class SlotTrail {
   }
 
   /**
-   * Returns the step for a log that continues after `previous`. If `previous` itself is new, the trail has missed entries, and
-   * the step reports a gap.
+   * Compares `previous`, the position from which the log now continues, with the reader's last valid position.
+   * The result says whether entries were undone, became valid again, or were missed.
    */
   #continueAfter(previous: EntryPlace): TrailStep {
     if (this.state === undefined) return {};
     const { newest, end, completeMs } = this.state;
     const isRewound = previous.index < end.index;
-    // An earlier term without a rewind also means unseen entries. The new leader may have a different log of that term, which is
-    // at least as long.
+    // Entries were also missed if the log continues from an earlier term, but not from a lower index.
+    // The new leader then has entries of that old term which this reader may never have seen.
     const isUnseen = this.#isNew(previous) || (!isRewound && previous.term < end.term);
     const isRevived = !isUnseen && !isRewound && !isSamePlace(previous, end);
     return {

@@ -21,8 +21,8 @@ import { PeriodicCheck } from "./periodic-check.ts";
 import type { GuardContext, TableGuard } from "./table-guard.ts";
 
 /**
- * The interval between probes for a previously seen object (a witness).
- * That makes 21,600 GETs a day, or fewer in a cluster with few tables.
+ * How often the guard checks that one previously seen object (a "witness") still exists.
+ * This costs 21,600 GETs a day, or fewer in a cluster with few tables.
  */
 const WITNESS_MS = 4000;
 const WITNESS_OF_TABLE_MS = 8000;
@@ -34,7 +34,7 @@ const PARALLEL_WALKS = 2;
 
 export interface ArchiveGuardOptions {
   readonly retentionMs: number;
-  /** 0: no periodic check. */
+  /** How often the whole archive is read and checked. 0 disables the periodic check. */
   readonly verifyPeriodMs: number;
 }
 
@@ -78,7 +78,7 @@ export class ArchiveGuard {
     this.#loading = new Retrier(context, { during: "check of the archive" });
   }
 
-  /** A ready backup that has lost objects is reported as failed. */
+  /** The checks' part of the archiver's report. A finished named backup is reported as failed if it has lost objects since. */
   get report(): Pick<BackupReport, "check" | "backups" | "problem"> {
     const { isLoaded, content } = this.shared.record;
     const lostIds = new Set(Object.values(content.damage).flatMap(({ lostBackups }) => lostBackups));

@@ -18,7 +18,7 @@ const tableDamageSchema = z.object({
   message: z.string(),
   /** The time spans that were removed from the windows. They are added back if their objects reappear. */
   withdrawn: z.array(z.object({ fromMs: countSchema, untilMs: countSchema })),
-  /** Objects that exist and fail their check. */
+  /** The keys of the objects that exist but are corrupt. */
   damagedKeys: z.array(z.string()),
   /** The ids of the named backups that cannot be restored. */
   lostBackups: z.array(z.string()),
@@ -69,7 +69,7 @@ export class CheckRecord {
   isLoaded = false;
   readonly #context: RecordContext;
   readonly #saves = new Gate(1);
-  /** The records that are known to be in the store, oldest first. */
+  /** The object keys of the saved records, oldest first. Each `save` deletes all but the newest. */
   #keys: string[] = [];
 
   constructor(context: RecordContext) {

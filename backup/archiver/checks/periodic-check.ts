@@ -19,8 +19,8 @@ import { MAX_BYTES_PER_SECOND, REQUEST_BYTES, ThrottledStore } from "./throttled
 /** The lowest read rate, so that a small archive is checked in seconds instead of days. */
 const MIN_BYTES_PER_SECOND = 2 * 1024 * 1024;
 /**
- * The interval between saves of the progress, as a fraction of the process's age.
- * An archiver that restarts often thus repeats little work.
+ * The check saves its progress at intervals of this fraction of the process's uptime.
+ * A young process thus saves often, so an archiver that keeps restarting repeats little work.
  */
 const SAVE_SHARE = 0.25;
 const MIN_SAVE_MS = 1000;
@@ -141,7 +141,7 @@ export class PeriodicCheck {
       .map(({ timeMs }) => ({ fromMs: timeMs, untilMs: timeMs }));
     const promised = () => unite(guard.windows, named);
     for await (const { key, suspicion } of scanObjects(this.#store, { folder, table, ...progress, promised, signal })) {
-      // A table that is no longer archived is left to the retention.
+      // Stop scanning if the table is no longer archived. Retention will delete its objects.
       if (!guard.isRunning) return;
       if (suspicion !== undefined) pending.push(suspicion);
       if (!this.#isSaveDue && pending.length < MAX_PENDING_SUSPICIONS) continue;

@@ -86,11 +86,11 @@ export class TableGuard {
   /** The suspected damage that is queued for examination. `done` resolves once it has been examined. */
   #next: { readonly suspicions: Suspicion[]; readonly done: PromiseWithResolvers<void> } | undefined;
   #isExamining = false;
-  /** Whether the current examination has restarted the chains. */
+  /** Whether the running repair has already made every slot start over with a new base copy. */
   #hasRestarted = false;
   /**
-   * The keys of the suspicions that were examined. They are ignored from then on, because a suspicion recurs as long as its cause
-   * is in the archive.
+   * The object keys of the suspected damage that was already examined.
+   * New reports for them are ignored, because every later check would find the same damage again.
    */
   readonly #examined = new Set<string>();
   /** Set while the damage is reported as a failure of the backup. `sinceMs` is a monotonic time. */
@@ -167,8 +167,8 @@ export class TableGuard {
   }
 
   /**
-   * Queues the new suspicions for examination. Resolves when the windows and the check record reflect the result, or when the
-   * table is no longer archived.
+   * Queues suspected damage for examination, unless it is already known.
+   * Resolves once the windows are corrected and the findings are saved, or when the table is no longer archived.
    */
   async examine(suspicions: readonly Suspicion[]): Promise<void> {
     const isNew = ({ key }: Suspicion) => !this.#examined.has(key) && !this.damage?.damagedKeys.includes(key);
@@ -182,8 +182,9 @@ export class TableGuard {
   }
 
   /**
-   * Returns the key of an object in these chains that has failed its check. Listings and headers do not show such damage.
-   * First waits for any running examination of damage, which would overlook a named backup that is stored after it began.
+   * Returns the key of any object in `bases` or `logs` that is known to be corrupt.
+   * A new named backup must not depend on such an object.
+   * If damage is being examined, it first waits for the result, because that examination does not know about the new backup.
    */
   async findDamagedKey({ bases, logs }: Chains, signal: AbortSignal): Promise<string | undefined> {
     while (this.isRunning && (!this.isStarted || (this.#isBusy && this.#failure !== undefined)))
@@ -246,7 +247,8 @@ export class TableGuard {
       missing.delete(key);
       if (key >= lastKey) break;
     }
-    // An examination began during the listing, and covers these keys.
+    // If the array was replaced, a check of the whole log began during the listing.
+    // That check covers these keys, so discard the result.
     if (unlisted !== this.#unlistedKeys) return true;
     unlisted.splice(0, count);
     this.#listedKey = missing.has(lastKey) ? undefined : lastKey;
@@ -416,7 +418,8 @@ export class TableGuard {
   ): void {
     const { damage, folder } = this;
     if (this.#examined.size > MAX_EXAMINED_KEYS) this.#examined.clear();
-    // Never mark table.json as examined. The repair stores it again, so it can be lost again.
+    // Keys in `#examined` are ignored from now on. Leave out table.json, because the repair rewrites it and it could be lost
+    // again.
     for (const { key } of suspicions) if (key !== tableKey(folder)) this.#examined.add(key);
     if (damage === undefined) return;
     const read = new Set([
@@ -425,8 +428,8 @@ export class TableGuard {
     ]);
     const damagedKeys = found.verdict.problems.flatMap(({ key }) => (read.has(key) ? key : []));
     damage.damagedKeys = damagedKeys.slice(0, MAX_DAMAGED_KEYS);
-    // If not all damaged keys can be remembered, forget the withdrawn moments for good.
-    // A later walk would miss some damage, and consider those moments restorable.
+    // If there are too many damaged keys to record, give up the lost moments permanently.
+    // A later check rereads only the recorded objects, so it could wrongly declare those moments restorable again.
     damage.withdrawn = damagedKeys.length > MAX_DAMAGED_KEYS ? [] : [...found.withdrawn];
     // If the list of damaged keys is full, lost backups stay lost. The list may lack the object that caused their loss.
     const unjudged = damagedKeys.length >= MAX_DAMAGED_KEYS ? damage.lostBackups : [];

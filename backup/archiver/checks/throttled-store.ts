@@ -9,7 +9,7 @@ import type { ArchiverContext } from "../table-context.ts";
 
 /** Each request counts as this many bytes, so that one rate limits both requests and bytes. */
 export const REQUEST_BYTES = 256 * 1024;
-/** This rate allows at most 128 requests a second. */
+/** The highest read rate. Each request counts as REQUEST_BYTES, so this also allows at most 128 requests a second. */
 export const MAX_BYTES_PER_SECOND = 32 * 1024 * 1024;
 /** S3 lists this many objects in one request. */
 const PAGE_SIZE = 1000;

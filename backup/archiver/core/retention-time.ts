@@ -27,7 +27,10 @@ interface Sample {
 export class RetentionTime {
   /** The wall clock readings of the last GRACE_MS. */
   #readings: Sample[];
-  /** The horizons to which the windows were clipped within the last GRACE_MS, oldest first. */
+  /**
+   * The cut-off times that were applied to the windows within the last GRACE_MS, oldest first.
+   * Their objects may not be deleted yet.
+   */
   #clips: Sample[] = [];
   #deletableMs: number;
 

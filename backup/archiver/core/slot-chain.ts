@@ -81,7 +81,10 @@ export class SlotChain {
     this.#known.splice(Math.min(MAX_KNOWN, 2 + trailingZeros), 1);
   }
 
-  /** Voids the entries after one of the known positions. */
+  /**
+   * Moves the end of the chain back to `to`, after a failover has undone the later entries.
+   * `to` must be one of the `known` positions.
+   */
   rewind(to: LogPosition): void {
     this.#known = [to, ...this.#known.filter(({ index }) => index < to.index)];
     const terms = this.#terms.filter(({ index }) => index <= to.index);

@@ -40,7 +40,7 @@ export interface SealedLog {
 export class TableLog {
   /** The chains, indexed by slot. A chain is undefined until the slot's leader has answered. */
   readonly chains: (SlotChain | undefined)[];
-  /** Bytes of entries that are not sealed. */
+  /** The size of the fetched entries that are not packed into a log object yet. */
   pendingBytes = 0;
   /** The size of the entries archived since the newest round of base copies began. See LogHeader. */
   logBytes = 0;
@@ -48,7 +48,7 @@ export class TableLog {
   lastEntryMs = 0;
   /** The time of the newest log object. */
   sealedMs = 0;
-  /** Windows are clipped to this time when they are sealed. */
+  /** The retention's cut-off time. In new log objects, no window begins before it. */
   horizonMs = 0;
   #windows: readonly RestorableWindow[] = [];
   /** Whether the last window may still grow. */

@@ -1,4 +1,4 @@
-/** The events of `pika changes`, and how a log entry becomes them (docs/formats/changes.md). */
+/** Defines the events of `pika changes`, and converts log entries to them (docs/formats/changes.md). */
 
 import { EntryHeader, readHeader, viewOf } from "../../../node/binlog/entry.ts";
 import { type ChangeFilter, visitCommands } from "./changes.ts";

@@ -10,7 +10,7 @@ import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { ChangeEvent } from "./change-events.ts";
 
 const MAX_TEXT_BYTES = 16 * 1024 * 1024;
-/** A multiple of 3, so that only the last piece has padding. */
+/** How many bytes are encoded as base64 at a time. It is a multiple of 3, so that only the last piece gets padding. */
 const BASE64_PIECE_BYTES = 3 * 256 * 1024;
 
 export function* formatEvent(event: ChangeEvent): Generator<string> {

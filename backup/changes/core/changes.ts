@@ -104,7 +104,7 @@ function readKeyChanges(
   const { name: command } = row;
   const changes: KeyChange[] = [];
   const pattern = { buf: match as Buffer, start: 0, end: match?.length ?? 0 };
-  // Treat `*` specially, so that it includes the empty key. As in Redis, the glob matcher would not match that key.
+  // Bypass the glob matcher for the pattern `*`. Like Redis's matcher, it would not match the empty key.
   const isAll = matchesAll(pattern);
   const add = (effect: KeyChange["effect"], database: number, position: number) => {
     if ((isDeletesOnly && effect !== "delete") || (wanted !== undefined && database !== wanted)) return;

@@ -24,12 +24,12 @@ export const cursorSchema = z.object({
   table: tableNameSchema,
   folder: z.string(),
   sinceMs: countSchema,
-  /** True if `sinceMs` was not before the archive's first window when the cursor was created. */
+  /** Whether the archive reached back to `sinceMs` when the cursor was created. */
   isSinceKept: z.boolean(),
   // The next two fields record which log objects have been read. See LogMark.
   floorMs: countSchema,
   archivers: z.record(z.string().regex(/^[0-9a-f]{16}$/), countSchema),
-  /** Indexed by slot. An element is null until a log object has a position for that slot. */
+  /** The reader's position in each slot's log. An element is null until a log object mentions a position for that slot. */
   slots: z.array(slotSchema.nullable()).min(1),
 });
 export type Cursor = z.infer<typeof cursorSchema>;

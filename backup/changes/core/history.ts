@@ -40,7 +40,7 @@ class BoundedList {
   omission: Omission | undefined;
   readonly #limit: number;
   readonly #first: HistoryItem[] = [];
-  /** A ring, whose oldest item is at `#oldestAt`. */
+  /** The latest items, in a ring buffer. The oldest of them is at the index `#oldestAt`. */
   readonly #last: HistoryItem[] = [];
   #oldestAt = 0;
 
@@ -121,9 +121,11 @@ function compareItems(one: HistoryItem, other: HistoryItem): number {
 }
 
 /**
- * Returns the index in `parts` at which a second flush or swap begins.
- * A slot that appears twice reveals the second command, but that command may have begun in slots that the first did not change.
- * So the split is at the longest pause after `repeatedAt`, the slot's earlier part.
+ * Separates the log entries of two identical commands in quick succession, such as two FLUSHALLs.
+ * Returns the index in `parts` at which the second begins.
+ * The second command is noticed only when a slot appears twice, but it may have reached other slots before that.
+ * So the split is made at the longest pause.
+ * @param repeatedAt the index of that slot's first appearance.
  */
 function findSecond(parts: readonly Part[], repeatedAt: number, nextMs: number): number {
   const pauseBefore = (at: number) => (parts[at]?.timeMs ?? nextMs) - (parts[at - 1] as Part).timeMs;

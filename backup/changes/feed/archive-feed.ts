@@ -145,8 +145,9 @@ export class ArchiveFeed implements ChangeFeed {
   }
 
   /**
-   * Finds the end of the log at startup. A wrong URL or wrong credentials fail at once.
-   * Only a backup that failed, as after a failover, is retried.
+   * Finds the end of the archived log at startup, by taking a temporary named backup.
+   * If that backup fails, as after a failover, it throws the retryable `Interrupted`.
+   * A wrong URL or wrong credentials are not retried.
    */
   async #findFirstEnd(table: SourceTable, store: ObjectStore): Promise<LogEnd> {
     const { signal } = this.#stopping;

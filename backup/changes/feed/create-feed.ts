@@ -25,7 +25,10 @@ export function createArchiveFeed(
   });
 }
 
-/** @throws OperatingError `Unfit`, or as `Server` does. */
+/**
+ * Asks the source for its node name and for the user name of this connection.
+ * @throws OperatingError `Unfit` if it does not reveal a node name, or a connection error.
+ */
 async function identifySource(source: Address, clock: Clock): Promise<SourceIdentity> {
   const server = new Server(source, clock);
   try {

@@ -30,7 +30,7 @@ export class CopyFailure extends Error {
   }
 }
 
-/** The leader that has taken a copy. */
+/** Identifies the leader to which a slot's copy is sent, and its term. */
 export interface CopyPlace {
   readonly slot: number;
   readonly node: ClusterNode;

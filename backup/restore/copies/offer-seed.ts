@@ -14,8 +14,8 @@ import { sizeOf } from "../sort-log.ts";
 
 const MIB = 1024 * 1024;
 /**
- * Below these sizes, writing key by key is faster. Copies have a fixed cost: changing the hash seed, and syncing when each slot
- * switches to its copy.
+ * Below these sizes, writing key by key is faster than sending whole slots.
+ * Sending slots has fixed costs: one change of the target's hash seed, and a disk sync for each slot.
  */
 const MIN_TABLE_BYTES = 16 * MIB;
 const MIN_MEAN_SLOT_BYTES = 2 * MIB;
@@ -34,8 +34,9 @@ export function suitsCopies({ moment, slots }: RestorePlan, { expiries = "keep",
 }
 
 /**
- * Offers the source's hash seed to the target. A target that declines gets no copies.
- * Call it before writing the journal, because a target that accepts the seed is emptied.
+ * Asks the empty target to adopt the source's hash seed, so that whole slots can be sent.
+ * If it refuses, keys are written one by one.
+ * Call this before writing the journal, because a change of the seed erases the table.
  */
 export async function offerSeed(
   lane: Lane,

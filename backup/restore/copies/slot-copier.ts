@@ -50,7 +50,7 @@ export interface SlotCopierDeps extends ImportDeps {
   readonly status: RestoreStatus;
   readonly log: SortedLog;
   readonly writer: Pick<KeySink, "takes">;
-  /** The SlotRestorer's tally. The keys of the copies are added to it. */
+  /** The restore's running counts, shared with SlotRestorer. The keys sent in whole-slot copies are added here. */
   readonly tally: Tally;
   /** Writes the job's entries key by key, and counts the slot as done. */
   readonly finish: (job: SlotJob) => Promise<void>;

@@ -74,7 +74,7 @@ export class SlotSplitter {
     } else toRest(entry);
   }
 
-  /** Takes a string record that is the log's last write of its key. */
+  /** Routes a key's final string value, as set by the log, to `toCopy` or `toRest`. */
   takeOverwrite(database: number, record: StoredRecord): void {
     const { hashKey, keyspaces, toRest } = this.#deps;
     const { key, value } = record;
@@ -95,8 +95,8 @@ export class SlotSplitter {
     if (log instanceof Overwrites && log.has(database, record.key)) return;
     const isReplayed = !(log instanceof Overwrites) && log.has(key.readUInt32BE(hashAt));
     const isTree = isRecordTree(value, 0);
-    // Only trees of key space 0 can be copied. Records of other key spaces sort after their pages, which `toRest` has already
-    // taken.
+    // A value with B+tree pages can join the copy only if it is in key space 0.
+    // In other key spaces, the record sorts after its pages, so those pages have already gone to `toRest`.
     const lacksPages = isTree && (!isFirstKeyspace || this.#copiedTrees.size >= MAX_TREES);
     if (isReplayed || lacksPages || !this.#tryCopy(database, record)) toRest(entry);
     else if (isTree) {

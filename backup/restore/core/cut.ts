@@ -1,12 +1,13 @@
 /**
- * Decides where a restore ends in each slot's log. That is normally after the last entry up to the moment.
- * If the log has only part of a transaction, the restore ends before that transaction.
- * It also checks that each entry follows the previous one. Memory is O(slots), whatever the log's size.
+ * Decides where a restore ends in each slot's log. That is normally the last entry at or before the moment.
+ * If only some slots have their entry of a transaction, the restore ends before that transaction.
+ * This module also checks that each entry follows the previous one. Memory is O(slots), whatever the log's size.
  *
- * Invariants, once `lower` has returned false for all links
- * 1. The entries of a transaction are kept or cut together. Cutting an entry also cuts all later entries of its slot.
- * 2. The exception is an entry that the table itself kept in a failover, without the rest of its transaction.
- *    A later term in its slot reveals this case. Cutting the entry would lose every write since that failover.
+ * Invariants, once `lower` changes nothing any more
+ * 1. The entries of a transaction are all restored or all left out.
+ *    Leaving out an entry also leaves out the rest of its slot's log.
+ * 2. There is one exception. A failover can leave a partial transaction in the live table, which then continues in a later term.
+ *    Such a transaction is restored as it is, because leaving it out would lose every write since that failover.
  */
 
 import { crc32 } from "../../../node/base/bytes/crc32.ts";
@@ -20,12 +21,20 @@ export interface SlotSpan {
   readonly last: LogPosition;
 }
 
-/** `needed`: the entry lies between the base copy and the moment. `broken`: the entry does not follow its slot's previous entry. */
+/**
+ * How a restore treats a log entry:
+ * - `needed`: the entry lies between the base copy and the moment.
+ * - `skipped`: the entry comes after the moment.
+ * - `broken`: the entry does not follow its slot's previous entry.
+ */
 export type Verdict = "needed" | "skipped" | "broken";
 
 interface SlotLog extends SlotSpan {
   read: LogPosition;
-  /** `dueIndex` is the last log index up to the moment. `endIndex` is the last log index that is restored. */
+  /**
+   * `dueIndex` is the index of the last log entry at or before the moment.
+   * `endIndex` is that of the last entry to restore. It is lower if an incomplete transaction must be left out.
+   */
   dueIndex: number;
   endIndex: number;
   /** The first index of each term after the base copy, ascending. */
@@ -57,7 +66,7 @@ export class Cut {
     }));
   }
 
-  /** Takes a slot's next entry. */
+  /** Checks that the log entry follows the slot's previous one, and decides whether the restore needs it. */
   take(slot: number, body: Buffer): Verdict {
     const log = this.#slots[slot];
     if (log === undefined || body.length < ENTRY_HEADER_BYTES) return "broken";
@@ -71,7 +80,7 @@ export class Cut {
     return "needed";
   }
 
-  /** Returns a slot whose entries do not end at its `last` position, or -1. */
+  /** Returns the first slot whose log was not read up to its expected last position, or -1 if all logs are complete. */
   findIncomplete(): number {
     return this.#slots.findIndex(({ read, last }) => read.index !== last.index || read.crc !== last.crc);
   }
@@ -101,7 +110,7 @@ export class Cut {
     return (this.#slots[slot] as SlotLog).endIndex;
   }
 
-  /** The position of the slot's last entry that was taken. */
+  /** Returns the position of the slot's last valid entry that was passed to `take`. */
   readOf(slot: number): LogPosition {
     return (this.#slots[slot] as SlotLog).read;
   }

@@ -17,7 +17,7 @@ export interface RestoreTimes {
   readonly momentMs: number;
   /** The target's wall clock. */
   readonly nowMs: number;
-  /** When the table is expected to open. Shifted expiries count from then. */
+  /** When the table is expected to open to clients. With `--expiries shift`, the restored TTLs count down from this time. */
   readonly opensMs: number;
 }
 

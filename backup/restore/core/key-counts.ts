@@ -1,5 +1,6 @@
 /**
- * A count for each key of a slot's databases. A Map of strings would take a fifth of a restore's CPU time.
+ * A hash table that maps a database and a key to a count.
+ * The keys are packed into one buffer, because a Map with string keys would take a fifth of a restore's CPU time.
  *
  * Grammar of an entry: count u48 · database u8 · key length u32 · key.
  */

@@ -11,7 +11,7 @@ import type { ArchivedTable, BaseCopy } from "../../archive/objects.ts";
 import { hashKeyOf, KIND } from "../slot-restorer.ts";
 import type { Selection } from "./selection.ts";
 
-/** A part has about 4 MiB. */
+/** How many parts of the base copy are cached. Each takes about 4 MiB. */
 const CACHED_PARTS = 6;
 const PARTS_AHEAD = 3;
 const HASH_BYTES = 4;

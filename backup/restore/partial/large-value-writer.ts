@@ -50,8 +50,9 @@ export class LargeValueWriter {
         if (codeOf(error) === "NoRoom") return outcomes.noteRefused(database, value.key, error);
         if (codeOf(error) !== "Refused") throw error;
         cause = error;
-        // If the work key's name was refused, try its next form. Retry other refusals too, because a failover may have lost an
-        // earlier piece.
+        // If the target refused the work key's name, try the next WorkKeyForm.
+        // Retry other refusals up to MAX_REFUSALS times, because a command can fail just because a failover lost an earlier part
+        // of the value.
         if (WRONG_WORK_KEY.test(errorReplyOf(error))) formIndex++;
         else refusalCount++;
       } finally {

@@ -53,8 +53,9 @@ export class LiveTable {
   }
 
   /**
-   * Records the keys that are refused or kept, and returns the values that must still be written.
-   * Kept keys are removed this early because a WATCH on a key that clients write would cancel every transaction.
+   * Returns the values that must be written, and records the outcome of the others.
+   * A value is dropped if the target refuses its key, or if the key exists and `--replace` is not set.
+   * Existing keys must be dropped before WATCH, because clients that keep writing them would cancel every transaction.
    */
   async dropSettled<Value extends { readonly key: Buffer }>(
     database: number,

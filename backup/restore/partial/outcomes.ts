@@ -4,7 +4,10 @@ import { andMore } from "../../../node/base/text/list-some.ts";
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";
 import { addMissing, listMissing, type Missing, missingKey, nameKey } from "../missing-keys.ts";
 
-/** `kept`: the target had the key. `replaced` is known only in a dry run. */
+/**
+ * What a partial restore did with a key. `kept` means that the key already existed in the target, and was left unchanged.
+ * Only a dry run reports `replaced`. A real run counts those keys as `restored`.
+ */
 export type Outcome = "restored" | "replaced" | "kept" | "expired";
 
 const NAMED_COUNT = 5;

@@ -14,8 +14,9 @@ import { type LiveTable, MAX_TRIES, UNKNOWN, UNSTEADY, WRONG_WORK_KEY, wallMsOf 
 import type { WorkKeyForm } from "./work-key-set.ts";
 
 /**
- * The state of the attempts to write a group of keys. `formIndex` selects the receipt's WorkKeyForm.
- * Past the last form, no receipt is written.
+ * The retry state for one group of keys.
+ * `formIndex` selects how to name the work key that proves that the transaction ran.
+ * Once all forms have failed, the transaction runs without that key.
  */
 interface Try {
   readonly database: number;

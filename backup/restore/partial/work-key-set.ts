@@ -30,8 +30,9 @@ export class WorkKeySet {
   }
 
   /**
-   * The name forms to try, in order. `beside` comes first if the table hides its ranges, which it does from users who may not
-   * read every key.
+   * The ways of naming a work key, in the order in which to try them.
+   * A Range table hides its ranges from users who may not read every key.
+   * `beside` then comes first, because it is likely to land in the right slot.
    */
   get forms(): readonly WorkKeyForm[] {
     return this.#lane.target.hidesRanges ? ["beside", "own"] : ["own", "beside"];

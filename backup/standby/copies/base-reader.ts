@@ -12,7 +12,10 @@ import type { ObjectStore } from "../../store/object-store.ts";
 
 /** How many parts of a base copy are prefetched. Each has about 4 MiB before compression. */
 const PARTS_AHEAD = 4;
-/** A batch is small enough to become garbage before the next young-generation GC. A whole part would survive that GC. */
+/**
+ * The size of one batch of entries. Batches are small so that the young-generation GC frees them, which it would not do for a
+ * whole part.
+ */
 export const BATCH_BYTES = 384 * 1024;
 
 /** The entries are views of their part. @throws OperatingError ArchiveDamaged, the store's errors, and the signal's reason. */

@@ -42,11 +42,11 @@ export async function replaySlot(
   };
   prepareDirectory(directory);
   try {
-    // The copy needs at least its size in the archive, because the scratch database compresses less well.
+    // Fail early if the disk cannot hold even the compressed base copy. In the scratch database, the same data takes more space.
     const freeBytes = measureFreeBytes(directory);
     if (freeBytes < base.copy.storedBytes)
       throw new OperatingError("ScratchFull", `${formatBytes(freeBytes)} are free`);
-    // Most replicators never need the code of a data plane, which is slow to load.
+    // Import the data plane lazily, because it is slow to load and most replicators never need it.
     const { ScratchPlane } = await import("../../restore/scratch-plane.ts");
     plane = new ScratchPlane({ directory, table: table.id as TableId, hashKey: hashKeyOf(table) }, clock);
     await plane.start();

@@ -10,7 +10,7 @@ const MIN_FAILURES = 3;
 const SAME_FAILURE_MS = 250;
 /** A pause of this length between two failures begins a new streak. */
 const STREAK_GAP_MS = 60_000;
-/** A failed read counts only for this long. After that, a read must fail again before the archive counts as lost. */
+/** Failing reads make the archive count as lost only if the latest failure is less than this old. */
 const FAILURE_VALID_MS = 10_000;
 /** After a promotion is requested, even a store that has long been silent gets this much time to answer. */
 const LAST_CHANCE_MS = 2000;

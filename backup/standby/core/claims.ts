@@ -41,7 +41,10 @@ export interface ClaimObservation {
 
 export const UNCLAIMED: ClaimState = { claim: 0, takeoverCount: 0 };
 
-/** Returns the next claim state. Unless it has a `rival`, the caller must store its claim in every slot that has a lower one. */
+/**
+ * Decides whether this replicator keeps the table, takes it over, or yields to another replicator.
+ * If the result has no `rival`, the caller must store the result's `claim` in every slot that has a lower one.
+ */
 export function decideClaim(state: ClaimState, { run, statuses, activeClaim, nowMs }: ClaimObservation): ClaimState {
   const highest = statuses.reduce((most, { claim }) => Math.max(most, claim), 0);
   const next = (Math.floor(highest / TAG_COUNT) + 1) * TAG_COUNT + (Number.parseInt(run.slice(-4), 16) % TAG_COUNT);

@@ -13,7 +13,7 @@ export class PieceCutter {
   #piece: Buffer = EMPTY;
   #sizeBytes = 0;
 
-  /** Copies the body, and yields each piece that it fills. */
+  /** Appends one log entry to the current piece, and yields each piece that becomes full. */
   *add(body: Buffer): Generator<Buffer> {
     const length = Buffer.allocUnsafe(LENGTH_BYTES);
     length.writeUInt32BE(body.length);
@@ -28,7 +28,7 @@ export class PieceCutter {
     }
   }
 
-  /** Returns the bytes that have not been yielded yet. The cutter does not touch them again. */
+  /** Returns the current piece, even if it is not full, and starts a new one. The caller owns the returned buffer. */
   take(): Buffer {
     const piece = this.#piece.subarray(0, this.#sizeBytes);
     this.#piece = EMPTY;

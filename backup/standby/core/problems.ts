@@ -39,13 +39,16 @@ export function addRemedy(problem: StandbyProblem, canDoWithoutArchive: boolean)
   return BLOCKING_REASONS.has(reason) ? { reason, message: joinSentences(message, WAY_OUT) } : problem;
 }
 
-/** The problem of a slot's refusal, or of a link's failure. */
+/** Converts a failed call to a slot's leader into the problem to report. */
 export function describeRefusal(slot: number, { code, message }: { code: string; message: string }): StandbyProblem {
   const reason = code === "NoRoom" || code === "EntryTooNew" || code === "BadEntries" ? code : "SlotUnavailable";
   return describeProblem(reason, `Slot ${slot} of the standby: ${message}`);
 }
 
-/** @param cause why the archive could not be read. Undefined if this process finishes a promotion that another process began. */
+/**
+ * Returns the shortfall of a promotion that stopped at `reachedMs` because the archive was unreadable.
+ * @param cause the read error. Undefined if another process began the promotion.
+ */
 export function describeUnreadRest(reachedMs: number, cause: string | undefined): StandbyProblem {
   return {
     reason: "ArchiveUnreadable",

@@ -13,7 +13,13 @@ import type { Goal } from "../ports.ts";
 import { describeAcceptedLoss, describeLeftOut, describeProblem, describeUnreadRest } from "./problems.ts";
 import type { TableView } from "./survey.ts";
 
-/** Indexed by the seal's number modulo 4. */
+/**
+ * The outcomes of a promotion. A seal's number modulo 4 is an index into this list.
+ * - `complete`: the goal was reached.
+ * - `unread`: the archive could not be read.
+ * - `apart`: the slots were not at a common cut, and the user accepted the loss.
+ * - `short`: the archive has later entries that could not be applied.
+ */
 const OUTCOMES = ["complete", "unread", "apart", "short"] as const;
 type Outcome = (typeof OUTCOMES)[number];
 
@@ -35,7 +41,7 @@ const BACKUP_GRACE_MS = 60_000;
  */
 const SWITCH_MS = 60_000;
 
-/** The digest of a mark that does not represent a cut. */
+/** An all-zero digest, for a CutMark that describes no common cut of all slots. A base copy's mark is one example. */
 export const NO_DIGEST = Buffer.alloc(16);
 
 export type SealDecision = { readonly seal: CutMark } | { readonly problem: StandbyProblem };
@@ -107,7 +113,10 @@ export function decideSeal(view: TableView, { loss, promotion, lastNumber }: Sea
   return { problem: describeProblem("SlotsApart", cause) };
 }
 
-/** @param cause why the goal was not reached, if that is known. */
+/**
+ * Builds the report of a finished promotion from its seal: the time reached, and any shortfall.
+ * @param cause why the promotion stopped short of its goal, if known.
+ */
 export function describePromotion(seal: CutMark, cause: string | undefined): NonNullable<StandbyReport["promoted"]> {
   const reachedMs = seal.timeMs;
   switch (outcomeOf(seal)) {
@@ -122,7 +131,7 @@ export function describePromotion(seal: CutMark, cause: string | undefined): Non
   }
 }
 
-/** Returns the tag of the promotion request in a seal. Undefined for a seal of version 0.4.0. */
+/** Returns the tag that identifies which promotion request created the seal. Undefined if release 0.4.0 wrote the seal. */
 export function tagOfSeal(seal: CutMark): number | undefined {
   return Math.floor(seal.number / TAG_UNIT) || undefined;
 }

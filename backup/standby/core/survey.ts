@@ -35,7 +35,10 @@ export type Verdict =
 
 export interface SurveyOptions {
   readonly digestOf: (positions: Positions) => Buffer;
-  /** A staged cut after this time is finished only if the slots would otherwise be at no cut. */
+  /**
+   * The latest time to which the standby may advance.
+   * A staged cut with a later time is discarded, unless applying it is the only way to bring all slots to the same cut.
+   */
   readonly limitMs: number;
 }
 
@@ -54,7 +57,7 @@ export function isFilled(view: TableView): boolean {
   return view.reached !== undefined || view.unfilledSlots.size === 0;
 }
 
-/** The highest number of any mark in the slots, or 0. */
+/** Returns the highest number of any cut that a slot has applied or staged, or 0. */
 export function findLastNumber(statuses: readonly StandbySlotStatus[]): number {
   return statuses.reduce((last, { cut, staged }) => Math.max(last, cut?.number ?? 0, staged?.cut.number ?? 0), 0);
 }

@@ -85,7 +85,7 @@ export class NodeLink extends RequestLink<Reply> {
   }
 }
 
-/** Names the node in the error. A node that cannot be reached counts as one that does not lead. */
+/** Returns the error with the node's name added to its message. Connection failures and timeouts get the code `NotLeading`. */
 export function failureAt(node: string, error: OperatingError): OperatingError {
   const code = error.code === "NoLink" || error.code === "NodeSilent" ? "NotLeading" : error.code;
   return new OperatingError(code, `node ${node}: ${error.message}`, { data: { node }, cause: error });

@@ -1,6 +1,6 @@
 /**
- * Writes a replicator's cuts one after the other. It keeps the state that spans several cuts: the progress of a copy, and the
- * rate limit of idle cuts.
+ * Writes a replicator's cuts, one at a time.
+ * It tracks the progress of copying slots, which can span several cuts. It also rate-limits the cuts that only advance the time.
  */
 
 import { assert } from "../../../node/base/assert.ts";
@@ -51,8 +51,9 @@ export class CutSeries {
   }
 
   /**
-   * Whether the cut in progress may continue under the new spec, which must allow the cut's time.
-   * Aborting the cut could waste hours of copying.
+   * Whether the cut being written may continue after a change of the spec.
+   * It may if the new delay or promotion allows the cut's time.
+   * Aborting the cut on every change could waste hours of copying.
    */
   canKeepWriting(spec: StandbySpec): boolean {
     if (this.#writingTimeMs === undefined) return false;

@@ -1,6 +1,8 @@
 /**
- * Writes one planned cut to the standby. Changes are staged as parts of the cut, and none is applied until all are staged.
- * The exception is a slot that has applied no cut yet. It applies its base copy at once, while the table serves no reads.
+ * Writes one planned cut to the standby, in two phases. First every slot stores (stages) its part, and only then do the slots
+ * apply them.
+ * The base copies that fill an empty slot are the exception, and are applied at once.
+ * That is safe because the table serves no reads until it is filled.
  */
 
 import { assert, present } from "../../../node/base/assert.ts";
@@ -24,7 +26,7 @@ import { lostPart, type StandbyTable } from "./standby-table.ts";
 /** Each slot that stages entries holds one piece in memory. */
 const CONCURRENT_STAGES = 16;
 const CONCURRENT_BASES = 4;
-/** Each replay has a scratch database. */
+/** How many slots are replayed and copied at once. The number is low because each replay needs a scratch database. */
 const CONCURRENT_REPLAYS = 2;
 /**
  * A repair, which copies slots again, is retried this many times in a row before its staged copies are given up.
@@ -47,7 +49,7 @@ interface PlannedPart extends Part {
 }
 
 export class CutWriter {
-  /** Present if the plan copies slots, or ends a fill. */
+  /** The progress of copying whole slots, for the report. Undefined if the standby is already filled and this plan copies no slot. */
   readonly progress: StandbyReport["copy"];
   readonly #plan: CutPlan;
   readonly #view: TableView;
@@ -158,7 +160,7 @@ export class CutWriter {
     }
   }
 
-  /** Returns the parts that are still to be staged. */
+  /** Prepares an attempt at a cut that copies whole slots. Returns the parts that the slots have not staged yet. */
   async #resumeRepair(parts: readonly PlannedPart[]): Promise<readonly PlannedPart[]> {
     const { table } = this.#deps;
     // Call `confirmParts` before sending any copy, for two reasons:

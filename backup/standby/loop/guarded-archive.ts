@@ -57,7 +57,7 @@ export class GuardedArchive {
     return { probes: this.#probes, reads: this.#reads };
   }
 
-  /** Resolves when all abandoned calls have ended, and what they opened is closed. */
+  /** Resolves when all aborted calls have really ended, and any plans or copies that they opened are closed. */
   get cleanup(): Promise<void> {
     return this.#cleanup;
   }

@@ -36,7 +36,10 @@ export class LossJudge {
     this.#deps = deps;
   }
 
-  /** Whether the followers have had PATIENCE_MS to catch up since the goal was set. */
+  /**
+   * Whether PATIENCE_MS has passed since the goal was set. From then on, a promotion with `acceptsLoss` ignores lagging
+   * followers.
+   */
   get hasWaited(): boolean {
     return this.#deps.clock.monotonicMs() - this.#goalChangedMs >= PATIENCE_MS;
   }
@@ -54,8 +57,8 @@ export class LossJudge {
   }
 
   /**
-   * Returns the loss if the promotion should give up and open the table now.
-   * Returns undefined if the table cannot be opened as it is, so the replicator keeps trying the archive.
+   * Returns the reason why the promotion should give up its goal and open the table now.
+   * Returns undefined if there is no such reason, or if the table cannot be opened in its current state.
    */
   findLoss(table: StandbyTable | undefined): Loss | undefined {
     const judged = this.#judge(table);

@@ -1,4 +1,4 @@
-/** The problem that the replicator reports, and the pause before it tries again. Each new reason is logged once. */
+/** Tracks the replicator's failures, to decide which problem to report and how long to back off. Each new reason is logged once. */
 
 import { backoffMs } from "../../../node/base/backoff.ts";
 import type { Clock } from "../../../node/base/clock.ts";

@@ -5,7 +5,7 @@ import type { StandbyProblem } from "../../../node/meta/api/standby-api.ts";
 
 export class Setback extends OperatingError {
   readonly problem: StandbyProblem;
-  /** Whether the same call may succeed later, without a new survey and a new plan. */
+  /** Whether the failed call can simply be retried. If false, the replicator must read the slots' state and plan again. */
   readonly isTransient: boolean;
 
   constructor(problem: StandbyProblem, options: { readonly isTransient?: boolean; readonly cause?: unknown } = {}) {

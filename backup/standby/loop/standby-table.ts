@@ -127,8 +127,9 @@ export class StandbyTable {
       verdict = surveySlots(statuses, { digestOf, limitMs });
     }
     const { view, leftovers } = verdict;
-    // Wait for the followers before discarding. A lagging follower may still need the previous part, and if it became leader, the
-    // discard would erase that part.
+    // Wait for the followers to catch up before discarding the unusable parts.
+    // A lagging follower may still have the previous cut's part staged.
+    // If it became leader, `discard` would erase that part instead.
     if ((await this.confirmParts(leftovers)).length > 0) throw lostPart();
     this.#view = view;
     await runLimited(leftovers, CONCURRENT_CALLS, ({ slot }) =>
@@ -140,7 +141,10 @@ export class StandbyTable {
     return view;
   }
 
-  /** Waits a limited time for the followers, and returns the parts that a failover has lost. */
+  /**
+   * Waits up to CONFIRM_TIMEOUT_MS for the followers to replicate the staged parts.
+   * Returns the parts that their slots have neither staged nor applied, as after a failover.
+   */
   async confirmParts<P extends Part>(parts: readonly P[]): Promise<P[]> {
     await this.#confirm(parts.map(({ slot }) => slot));
     // Check that the parts are still staged, because the leader may have changed since they were sent.
@@ -187,8 +191,9 @@ export class StandbyTable {
   }
 
   /**
-   * Counts, shifts or drops the expiries of the sealed slots. It then waits for the followers in the same way as `seal`.
-   * Returns the counts of expired keys and fields, or undefined if the nodes are too old to count.
+   * Applies the promotion's expiry mode to the sealed slots. `shift` and `drop` change the expiries, and `keep` only counts.
+   * Then waits for the followers, as `seal` does.
+   * Returns the numbers of expired keys and hash fields, or undefined if the nodes' release cannot count them.
    */
   async retime(
     view: TableView,
@@ -216,7 +221,10 @@ export class StandbyTable {
     return sum;
   }
 
-  /** Checks the next share of the slots. Returns true if this call is the first to find an unexpected change. */
+  /**
+   * Checks some of the slots, in rotation, for an unexpected position or claim.
+   * Returns true if this call has newly set `hasLostTrack`.
+   */
   async audit(): Promise<boolean> {
     const share = this.#auditCount++ % AUDIT_SHARES;
     const slots = this.#allSlots.filter((slot) => slot % AUDIT_SHARES === share && this.#expected.has(slot));

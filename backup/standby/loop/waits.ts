@@ -20,7 +20,10 @@ export interface TimeLimit {
   readonly signal: AbortSignal;
 }
 
-/** @throws OperatingError `Timeout` */
+/**
+ * Calls `run` with a signal that aborts after `timeoutMs`.
+ * @throws OperatingError `Timeout` at that time, even if `run` ignores the signal.
+ */
 export async function runWithin<T>(
   clock: Clock,
   { timeoutMs, subject, signal }: TimeLimit,

@@ -1,6 +1,6 @@
 /**
- * Turns a moment into the steps of a cut, and decides which slots are copied.
- * Copies are expensive, so a gap in the log causes one only after GAP_GRACE_MS.
+ * Works out what each slot of a standby needs to reach a given moment: just log entries, or a copy of the whole slot.
+ * Copying is expensive, so it first waits GAP_GRACE_MS for missing log entries to appear.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -27,7 +27,10 @@ import {
 } from "./routes.ts";
 import type { SourceLog } from "./source-log.ts";
 
-/** How long a second archiver, or a store that lists objects late, may take to close a gap. */
+/**
+ * How long to wait for missing log entries before copying the slot instead.
+ * A second archiver may still upload them, or the store's listing may lag.
+ */
 const GAP_GRACE_MS = 10_000;
 
 export interface CutRequest {
@@ -54,7 +57,7 @@ export class CutMaker {
   readonly #scratch: CutJob["scratch"];
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** The monotonic time at which a gap was first met, since the last cut without one. */
+  /** The monotonic time at which the current gap in the log was first found. Reset when the standby's positions change. */
   #gapMs: number | undefined;
 
   constructor(log: SourceLog, scratch: CutJob["scratch"], deps: { readonly clock: Clock; readonly logger: Logger }) {

@@ -94,7 +94,8 @@ export class CutPlanner {
     const { cache } = this.#log;
     for (let attempt = 1; ; attempt++) {
       const [{ badBodyCount }, hadGap] = [cache, this.#maker.hasGap];
-      // Drop the finder to list the log again. The object that closes a gap may have a key that the listing has already passed.
+      // After a gap or damage, discard the finder, so that the log is listed again.
+      // A missing object may have arrived late, with a key that the earlier listing has already passed.
       if (hadGap || attempt > 1) this.#cache.finder = undefined;
       try {
         const plan = await this.#planOnce(standing, goal, signal);

@@ -70,7 +70,7 @@ export async function findSource(
 
 /**
  * Returns the tables that have a restorable moment, or all tables if none has.
- * A restore also ignores tables that have expired from the archive.
+ * As in a restore, an expired table of the same name then does not make the choice ambiguous.
  */
 async function preferRestorable(
   store: ObjectStore,
@@ -104,7 +104,8 @@ export class SourceWatch {
   }
 
   /**
-   * Returns the reason why no more log objects will come, if the archive shows one.
+   * Explains a silent source: returns a `waiting` result if its table was replaced or has left the archive, and otherwise
+   * undefined.
    * @param quietMs the time since the last new log object.
    */
   async findProblem(quietMs: number, call: StoreCall): Promise<Waiting | undefined> {

@@ -13,7 +13,10 @@ export class FinderCache {
   #standing: Standing | undefined;
   #expected: { readonly standing: Standing; readonly moment: CutMoment } | undefined;
 
-  /** Records that the current plan takes the standby to `standing`, at the finder's `moment`. */
+  /**
+   * Records where the standby will be once the current plan is applied.
+   * The next `moveTo` keeps the finder if the standby has arrived there.
+   */
   expect(standing: Standing, moment: CutMoment): void {
     this.#expected = { standing, moment };
   }

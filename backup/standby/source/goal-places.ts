@@ -28,7 +28,10 @@ export function waiting(reason: string, message: string): Waiting {
 export class GoalPlaces {
   readonly #source: CatalogTable;
   readonly #log: SourceLog;
-  /** Caches the result of `findTime`. Checking a time against the clocks takes many requests, and a promotion may take many cuts. */
+  /**
+   * The last result of `findTime`. It is cached because a promotion asks again for each cut, and the check for wrong clocks takes
+   * many requests.
+   */
   #checked: MomentPlace | undefined;
 
   constructor(source: CatalogTable, log: SourceLog) {
@@ -70,7 +73,7 @@ export class GoalPlaces {
       const problem = `a clock at the source was ahead, and the log of table ${table.name} has a gap since then`;
       throw new OperatingError("ClockWrong", `${problem}, so its last writes cannot be applied`, { cause });
     });
-    // This throws if the cache knows that the object's entries are damaged.
+    // The result is unused. The call serves only to throw if this log object was earlier found to be damaged.
     await this.#log.cache.header(place.logKey, call);
     return place;
   }
@@ -143,7 +146,10 @@ export class GoalPlaces {
     );
   }
 
-  /** Estimates from the standby's positions the time of the newest base copy that it was filled with. */
+  /**
+   * Estimates the time of the newest base copy that was loaded into the standby.
+   * The slots store only log positions, not that time.
+   */
   async findFillMs(place: MomentPlace, positions: Standing["positions"], call: StoreCall): Promise<number> {
     const { store, folder, cache } = this.#log;
     let header: LogHeader = await cache.header(place.logKey, call);

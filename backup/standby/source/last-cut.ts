@@ -16,7 +16,10 @@ import type { CutRequest } from "./cut-maker.ts";
 import { findLaterEntries, hasCommands, isNoExpiry } from "./later-entries.ts";
 import { describeBehind, type Poll, toPlan } from "./poll.ts";
 
-/** These errors about the latest moment are deferred until the standby has applied all other moments. */
+/**
+ * If looking up the latest moment fails with one of these codes, the standby first advances as far as it can, and only then
+ * reports the error.
+ */
 const LATEST_PROBLEMS = ["ArchiveDamaged", "ClockWrong", "NothingRestorable"];
 
 /** Whether `choice` is an intermediate cut, before the promotion's last one. */

@@ -23,7 +23,7 @@ import type { SourceLog } from "./source-log.ts";
 export interface LaterQuery {
   readonly positions: Standing["positions"];
   readonly moment: Pick<MomentPlace, "timeMs" | "ends">;
-  /** The key of an object whose checkpoint is not before the positions. */
+  /** The key of the log object at which the backward search starts. In every slot, it must reach at least as far as `positions`. */
   readonly from: string;
   /** The search ends at the first entry for which this returns true. */
   readonly isWanted?: (body: Buffer, header: EntryHeader) => boolean;

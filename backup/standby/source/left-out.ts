@@ -1,6 +1,6 @@
 /**
- * Finds the archived writes that a promotion to the latest moment leaves out.
- * Such writes exist if one slot's log ends early, because no cut can go past that end.
+ * Finds the archived writes that a promotion to the latest moment cannot apply.
+ * All slots must stop at the same moment. So if one slot's archived log ends early, the other slots' later writes are left out.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";

@@ -27,7 +27,7 @@ interface Cached {
 }
 
 export class LogCache {
-  /** Counts the objects whose entries could not be used, although their headers could. */
+  /** Counts how often a log object had a valid header but damaged or missing entries. The planner starts over when this rises. */
   badBodyCount = 0;
   readonly #store: ObjectStore;
   readonly #clock: Clock;
@@ -100,7 +100,7 @@ export class LogCache {
     return this.#markDamaged(key, damagedObject(key, problem));
   }
 
-  /** Drops the objects before `timeMs`. A standby at that time has all their entries, because no entry is later than its object. */
+  /** Evicts the log objects from before `timeMs`. A standby that has reached that time has applied all their entries. */
   forgetBefore(timeMs: number): void {
     for (const key of this.#objects.keys()) if (timeOf(key) < timeMs) this.#drop(key);
   }

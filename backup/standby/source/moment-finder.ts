@@ -43,12 +43,12 @@ export class MomentFinder {
     return this.#queue.firstKey;
   }
 
-  /** Whether the standby has every moment that was listed. */
+  /** Whether the standby has reached the latest moment in the log objects listed so far. */
   get isCaughtUp(): boolean {
     return this.#unread.length === 0 && this.#queue.coveredMs <= (this.done?.timeMs ?? this.startMs);
   }
 
-  /** Lets the next choice list the store again. */
+  /** Makes the next `choose` look for new log objects, even if an earlier listing reached the end of the log. */
   beginPoll(): void {
     this.#isAtEnd = false;
   }

@@ -1,4 +1,7 @@
-/** Reads the entries of one cut, and ends each slot as a restore would. A small cut stays in memory, and a large one is spooled. */
+/**
+ * Reads the log entries of a standby's next cut. As in a restore, an incomplete transaction at the end is left out.
+ * A small cut stays in memory, and a large one goes to scratch files.
+ */
 
 import { assert } from "../../../node/base/assert.ts";
 import { crc32 } from "../../../node/base/bytes/crc32.ts";
@@ -36,7 +39,10 @@ export interface CutJob {
 
 export type CutEntries = Pick<CutPlan, "steps" | "close">;
 
-/** The slots whose position has the term and index of an archived entry, but a different CRC. */
+/**
+ * The slots whose data has diverged from the archived log. Their last entry matches an archived one in term and index, but not in
+ * CRC.
+ */
 export interface ForeignPositions {
   readonly foreignSlots: readonly number[];
 }

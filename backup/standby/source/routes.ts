@@ -24,7 +24,7 @@ export interface Break {
   readonly missing?: LogPosition;
 }
 
-/** Keyed by slot. */
+/** The slots that must be copied whole, each with the reason. */
 export type Breaks = ReadonlyMap<number, Break>;
 
 /**

@@ -10,8 +10,8 @@ import { ArchiveEnd } from "./archive-end.ts";
 import { LogCache } from "./log-cache.ts";
 
 /**
- * The limit on new objects in one listing. Together with the already known objects that are listed again, they usually fit one
- * page of S3.
+ * The most new log objects that one `listMore` returns.
+ * It is well below S3's page size of 1,000, because a listing may also repeat objects that are already known.
  */
 const NEW_OBJECTS = 600;
 const MAX_LISTED = 8192;
@@ -37,7 +37,7 @@ export class SourceLog implements LogObjects {
     this.#forward = new ForwardLog(deps.store, folder);
   }
 
-  /** The next listing begins with the objects of this time. */
+  /** Resets the listing, so that the next `listMore` starts with the log objects from `timeMs` on. */
   restartAt(timeMs: number): void {
     this.#listed = [];
     this.#mark = { floorMs: timeMs, archivers: {} };

@@ -1,7 +1,8 @@
 /**
- * Queues the moments ahead of a standby, and chooses the moment of the next cut.
- * Each moment comes with the log object from which its restore would start. That is normally the first object whose windows cover
- * the moment. It is a later object if that one still has entries up to the moment (docs/decisions/0058-restores-and-clocks.md).
+ * Queues the restorable moments that a standby has not reached yet, and chooses one for the next cut.
+ * Each moment is paired with the last log object needed to restore it, normally the first one whose windows include the moment.
+ * If a clock went back, a later object can also have entries from before the moment.
+ * That object is then used (docs/decisions/0058-restores-and-clocks.md).
  */
 
 import { momentsOf } from "../../../archive/core/chain.ts";
@@ -9,10 +10,13 @@ import type { LogHeader } from "../../../archive/objects.ts";
 import type { ObjectNews } from "./void-ranges.ts";
 
 const CUT_BYTES = 32 * 1024 * 1024;
-/** Each log object counts as this size in addition to its entries, so that a cut has at most 1,024 objects. */
+/** A fixed cost that each log object adds to a cut's size, so that CUT_BYTES also limits a cut to 1,024 objects. */
 const OBJECT_BYTES = 32 * 1024;
 const MAX_MARKS = 4096;
-/** The minimum advance of a cut that ends in the middle of a log object. Each such cut unpacks the object again. */
+/**
+ * A cut may end in the middle of a log object only if it advances the standby by at least this time.
+ * Smaller steps would decompress the same object too often.
+ */
 const LEAST_STEP_MS = 1000;
 
 /** The moments that one log object adds. */
@@ -23,7 +27,7 @@ interface Mark {
   /** `sizeBytes` and `followsBreak` cover all log objects since the previous mark. */
   readonly sizeBytes: number;
   readonly followsBreak: boolean;
-  /** True if the log object ends in entries that a failover has voided. The standby does not advance into its moments. */
+  /** True if a failover has undone some of this log object's last entries. The standby then skips the object's moments. */
   isVoid: boolean;
 }
 
@@ -50,7 +54,7 @@ export function isSameMoment(a: CutMoment, b: CutMoment | undefined): boolean {
 }
 
 export class MomentQueue {
-  /** The latest moment that the log objects taken so far cover. */
+  /** The latest restorable time in the log objects passed to `take` so far. */
   coveredMs: number;
   #marks: Mark[] = [];
   #unmarked = { sizeBytes: 0, followsBreak: false };
@@ -112,7 +116,10 @@ export class MomentQueue {
     return best && { ...best, hasMore: false };
   }
 
-  /** Marks a log object as ending in voided entries. Returns false if it was already marked or is not queued. */
+  /**
+   * Records that a failover has undone this log object's last entries, so that `choose` skips its moments.
+   * Returns false if that was already known, or if the object is not queued.
+   */
   markVoid(logKey: string): boolean {
     const mark = this.#marks.find((one) => one.logKey === logKey && !one.isVoid);
     if (mark !== undefined) mark.isVoid = true;

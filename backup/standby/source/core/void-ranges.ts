@@ -21,8 +21,8 @@ interface Loss {
   /** The new leader's time when the archive first showed the failover. */
   readonly foundMs: number;
   /**
-   * A checkpoint at one of these positions is void if its time is before `staleMs`.
-   * With a later time, the positions have become valid again.
+   * A log header that ends in this range is outdated if the slot's time in it is before `staleMs`.
+   * A later time means that another failover has made these entries valid again.
    */
   readonly staleMs: number;
 }
@@ -71,8 +71,9 @@ export class VoidRanges {
       if (isNew && !this.#hasVoidEnd(slot, header.slots[slot] as SlotCheckpoint))
         firstMs = Math.min(firstMs, run.firstMs);
       if (previous.term === last.term) continue;
-      // Add a margin to `staleMs`. A lagging archiver may still store entries of the old leader, whose clock may have been ahead
-      // of the new leader's.
+      // The term has changed, so any further entries of the old term are undone.
+      // A lagging archiver may still store such entries. `staleMs` gets a margin to cover them, because the old leader's clock
+      // may have been ahead.
       const times = { foundMs: run.firstMs, staleMs: run.firstMs + MAX_ARCHIVE_LEAD_MS };
       this.#add(slot, { kept: previous, last: { term: last.term - 1, index: Number.MAX_SAFE_INTEGER }, ...times });
     }
