@@ -56,7 +56,7 @@ async function startOther(options: LiveNodeOptions = {}) {
   return { ...table, url: `${table.url}/1` };
 }
 
-test("a whole and a partial restore bring back both types, from a base copy and from the log", async () => {
+test("full and partial restores recover JSON documents and Bloom filters, from both base copies and the log", async () => {
   const bench = await RestoreBench.start();
   onTestFinished(() => bench.stop());
   const { source, client } = bench;
@@ -80,7 +80,7 @@ const withoutDump: Rewrite = (command) => (command[0] === "DUMP" ? ["NOSUCH"] : 
 test.each([
   ["by DUMP", ((command) => command) as Rewrite],
   ["without DUMP", withoutDump],
-])("both types go from one table to another %s", async (_, rewrite) => {
+])("an import copies JSON documents and Bloom filters between tables %s", async (_, rewrite) => {
   const [source, target] = await Promise.all([startFilled(), startOther()]);
   const { result, text } = await importBetween(await startProxy(source, rewrite), target.url);
   expect(result, text).toBe(true);
@@ -89,7 +89,7 @@ test.each([
   expect((await compare(source.url, target.url)).databases).toMatchObject([{ keys: { equal: 4 } }]);
 });
 
-test("a filter of which the target drops a chunk is copied again, and a comparison sees a missing chunk", async () => {
+test("an import copies a Bloom filter again if the target drops a chunk, and compare detects a missing chunk", async () => {
   const [source, target] = await Promise.all([startFilled(), startOther()]);
   let count = 0;
   const dropping = await startProxy(target, (command) =>
@@ -114,9 +114,9 @@ test("a filter of which the target drops a chunk is copied again, and a comparis
 });
 
 test.each([
-  ["its last chunk between the check and the renaming", "PEXPIREAT", 2],
+  ["its last chunk just before the work key is renamed", "PEXPIREAT", 2],
   ["its first chunk", "BF.LOADCHUNK", 0],
-])("a filter is copied again if a failover drops %s", async (_, lastName, keptCount) => {
+])("an import copies a Bloom filter again if a failover of the target drops %s", async (_, lastName, keptCount) => {
   const [source, target] = await Promise.all([startFilled(), startOther()]);
   const chunks: (readonly string[])[] = [];
   let isDropped = false;
@@ -134,7 +134,7 @@ test.each([
   expect(await target.send(READS)).toEqual(await source.send(READS));
 });
 
-test("a Redis without the modules gets no payload of them, and a table below level 4 refuses them", async () => {
+test("an import reports JSON and Bloom keys as not copied if the target is a plain Redis or a table below feature level 4", async () => {
   const [source, redis, old] = await Promise.all([startFilled(), startRedis(), startOther({ level: () => 3 })]);
   const types = new Set<number | undefined>();
   const watched = await startProxy(redis, (command) => {
@@ -158,7 +158,7 @@ test("a Redis without the modules gets no payload of them, and a table below lev
   expect([held.result, await old.ask("DBSIZE")]).toEqual([false, 0]);
 });
 
-test("an export writes documents as version 3 and names filters", async () => {
+test("an RDB export writes JSON documents in encoding version 3, and reports Bloom filters as not copied", async () => {
   const [source, target] = await Promise.all([startFilled(), startTable()]);
   for (const url of [source.url, await startProxy(source, withoutDump)]) {
     const path = join(makeFolder(), "dump.rdb");
@@ -175,7 +175,7 @@ test("an export writes documents as version 3 and names filters", async () => {
   }
 });
 
-test("a file's documents of version 3 are imported, and its other values of modules are named", async () => {
+test("an RDB import loads JSON documents of encoding version 3, and reports other module values as not copied", async () => {
   const table = await startTable();
   const document = (name: string, value: string) => key(name, [JSON_3, "05", text(value), "00"]);
   const huge = `"${"x".repeat(4_200_000)}"`;

@@ -8,7 +8,7 @@ const ALL = { start: 0, end: 5 };
 /** `open` gives a file system and a directory in it that does not exist yet. */
 export function describeFileSystem(name: string, open: () => { files: FileSystem; directory: string }): void {
   describe(`${name} as a FileSystem`, () => {
-    test("keeps what was written, at its position", async () => {
+    test("reads back the bytes that were written at each offset", async () => {
       const { files, directory } = open();
       files.makeDirectory(directory);
       files.makeDirectory(directory);
@@ -29,7 +29,7 @@ export function describeFileSystem(name: string, open: () => { files: FileSystem
       again.close();
     });
 
-    test("cuts and overwrites", () => {
+    test("truncates a file, and reopens it for writing without losing its contents", () => {
       const { files, directory } = open();
       files.makeDirectory(directory);
       const file = files.open(`${directory}/a`, "create");
@@ -44,7 +44,7 @@ export function describeFileSystem(name: string, open: () => { files: FileSystem
       again.close();
     });
 
-    test("lists names in order, without those removed or moved away", () => {
+    test("lists a directory in sorted order, reflecting removals and renames", () => {
       const { files, directory } = open();
       files.makeDirectory(directory);
       for (const name of ["b", "a", "c"]) files.open(`${directory}/${name}`, "create").close();
@@ -53,7 +53,7 @@ export function describeFileSystem(name: string, open: () => { files: FileSystem
       expect(files.list(directory)).toEqual(["c", "d"]);
     });
 
-    test("a file that is open is written on under its new name", () => {
+    test("keeps writing to an open file after it is renamed", () => {
       const { files, directory } = open();
       files.makeDirectory(directory);
       const file = files.open(`${directory}/a`, "create");
@@ -75,7 +75,7 @@ export function describeFileSystem(name: string, open: () => { files: FileSystem
       await expect(files.removeInBackground(`${directory}/a`)).rejects.toMatchObject({ code: "ENOENT" });
     });
 
-    test("knows how much room there is", () => {
+    test("reports the available and total disk space", () => {
       const { files, directory } = open();
       files.makeDirectory(directory);
       const { availableBytes, sizeBytes } = files.room(directory);
@@ -83,7 +83,7 @@ export function describeFileSystem(name: string, open: () => { files: FileSystem
       expect(sizeBytes).toBeGreaterThanOrEqual(availableBytes);
     });
 
-    test("says by code what is wrong", () => {
+    test("throws ENOENT for a missing path, and EEXIST when creating an existing file", () => {
       const { files, directory } = open();
       expect(() => files.list(directory)).toThrow(expect.objectContaining({ code: "ENOENT" }));
       files.makeDirectory(directory);

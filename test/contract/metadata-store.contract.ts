@@ -21,7 +21,7 @@ export function testMetadataStore(name: string, open: () => Promise<MetadataStor
 
   describe(`metadata store: ${name}`, () => {
     test(
-      "gives what was put, with revisions",
+      "returns a stored value with the revisions of its creation and last change",
       withStore(async (store) => {
         expect(await store.get("/t/a")).toBeUndefined();
         const first = await store.commit({ compares: [], writes: [put("/t/a", "1"), put("/t/b", "2")] });
@@ -38,7 +38,7 @@ export function testMetadataStore(name: string, open: () => Promise<MetadataStor
     );
 
     test(
-      "lists by prefix, in order, values as they are",
+      "lists the keys with a prefix in order, and preserves binary values",
       withStore(async (store) => {
         const binary = Buffer.from([0, 255, 1, 254]);
         await store.commit({
@@ -71,7 +71,7 @@ export function testMetadataStore(name: string, open: () => Promise<MetadataStor
     );
 
     test(
-      "commits only where every comparison holds, and then all of it",
+      "commits all writes of a transaction if every comparison holds, and none otherwise",
       withStore(async (store) => {
         const absent = { key: "/t/a", createdRevision: 0 };
         const made = await store.commit({ compares: [absent], writes: [put("/t/a", "1")] });
@@ -94,7 +94,7 @@ export function testMetadataStore(name: string, open: () => Promise<MetadataStor
     );
 
     test(
-      "deletes, and a key put again is a new one",
+      "gives a deleted and recreated key a new createdRevision",
       withStore(async (store) => {
         await store.commit({ compares: [], writes: [put("/t/a", "1")] });
         const before = await store.get("/t/a");
@@ -113,7 +113,7 @@ export function testMetadataStore(name: string, open: () => Promise<MetadataStor
     );
 
     test(
-      "lets one of many win",
+      "commits exactly one of several concurrent transactions that create the same key",
       withStore(async (store) => {
         const results = await Promise.all(
           Array.from({ length: 8 }, (_, i) =>
@@ -125,7 +125,7 @@ export function testMetadataStore(name: string, open: () => Promise<MetadataStor
     );
 
     test(
-      "takes a transaction of the largest size",
+      "accepts a transaction of 128 writes and 1 MB, and refuses one with 129 writes",
       withStore(async (store) => {
         const half = Buffer.alloc(500 * 1024, 7);
         const writes = [
@@ -142,7 +142,7 @@ export function testMetadataStore(name: string, open: () => Promise<MetadataStor
     );
 
     test(
-      "drops the keys of a lease that is revoked or runs out, and says so",
+      "deletes the keys of a revoked or expired lease, and fails its renewal with LeaseLost",
       withStore(async (store) => {
         const kept = await store.grantLease(60_000);
         const revoked = await store.grantLease(60_000);
@@ -164,7 +164,7 @@ export function testMetadataStore(name: string, open: () => Promise<MetadataStor
     );
 
     test(
-      "keeps a lease that is renewed",
+      "keeps the keys of a lease that is renewed",
       withStore(async (store) => {
         const renewed = await store.grantLease(3000);
         const left = await store.grantLease(3000);
@@ -181,7 +181,7 @@ export function testMetadataStore(name: string, open: () => Promise<MetadataStor
     );
 
     test(
-      "tells a watcher every change after a revision, in order, of its prefix only",
+      "sends a watcher all changes under its prefix after the given revision, in order",
       withStore(async (store) => {
         await store.commit({ compares: [], writes: [put("/t/w/a", "0")] });
         const { revision } = await store.list("/t/w/");
@@ -202,7 +202,7 @@ export function testMetadataStore(name: string, open: () => Promise<MetadataStor
       }),
     );
 
-    test("refuses to work once it is closed", async () => {
+    test("fails with StoreUnavailable after it is closed", async () => {
       const store = await open();
       await store.close();
       await store.close();

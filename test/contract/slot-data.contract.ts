@@ -35,7 +35,7 @@ export function describeSlotData(name: string, create: () => Promise<SlotDataHar
       ({ data, flush } = await create());
     });
 
-    test("a transaction has the stamp's time, tells what it changes, and leaves nothing when it is rolled back", () => {
+    test("a transaction uses the given time, lists the keys that it changes, and leaves no trace after a rollback", () => {
       set(data, 1, "a");
       data.begin({ ...STAMP, nowMs: 5000 });
       expect([data.tx.nowMs, readText(data.tx, "a"), data.hasChanges()]).toEqual([5000, "1", false]);
@@ -50,7 +50,7 @@ export function describeSlotData(name: string, create: () => Promise<SlotDataHar
       expect([get(data, "a"), get(data, "b"), data.recordCount]).toEqual(["1", undefined, 1]);
     });
 
-    test("goes back to what the database has", async () => {
+    test("dropUnflushed reverts the slot to its last flushed state", async () => {
       set(data, 1, "a");
       expect(data.storedIndex).toBe(0);
       await flush();
@@ -61,7 +61,7 @@ export function describeSlotData(name: string, create: () => Promise<SlotDataHar
       expect([get(data, "a"), get(data, "b"), data.recordCount]).toEqual(["1", undefined, 1]);
     });
 
-    test("drops nothing where the database is past the limit", async () => {
+    test("dropUnflushed does nothing if the flushed index is already past the given index", async () => {
       set(data, 1, "a");
       await flush();
       set(data, 2, "a");
@@ -69,7 +69,7 @@ export function describeSlotData(name: string, create: () => Promise<SlotDataHar
       expect(get(data, "a")).toBe("2");
     });
 
-    test("stores the position of a commit without changes", async () => {
+    test("a flush stores the log position of a commit that changed no data", async () => {
       data.begin(STAMP);
       data.commit(stateAt(1));
       await flush();

@@ -69,7 +69,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       await store.close();
     });
 
-    test("reads what was written, on both paths", async () => {
+    test("getSync and getMany return what was written", async () => {
       await put(store, { a: "1", b: "" });
       await put(store, { a: "2", c: "3" }, true);
       expect(store.getSync(bytes("a"))).toEqual(bytes("2"));
@@ -79,7 +79,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(await store.getMany([])).toEqual([]);
     });
 
-    test("a value of any size stays as it is during later reads", async () => {
+    test("later reads do not overwrite the buffer of a returned value, whatever its size", async () => {
       const values = [0, 1, 4096, 16_383, 16_384, 16_385, 100_000].map((size, i) => Buffer.alloc(size, i + 1));
       const keys = values.map((_, i) => bytes("k".repeat(i + 1)));
       const batch = store.newBatch();
@@ -92,7 +92,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect([areFrom(0, direct), (await pooled).every((read, from) => areFrom(from, read))]).toEqual([true, true]);
     });
 
-    test("a batch counts, copies what it is given, and its last operation on a key wins", async () => {
+    test("a batch copies its keys and values, tracks its size, and applies the last operation on each key", async () => {
       const batch = store.newBatch();
       const key = bytes("k");
       const value = bytes("v");
@@ -109,7 +109,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(store.getSync(bytes("x"))).toBeUndefined();
     });
 
-    test("a batch that may be split is whole when its write returns", async () => {
+    test("a batch with mayBeSplit is fully applied when write resolves", async () => {
       const keys = Array.from({ length: 1500 }, (_, i) => bytes(`${i}`.padEnd(i, "k")));
       const batch = store.newBatch();
       for (const [i, key] of keys.entries()) batch.put(key, Buffer.alloc(i, i));
@@ -117,7 +117,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(keys.findIndex((key, i) => !store.getSync(key)?.equals(Buffer.alloc(i, i)))).toBe(-1);
     });
 
-    test("batches that are in flight together take effect in their order, and closing waits for them", async () => {
+    test("concurrent batches are applied in the order of their write calls, and close waits for them", async () => {
       const keys = Array.from({ length: 1500 }, (_, i) => bytes(`k${i}`));
       const writes = [1, 2, 3, 4].map((number) => {
         const batch = store.newBatch();
@@ -131,7 +131,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(found).toEqual(keys.map((_, i) => Math.min(i, 4)));
     });
 
-    test("the longest keys are written, read, and bound a range", async () => {
+    test("keys of the maximum length can be written, read and used as range bounds", async () => {
       const [a, b, c] = ["a", "b", "c"].map((last) => "k".repeat(65_555) + last) as [string, string, string];
       await put(store, { [a]: "1", [b]: "2", [c]: "3" });
       expect(store.getSync(bytes(b))).toEqual(bytes("2"));
@@ -139,11 +139,11 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(text(await readAll(store, { gte: bytes(`${a}\0`), lt: bytes(c) }))).toEqual([`${b}=2`]);
     });
 
-    test("an empty batch is written", async () => {
+    test("writing an empty batch succeeds", async () => {
       await store.write(store.newBatch(), { sync: true });
     });
 
-    test("a range is half open, limited, and in the order of bytes", async () => {
+    test("a range read returns keys in byte order, excludes its upper bound, and obeys its limit", async () => {
       await put(store, { "\xff": "e", b: "b", a: "a", "a\0": "a0", c: "c" });
       const keysOf = async (range: StoreRange) =>
         (await readAll(store, range)).map(({ key }) => key.toString("latin1"));
@@ -153,7 +153,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(await keysOf({ gte: bytes("c"), lt: bytes("\xff\xff") })).toEqual(["c", "\xff"]);
     });
 
-    test("ranges are read together, from either end, up to a count or a size", async () => {
+    test("readRanges reads several ranges at once, forwards or backwards, up to a count or size limit", async () => {
       const key = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), minLength: 1, maxLength: 3 });
       const limits = { limit: fc.integer({ min: 1, max: 9 }), maxBytes: fc.integer({ min: 1, max: 40 }) };
       const read = fc.record({ bounds: fc.tuple(key, key), isReverse: fc.boolean(), ...limits });
@@ -171,7 +171,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       await fc.assert(property, { numRuns: budget(30) });
     });
 
-    test("the longest keys count towards the size of a read, and bound a reverse one", async () => {
+    test("readRanges counts keys towards maxBytes, and accepts a maximum-length key as the bound of a reverse read", async () => {
       const keys = ["a", "b", "c", "d"].map((last) => "k".repeat(65_555) + last);
       await put(store, Object.fromEntries(keys.map((key) => [key, "1"])));
       const read = { gte: bytes("k"), lt: bytes(keys[3] as string), limit: 9, maxBytes: 100_000, isReverse: true };
@@ -179,7 +179,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(slices.map(sliceText)).toEqual([{ entries: [`${keys[2]}=1`, `${keys[1]}=1`], isEnd: false }]);
     });
 
-    test("a slice is as long as it was asked for, however large the values", async () => {
+    test("an iterator returns the requested number of entries, however large their values are", async () => {
       const batch = store.newBatch();
       for (let i = 0; i < 40; i++) batch.put(Buffer.from([1, i]), Buffer.alloc(50_000, i));
       await store.write(batch, { sync: false });
@@ -190,7 +190,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       await iterator.close();
     });
 
-    test("a slice with a bound of bytes ends at the value that reaches it", async () => {
+    test("an iterator with a byte limit stops after the value that reaches the limit", async () => {
       const large = "x".repeat(300_000);
       await put(store, { a: large, b: large, c: large });
       const iterator = store.iterate({ gte: bytes("a"), lt: bytes("z") });
@@ -199,7 +199,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       await iterator.close();
     });
 
-    test("a snapshot and an iterator see one moment", async () => {
+    test("snapshots, pins and iterators do not see later writes", async () => {
       await put(store, { a: "1", b: "1" });
       const snapshot = store.snapshot();
       const pin = store.pin();
@@ -228,7 +228,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(text(await readAll(store, range))).toEqual(["a=2", "c=2"]);
     });
 
-    test("opened again it has its data", async () => {
+    test("data survives closing and reopening the store", async () => {
       await put(store, { a: "1" }, true);
       await store.close();
       expect(() => store.getSync(bytes("a"))).toThrow("not open");
@@ -236,7 +236,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(store.getSync(bytes("a"))).toEqual(bytes("1"));
     });
 
-    test("iterators and snapshots do not outlive their database's being open, a read under way does", async () => {
+    test("closing the store invalidates iterators and pins, but lets a read in flight finish", async () => {
       await put(store, { a: "1", b: "1" });
       const iterator = store.iterate({ gte: bytes("a"), lt: bytes("z") });
       const snapshot = store.snapshot();
@@ -254,7 +254,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       await snapshot.close();
     });
 
-    test("a batch does not outlive its database's being open", async () => {
+    test("writing a batch fails with StoreFailed once the store is closed", async () => {
       const early = store.newBatch();
       early.put(bytes("a"), bytes("1"));
       await store.close();
@@ -264,7 +264,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(store.getSync(bytes("a"))).toBeUndefined();
     });
 
-    test("batches one after the other hold their own operations only", async () => {
+    test("a batch contains no operations of another batch, whether that one is open or discarded", async () => {
       await put(store, { a: "1" });
       const discarded = store.newBatch();
       discarded.put(bytes("x"), bytes("1"));
@@ -280,13 +280,13 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(text(await readAll(store, { gte: bytes("a"), lt: bytes("z") }))).toEqual(["b=1", "c=1"]);
     });
 
-    test("closing twice does no harm", async () => {
+    test("close is idempotent", async () => {
       await store.close();
       await store.close();
       await store.open();
     });
 
-    test("agrees with a plain map", async () => {
+    test("random batches give the same contents as a Map", async () => {
       const key = fc.string({ unit: fc.constantFrom("a", "b", "\0", "\xff"), minLength: 1, maxLength: 3 });
       const batches = fc.array(fc.array(fc.tuple(key, fc.option(fc.string({ maxLength: 5 }), { nil: undefined }))));
       await fc.assert(

@@ -381,7 +381,7 @@ export function describeTransaction(name: string, create: () => Promise<Transact
       await slot.close();
     });
 
-    test("reads its own writes, and others' after the commit only", async () => {
+    test("a transaction reads its own writes, and later transactions see them only if it commits", async () => {
       await slot.run((tx) => {
         expect(readText(tx, "k")).toBeUndefined();
         writeText(tx, "k", "one");
@@ -398,7 +398,7 @@ export function describeTransaction(name: string, create: () => Promise<Transact
       expect(await slot.run((tx) => [readText(tx, "k"), tx.recordCount()])).toEqual([undefined, 0]);
     });
 
-    test("a View stays as it was while other records are written", async () => {
+    test("a View of a record stays valid while other records are written", async () => {
       await slot.run((tx) => {
         for (let i = 0; i < 20; i++) writeText(tx, `k${i}`, `value ${i}`);
       });
@@ -411,7 +411,7 @@ export function describeTransaction(name: string, create: () => Promise<Transact
       });
     });
 
-    test("a record whose new value is a part of the old one", async () => {
+    test("a record can be overwritten with a slice of its own old value", async () => {
       await slot.run((tx) => writeText(tx, "k", "abcdefghijklmnopqrstuvwxyz"));
       const head = Buffer.alloc(9);
       writeRecordHeader(head, 0, { type: RECORD_STRING, isTree: false, expireAtMs: 5 });
@@ -424,7 +424,7 @@ export function describeTransaction(name: string, create: () => Promise<Transact
       expect(await slot.run((tx) => readText(tx, "k"))).toBe("abcdefghijklmnopqrstuvwxy");
     });
 
-    test("ids of trees depend on what was written only: a replay gives the same ones", async () => {
+    test("a tree id is used up only by a committed write, so that a replay allocates the same ids", async () => {
       const takeOne = (tx: Transaction) => tx.newTreeId();
       const first = await slot.run(takeOne, false);
       expect(await slot.run(takeOne)).toBe(first);
@@ -437,11 +437,11 @@ export function describeTransaction(name: string, create: () => Promise<Transact
       expect(await slot.run(writeOne)).toBeGreaterThan(first);
     });
 
-    test("a page that does not exist is no silent nothing", async () => {
+    test("reading a missing page throws", async () => {
       await expect(slot.run((tx) => tx.readPage(tx.newTreeId(), 1, new View()))).rejects.toThrow();
     });
 
-    test("scans stop where they are told and go on from there", async () => {
+    test("a scan can stop and resume, and includes the transaction's uncommitted changes", async () => {
       const model = new Map(Array.from({ length: 300 }, (_, i) => [`key ${i}`, `${i}`]));
       await slot.run((tx) => {
         for (const [name, text] of model) writeText(tx, name, text);
@@ -456,7 +456,7 @@ export function describeTransaction(name: string, create: () => Promise<Transact
       });
     });
 
-    test("agrees with a model, one and many operations to a transaction", async () => {
+    test("random transactions, committed or rolled back, give the same state as a model", async () => {
       const runs = fc.array(fc.record({ operations: fc.array(operation, { maxLength: 12 }), keeps: fc.nat(4) }));
       await fc.assert(
         fc.asyncProperty(runs, async (list) => {
@@ -487,7 +487,7 @@ export function describeTransaction(name: string, create: () => Promise<Transact
 
 /** `create` gives an empty slot with an ordered index. `describeTransaction` on such a slot compares the index with its model too. */
 export function describeOrderedKeys(name: string, create: () => Promise<TransactionHarness>): void {
-  describe(`${name} visits keys in order`, () => {
+  describe(`the ordered scan of ${name}`, () => {
     let slot: TransactionHarness;
 
     beforeEach(async () => {
@@ -498,7 +498,7 @@ export function describeOrderedKeys(name: string, create: () => Promise<Transact
       await slot.close();
     });
 
-    test("within any bounds, in both directions, stopping anywhere, with the overlay on top", async () => {
+    test("returns the keys within any bounds, in both directions, including uncommitted changes", async () => {
       const text = fc.string({ unit: fc.constantFrom("\0", "a", "b", "é"), maxLength: 5 });
       const bound = text.map((each) => Buffer.from(each));
       const span = fc.record({
@@ -529,7 +529,7 @@ export function describeOrderedKeys(name: string, create: () => Promise<Transact
       await fc.assert(property, { numRuns: budget(25) });
     });
 
-    test("with the type of each key, and the time at which it or its last field expires", async () => {
+    test("returns each key's type, and the time at which the key or its last hash field expires", async () => {
       const hash = { type: RECORD_HASH, isTree: false, firstFieldExpiryMs: 10 } as const;
       const write = (name: string, header: RecordHeader) =>
         slot.run((tx) => {
@@ -548,7 +548,7 @@ export function describeOrderedKeys(name: string, create: () => Promise<Transact
       expect(await slot.run((tx) => scanInOrder(tx))).toEqual(["a 3 0", "b 3 15", "c 3 30", "d 3 0"]);
     });
 
-    test("also the longest ones, between bounds that are longer than any key", async () => {
+    test("handles keys of the maximum length, and bounds that are longer than any key", async () => {
       const stem = "k".repeat(MAX_USER_KEY_BYTES - 1);
       for (const last of ["c", "", "a", "d", "b"]) await slot.run((tx) => writeText(tx, stem + last, "v"));
       const [gte, lt] = ["a", "c"].map((last) => Buffer.from(stem + last.padEnd(200_000, "\0"))) as [Buffer, Buffer];

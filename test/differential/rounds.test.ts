@@ -15,19 +15,19 @@ import { FAKETIME_LIBRARY } from "./shared-clock.ts";
 
 const hasClock = canRun("differential rounds", FAKETIME_LIBRARY ? "" : "libfaketime is not there: make test-tools");
 
-describe.runIf(hasRedis && hasClock)("beside redis-server, on one clock", () => {
+describe.runIf(hasRedis && hasClock)("comparison with redis-server, using a shared clock", () => {
   let comparison: Comparison;
   beforeAll(async () => {
     comparison = await Comparison.start("7.0");
   });
   afterAll(() => comparison.stop());
 
-  it.each(seeds({ first: 1, count: 5 }))("all replies and keys are the same, seed %i", async (seed) => {
+  it.each(seeds({ first: 1, count: 5 }))("random commands give the same replies and keys (seed %i)", async (seed) => {
     await comparison.run(seed);
     expect(comparison.errorCount).toBeLessThan(comparison.commandCount / 2);
   });
 
-  it("those rounds have run scripts in slices, and have missed the cache", () => {
+  it("the random rounds above covered time-sliced scripts and cache misses", () => {
     expect(comparison.coverage.slicedCount).toBeGreaterThan(0);
     expect(comparison.coverage.isReadAsynchronous).toBe(true);
   });
@@ -36,7 +36,7 @@ describe.runIf(hasRedis && hasClock)("beside redis-server, on one clock", () => 
     expect(await comparison.findOtherwiseAllowed()).toEqual([]);
   });
 
-  it("the first hundred rounds send every option of every command", async () => {
+  it("the first 100 random rounds send every option of every command", async () => {
     const redis = await comparison.connectToRedis();
     expect(await findUnsent(redis, 100, "7.0").finally(() => redis.close())).toEqual([]);
   });
@@ -45,43 +45,46 @@ describe.runIf(hasRedis && hasClock)("beside redis-server, on one clock", () => 
 const hasReleases = canRun("rounds beside Redis 7.4 and 8", hasMicromamba() ? "" : MICROMAMBA_ADVICE);
 const INSTALL_LIMIT_MS = 300_000;
 
-describe.runIf(hasReleases && hasClock).each(["7.4", "8"] as const)("a table of 7.4 beside Redis %s", (version) => {
-  let comparison: Comparison;
-  beforeAll(async () => {
-    comparison = await Comparison.start(version);
-  }, INSTALL_LIMIT_MS);
-  afterAll(() => comparison.stop());
+describe.runIf(hasReleases && hasClock).each(["7.4", "8"] as const)(
+  "comparison of a table in Redis 7.4 mode with Redis %s",
+  (version) => {
+    let comparison: Comparison;
+    beforeAll(async () => {
+      comparison = await Comparison.start(version);
+    }, INSTALL_LIMIT_MS);
+    afterAll(() => comparison.stop());
 
-  it.each(seeds({ first: 1, count: 3 }))("all replies and keys are the same, seed %i", async (seed) => {
-    await comparison.run(seed);
-    expect(comparison.errorCount).toBeLessThan(comparison.commandCount / 2);
-  });
+    it.each(seeds({ first: 1, count: 3 }))("random commands give the same replies and keys (seed %i)", async (seed) => {
+      await comparison.run(seed);
+      expect(comparison.errorCount).toBeLessThan(comparison.commandCount / 2);
+    });
 
-  // Redis 8 has further commands and options, which are not supported.
-  if (version === "8") return;
+    // Redis 8 has further commands and options, which are not supported.
+    if (version === "8") return;
 
-  it("they are the same for values that cross the limits of a long record in both directions", async () => {
-    const changes = new FormChanges();
-    for (const multiple of [1, 2]) await comparison.run(multiple * MEDIUM_SEED, changes);
-    expect(changes.findMissing(MEDIUM_KEYS)).toEqual([]);
-  });
+    it("replies and keys match for values that grow and shrink across the size limits of a long record", async () => {
+      const changes = new FormChanges();
+      for (const multiple of [1, 2]) await comparison.run(multiple * MEDIUM_SEED, changes);
+      expect(changes.findMissing(MEDIUM_KEYS)).toEqual([]);
+    });
 
-  it("they are the same for collections with write buffers", async () => {
-    await comparison.run(LARGE_SEED);
-    expect(await comparison.countWriteBuffers()).toBeGreaterThan(5);
-  });
+    it("replies and keys match for large collections that have write buffers", async () => {
+      await comparison.run(LARGE_SEED);
+      expect(await comparison.countWriteBuffers()).toBeGreaterThan(5);
+    });
 
-  it("a script may call exactly the commands that Redis lets it call", async () => {
-    expect(await comparison.findOtherwiseAllowed()).toEqual([]);
-  });
+    it("a script may call exactly the commands that Redis lets it call", async () => {
+      expect(await comparison.findOtherwiseAllowed()).toEqual([]);
+    });
 
-  it("the first hundred rounds send every option of every command", async () => {
-    const redis = await comparison.connectToRedis();
-    expect(await findUnsent(redis, 100, version).finally(() => redis.close())).toEqual([]);
-  });
-});
+    it("the first 100 random rounds send every option of every command", async () => {
+      const redis = await comparison.connectToRedis();
+      expect(await findUnsent(redis, 100, version).finally(() => redis.close())).toEqual([]);
+    });
+  },
+);
 
-it("forgives the order of a hash's fields inside a transaction, and no exchange of values", () => {
+it("findDifference ignores the field order of an HGETALL inside EXEC, but detects swapped values", () => {
   const step = { command: ["exec"], inner: [{ command: ["hgetall", "h"] }] };
   const reply = (...words: string[]) => `*1\r\n*4\r\n${words.map((word) => `$1\r\n${word}\r\n`).join("")}`;
   const compare = (theirs: string) => findDifference(step, { ours: reply("a", "1", "b", "2"), theirs, version: "7.0" });

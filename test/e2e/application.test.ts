@@ -92,7 +92,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.remove());
 
-test("the application sees one Redis 7.4, and its reader has its rules at every node", async () => {
+test("the application sees a standalone Redis 7.4, and every node enforces the rules of its read-only user", async () => {
   const reader = new Redis(readFileSync(join(cluster.dataDir, "shop/bindings/app-reader-connection/uri"), "utf8"));
   onTestFinished(() => reader.disconnect());
   expect(await reader.get("app:name")).toBe("app");
@@ -103,7 +103,7 @@ test("the application sees one Redis 7.4, and its reader has its rules at every 
   await expectRules(NODES, "trial-reader");
 });
 
-test("passwords are rotated without a refused login, and open connections stay", async () => {
+test("rotating passwords refuses no login and closes no connection", async () => {
   const logins = Object.entries({ app: "trial-app", app_reader: "trial-reader" });
   const kept = logins.map(([name, password]) => connect(2, name, password));
   const applyWhile = async (suffix: string, edit: (text: string) => string) => {
@@ -119,7 +119,7 @@ test("passwords are rotated without a refused login, and open connections stay",
   for (const redis of kept) expect(await redis.get("app:name")).toBe("app");
 });
 
-test("a user of ACL SETUSER is at all nodes when the reply comes, and its deletion closes its connections", async () => {
+test("ACL SETUSER takes effect on all nodes before it replies, and ACL DELUSER closes the user's connections", async () => {
   for (const table of TABLES) {
     const [owner, login] = [connect(0, table, "trial-app-2"), `${table}_temporary`];
     let connections: Redis[] = [];
@@ -137,13 +137,13 @@ test("a user of ACL SETUSER is at all nodes when the reply comes, and its deleti
   }
 });
 
-test("a bad rule is refused with its field, and the table serves on with what it had", async () => {
+test("pika apply refuses an invalid ACL rule and names its field, and the table keeps its old rules", async () => {
   const refused = await cluster.apply(cluster.write("bad.yaml", manifest.replace("+@read", "+@raed")));
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringMatching(/spec\.users\.0\.rules: .*\+@raed/) });
   await expectRules([1], "trial-reader-2");
 });
 
-test("a full table refuses what grows it, and a cache evicts", async () => {
+test("at its size quota, a table refuses writes with OOM, unless it has an eviction policy", async () => {
   for (const table of TABLES) {
     const app = connect(1, table, "trial-app-2");
     const errors = await overfill(app, "fill");
@@ -161,7 +161,7 @@ test("a full table refuses what grows it, and a cache evicts", async () => {
     .toMatch(/^app +full .*^cache +ok .*allkeys-lru.*^app_job +ACL SETUSER/ms);
 });
 
-test("a limit that would empty the cache waits for its annotation", async () => {
+test("a lower quota that would evict most of a cache applies only with the confirm-eviction annotation", async () => {
   const slip = manifest.replace(/maxBytes: 1Mi(?=\n +evictionPolicy)/, "maxBytes: 0.25Mi");
   expect(await cluster.apply(cluster.write("slip.yaml", slip), ["--wait"])).toMatchObject({
     code: 1,
@@ -177,7 +177,7 @@ test("a limit that would empty the cache waits for its annotation", async () => 
   await applyEdit((text) => text);
 });
 
-test("all of it holds through a failover, and changed rules reach open connections", async () => {
+test("users and quotas are still enforced after a failover, and changed rules apply to open connections", async () => {
   await cluster.ready();
   const [[lost] = []] = await cluster.holdersOf("app");
   const survivors = NODES.filter((node) => node !== lost);
@@ -212,7 +212,7 @@ test("all of it holds through a failover, and changed rules reach open connectio
   await expect.poll(() => auditors.map(({ status }) => status), POLL).toEqual(["end", "end", "end"]);
 });
 
-test("users of ACL SETUSER survive a restart, and are stored as hashes", async () => {
+test("users created by ACL SETUSER survive a restart, and their passwords are not stored in clear text", async () => {
   await cluster.down();
   expect(await cluster.up(cluster.write("shop.yaml", manifest))).toMatchObject({ code: 0 });
   for (const table of TABLES) expect(await connect(2, `${table}_job`, "job-password").get("app:name")).toBe(table);

@@ -126,7 +126,9 @@ describe.runIf(hasS3Server())("backup to S3", () => {
     vi.unstubAllEnvs();
   });
 
-  test("wrong credentials and a missing bucket are named, and writes go on", { timeout: LIMIT_MS }, async () => {
+  test("wrong credentials and a missing bucket are reported, and clients can still write", {
+    timeout: LIMIT_MS,
+  }, async () => {
     await expectProblem("StoreCredentialsRefused", "credentials");
     await cluster.apply(manifest({ url: "s3://no-such-bucket/pika" }));
     await expectProblem("BucketNotFound", "no-such-bucket");
@@ -156,7 +158,7 @@ describe.runIf(hasS3Server())("backup to S3", () => {
     await expectRestored(Date.now());
   });
 
-  test("a store that answers 503 or is down leaves no gap, and nor do two archivers", {
+  test("the archive has no gap after 503 replies, an outage of the store, or two archivers running at once", {
     timeout: LIMIT_MS,
   }, async () => {
     proxy.setFault("unavailable");
@@ -185,7 +187,7 @@ describe.runIf(hasS3Server())("backup to S3", () => {
     expect(verified, verified.stdout).toMatchObject({ code: 0 });
   });
 
-  test("the archiver and a restore reach a virtual host through the manifest's proxy", {
+  test("the archiver and a restore reach a virtual-hosted bucket through the HTTP proxy that the manifest sets", {
     timeout: LIMIT_MS,
   }, async () => {
     const forward = await startForwardProxy({ login: "me:secret" });

@@ -104,14 +104,14 @@ async function expectEqualReplicas(): Promise<void> {
   expect(slotCount).toBe(8);
 }
 
-test("by the log", async () => {
+test("a node that is killed under load catches up from the log, without a snapshot", async () => {
   await start("{}");
   await killUnderLoad({ padding: "", appends: 500, isLogGone: false });
   for (const node of NODES) expect(cluster.log(`node-${node}`)).not.toContain("taking a snapshot");
   await expectEqualReplicas();
 });
 
-test("by snapshots, once the log is gone", async () => {
+test("a node that is killed under load catches up from snapshots if the leaders have dropped the log", async () => {
   await start(`{segmentBytes: ${MIB}, followerLogBytes: ${MIB}}`);
   await killUnderLoad({ padding: "x".repeat(20_000), appends: 500, isLogGone: true });
   expect(cluster.log("node-1")).toContain('"cause":"logGone"');

@@ -40,7 +40,7 @@ async function findBusiestLeader(): Promise<string> {
   return `node-${nodes.get(present(busiest, "a leader")[0])?.name.at(-1)}`;
 }
 
-test("a leader that is damaged after a clean stop is replaced, and no write is lost", {
+test("if a leader loses its database after a clean shutdown, followers take over at the restart and lose no write", {
   timeout: 240_000,
 }, async () => {
   expect(await cluster.up(cluster.writeManifest(readFileSync(QUICKSTART, "utf8")))).toMatchObject({ code: 0 });

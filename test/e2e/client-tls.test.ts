@@ -50,7 +50,7 @@ async function applyWhileWriting(mode: string, redis: Redis): Promise<string> {
   return (await applied).stdout;
 }
 
-test("Disabled, Preferred, Required: no write fails, and our tools go on working", async () => {
+test("changing the TLS mode from Disabled through Preferred to Required fails no write, and the pika commands keep working", async () => {
   expect(await cluster.up(cluster.writeManifest(manifest("Disabled")))).toMatchObject({ code: 0 });
   await applyWhileWriting("Preferred", connect());
   const printed = await applyWhileWriting("Required", connect());

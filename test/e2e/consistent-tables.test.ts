@@ -54,7 +54,7 @@ async function expectNothingLost(writer: ListWriter, node: number): Promise<void
 }
 
 describe("consistent tables", { timeout: 180_000 }, () => {
-  test("change their mode both ways under a writer, and lose nothing", async () => {
+  test("a table can switch to Consistent and back during writes, and loses no write", async () => {
     const writer = startWriter(0, "default");
     for (const [mode, row] of [
       ["Consistent", /^default .* 4\/4 +3 .* \d+ +consistent$/m],
@@ -67,7 +67,7 @@ describe("consistent tables", { timeout: 180_000 }, () => {
     await expectNothingLost(writer, 0);
   });
 
-  test("elect a leader while the manager is dead, and lose nothing", async () => {
+  test("the replicas elect a new leader while the manager is down, and lose no write", async () => {
     const leader = await findLeader("ledger");
     const resume = cluster.keepDown("manager-0");
     onTestFinished(resume);
@@ -80,7 +80,7 @@ describe("consistent tables", { timeout: 180_000 }, () => {
     await cluster.ready();
   });
 
-  test("acknowledge nothing in a minority, report it, and recover when the nodes return", async () => {
+  test("a leader without a majority acknowledges no write, and the table recovers when the other nodes return", async () => {
     const leader = await findLeader("ledger");
     const redis = cluster.client(leader);
     await redis.call("SELECT", "ledger");

@@ -54,7 +54,7 @@ async function handOverAndBack(client: ConsoleClient, node: string): Promise<voi
   await client.until(({ nodes }) => nodes.every(({ areLeadersEvicted }) => !areLeadersEvicted));
 }
 
-test("it serves the built page, shows binary keys as text, and hands over", async () => {
+test("pika console serves the built page, escapes binary keys, and can run a hand-over", async () => {
   const { cluster, served, client } = await start();
   expect((await client.call("/")).text).toContain("/app.js");
   expect((await client.call("/licenses.txt")).text).toMatch(/== preact [\s\S]*MIT[\s\S]*== uplot /);
@@ -81,21 +81,28 @@ test("it serves the built page, shows binary keys as text, and hands over", asyn
   expect(await served.stop()).toBe(0);
 });
 
-test.runIf(hasCommit(RELEASE, "the console with 0.2.0"))("it works with 0.2.0, and says what is missing", async () => {
-  const old = new ProgramCopy(RELEASE);
-  onTestFinished(() => old.remove());
-  await old.bundle();
-  const { client } = await start(old.program);
-  const view = await client.until<TableView>(({ slots }) => slots, TABLE);
-  expect(view).toMatchObject({ slots: { state: Array(8).fill("ok"), bytes: null }, hotKeys: null, slowCommands: null });
-  expect(view.limitations).toEqual([
-    expect.stringMatching(/^Not shown: latency.*hot and large keys.*before 0\.3\.0\.$/),
-  ]);
-  expect((await client.ask<EventsView>("/api/events")).limitations.join()).toContain("events");
-  const node = view.nodes[0]?.name ?? "";
-  expect((await client.preview({ kind: "drain", node })).warnings).toEqual([expect.stringContaining("0.3.0")]);
-  await handOverAndBack(client, node);
-});
+test.runIf(hasCommit(RELEASE, "the console with 0.2.0"))(
+  "pika console works with a 0.2.0 cluster, and lists the data that it cannot show",
+  async () => {
+    const old = new ProgramCopy(RELEASE);
+    onTestFinished(() => old.remove());
+    await old.bundle();
+    const { client } = await start(old.program);
+    const view = await client.until<TableView>(({ slots }) => slots, TABLE);
+    expect(view).toMatchObject({
+      slots: { state: Array(8).fill("ok"), bytes: null },
+      hotKeys: null,
+      slowCommands: null,
+    });
+    expect(view.limitations).toEqual([
+      expect.stringMatching(/^Not shown: latency.*hot and large keys.*before 0\.3\.0\.$/),
+    ]);
+    expect((await client.ask<EventsView>("/api/events")).limitations.join()).toContain("events");
+    const node = view.nodes[0]?.name ?? "";
+    expect((await client.preview({ kind: "drain", node })).warnings).toEqual([expect.stringContaining("0.3.0")]);
+    await handOverAndBack(client, node);
+  },
+);
 
 const PRINT_MODULES = `data:text/javascript,import { registerHooks } from "node:module"; import { writeSync } from "node:fs";
 registerHooks({ load(url, context, next) { writeSync(1, "\\nloaded " + url + "\\n"); return next(url, context); } });`;
@@ -120,7 +127,7 @@ async function listConsoleModules(args: readonly string[], mark: string): Promis
   );
 }
 
-test("nodes and managers load none of it", async () => {
+test("node and manager processes load no module of the console", async () => {
   const directory = mkdtempSync(join(tmpdir(), "pika-console-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const secret = ["--secret-file", join(directory, "secret")];

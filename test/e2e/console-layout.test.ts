@@ -92,7 +92,7 @@ describe.runIf(canRun("layout tests of the console", LACKS_BROWSER))("the consol
     expect(faults).toEqual([]);
   });
 
-  test("a full table has a red bar, and a cache at its limit has none", async () => {
+  test("a table at its quota has a red bar, unless it is a cache", async () => {
     const countRed = (card: string, text = "") =>
       cardOf(page, card).locator("tr, .limit").filter({ hasText: text }).locator(".bar.level-error").count();
     await visit("tables", IN_TABLE_LIST);
@@ -103,7 +103,7 @@ describe.runIf(canRun("layout tests of the console", LACKS_BROWSER))("the consol
     expect([await countRed("Quota", "Size"), await countRed("Quota", "Commands")]).toEqual([1, 0]);
   });
 
-  test("a table without a password is marked, and rules stay text", async () => {
+  test("a table without a password is flagged, and ACL rules are rendered as plain text", async () => {
     await visit("tables?q=no+password", IN_TABLE_LIST);
     const rows = cardOf(page, "Tables").getByRole("rowheader");
     expect(await rows.allTextContents()).toEqual([expect.stringContaining(`${LONG_TABLE}no password`)]);
@@ -114,7 +114,7 @@ describe.runIf(canRun("layout tests of the console", LACKS_BROWSER))("the consol
     expect(await cardOf(page, "Health").textContent()).not.toContain("no password");
   });
 
-  test("a figure that an older release lacks is not reported, and never 0", async () => {
+  test("a metric that an older release lacks is shown as 'Not reported', not as 0", async () => {
     await visit("tables/cache", "Table cache is healthy");
     for (const card of ["Clients", "Hit rate"])
       expect(await cardOf(page, card).textContent()).toContain("Not reported");

@@ -62,7 +62,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     expect(await isFocused(target)).toBe(true);
   }
 
-  test("opens once from its link, and keeps the session over a reload", async () => {
+  test("accepts a login link only once, and keeps the session across a reload", async () => {
     expect(page.url()).toBe(`${origin}/#/`);
     await using stranger = await browser.newPage();
     await stranger.goto(link);
@@ -79,7 +79,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     expect(policy).not.toContain("unsafe");
   });
 
-  test("refuses a page of another origin in the same browser", async () => {
+  test("refuses requests from a page of another origin in the same browser", async () => {
     await using server = createServer((_, response) =>
       response.setHeader("Content-Type", "text/html").end("<p>Another site"),
     );
@@ -133,7 +133,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     expect(await page.title()).toBe("default · shop · Pika");
   });
 
-  test("describes slots by pointer and by keyboard, and links to them", async () => {
+  test("shows the details of a slot chosen by mouse or keyboard, and keeps the choice in the URL", async () => {
     const map = page.getByRole("slider");
     const heading = (name: string) =>
       cardOf(page, "Slot details").getByRole("heading", { name, exact: true }).waitFor();
@@ -153,7 +153,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     expect(await map.getAttribute("aria-valuetext")).toContain(`Leader shop-nodes-${leader}`);
   });
 
-  test("opens a node's page from its name, with its memory limit, engine and slots", async () => {
+  test("links a node's name to a page with its memory limit, engine and slots", async () => {
     await cardOf(page, "Slots").getByRole("link", { name: "shop-nodes-1" }).first().click();
     await cardOf(page, "Resources")
       .getByText(/ of [\d.]+ [MG]iB \(/)
@@ -226,7 +226,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     await expect.poll(() => page.evaluate("document.documentElement.scrollWidth")).toBe(800);
   });
 
-  test("gives a manifest's change as YAML to copy", async () => {
+  test("shows the manifest change for scaling as YAML that can be copied", async () => {
     await page.getByRole("button", { name: "Scale" }).click();
     const dialog = page.getByRole("dialog");
     await dialog.getByLabel("Nodes").fill("5");
@@ -238,7 +238,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     await dialog.waitFor({ state: "detached" });
   });
 
-  test("runs an action by keyboard alone, and only after its confirmation", async () => {
+  test("lets an action be run by keyboard alone, and requires an explicit confirmation", async () => {
     const dialog = page.getByRole("dialog");
     const opener = cardOf(page, "Nodes").getByRole("button", { name: "Hand over shop-nodes-0" });
     const confirm = dialog.getByRole("button", { name: "Hand over", disabled: false });
@@ -300,7 +300,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     expect(await events.filter({ hasNotText: "Failover" }).count()).toBe(0);
   });
 
-  test("says when it is disconnected, and keeps what it showed", async () => {
+  test("shows an alert when its server stops, and keeps the last data on screen", async () => {
     await ground.console.stop();
     await page.getByRole("alert").getByText("The console is disconnected").waitFor();
     expect(await cardOf(page, "Time line").textContent()).toContain("shop-nodes-2");

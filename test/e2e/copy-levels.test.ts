@@ -28,7 +28,7 @@ async function read(cluster: LocalClusterProcess, username: string): Promise<obj
   return unorderedKeys(await keys.finally(() => redis.disconnect()));
 }
 
-describe.runIf(hasCommit(RELEASE, "copies of feature level 6"))("copies of feature level 6", () => {
+describe.runIf(hasCommit(RELEASE, "copies of feature level 6"))("base copies written at feature level 6", () => {
   let source: LocalClusterProcess;
   let expected: object;
 
@@ -58,13 +58,13 @@ describe.runIf(hasCommit(RELEASE, "copies of feature level 6"))("copies of featu
     return target;
   }
 
-  test("a cluster at level 6 takes them", async () => {
+  test("a cluster at level 6 loads them as whole slots, for both a standby and a restore", async () => {
     const target = await startTarget(PIKA);
     for (const table of ["spare", "restored"]) await expect.poll(() => read(target, table), PATIENCE).toEqual(expected);
     expect(target.log("restore-restored").match(/takes whole slots|key by key/g)).toEqual(["takes whole slots"]);
   });
 
-  test("at level 5 a standby waits, and a restore writes key by key", async () => {
+  test("in a cluster at level 5, a standby waits for level 6, and a restore falls back on writing key by key", async () => {
     const target = await startTarget(PIKA, { featureLevel: "5" });
     await expect.poll(() => target.log("replicator-spare"), PATIENCE).toMatch(/copy of slot \d needs feature level 6/);
     await expect.poll(() => read(target, "restored"), PATIENCE).toEqual(expected);
@@ -74,7 +74,7 @@ describe.runIf(hasCommit(RELEASE, "copies of feature level 6"))("copies of featu
     expect(JSON.parse(identity)).toMatchObject({ formatVersion: 2 });
   });
 
-  test("0.5.0 refuses the archive, and its nodes refuse the copies that today's program sends", async () => {
+  test("0.5.0 refuses the archive, and 0.5.0 nodes refuse the slot copies that the current release sends", async () => {
     const copy = new ProgramCopy(RELEASE);
     onTestFinished(() => copy.remove());
     await copy.bundle();

@@ -29,7 +29,9 @@ async function forAll(redis: Redis, ask: (redis: Redis, key: string) => Promise<
   return answers;
 }
 
-test("a node that a failing disk ended says so, and is replaced from the others", { timeout: 240_000 }, async () => {
+test("a node that crashes on truncated SST files reports the cause, and is refilled from the other replicas", {
+  timeout: 240_000,
+}, async () => {
   await cluster.startManager();
   const first = await startNode("a");
   await startNode("b");

@@ -11,7 +11,7 @@ const EXAMPLE = readFileSync(join(ROOT, "examples/ordered-keys.yaml"), "utf8").r
 const UNORDERED = EXAMPLE.replace("orderedKeys: true", "orderedKeys: false");
 const KEYS = Array.from({ length: 500 }, (_, index) => `user:${1000 + index}`);
 
-test("the index of a table with data is switched on and off, and ranges never change", async () => {
+test("orderedKeys can be turned on and off for a table with data, but a table's ranges cannot be changed", async () => {
   const cluster = await LocalClusterProcess.create("demo", 2);
   onTestFinished(() => cluster.remove());
   expect(await cluster.up(cluster.writeManifest(UNORDERED))).toMatchObject({ code: 0 });

@@ -53,7 +53,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     return { cluster, disk, node, start };
   }
 
-  test("below the watermark writes are refused, reads and deletes are not", async () => {
+  test("below the watermark, a node refuses writes but still serves reads and deletes", async () => {
     const { cluster, disk, node } = await startAlone(16 * MIB);
     const redis = cluster.client("alone");
     await redis.mset("kept", "a", "deleted", "b", "matched:1", "c", "matched:2", "d");
@@ -84,7 +84,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     expect(await writer.faults(node.port)).toEqual([]);
   });
 
-  test("filled to the last byte by its own writes", async () => {
+  test("a node that fills its disk completely keeps serving reads, and accepts writes again once there is space", async () => {
     const { cluster, disk, node, start } = await startAlone(1);
     const redis = cluster.client("alone");
     await redis.set("kept", "a");
@@ -111,7 +111,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     refusalsOf(writer, full);
   });
 
-  test("to the last byte: a node that was killed starts on its reserve, and makes it again", async () => {
+  test("a node that is killed with no free space restarts by using its reserve file, and later recreates that file", async () => {
     const { cluster, disk, node, start } = await startAlone(1);
     const reserve = join(disk.path, "reserve");
     const reserveBytes = 8 * MIB;
@@ -159,7 +159,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     expect(await faultsOnceServed(writer, node.port)).toEqual([]);
   });
 
-  test("of one node of a cluster, that hands over its slots and takes part in a failover", async () => {
+  test("a cluster node with no free space hands over its slots, and still takes part in a failover", async () => {
     const cluster = await LocalClusterProcess.create("full", 3);
     const disk = new SmallDisk(cluster.dataOf("node-1"), SIZE_MIB);
     const writers: ListWriter[] = [];

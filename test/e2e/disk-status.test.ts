@@ -20,7 +20,7 @@ spec: {clusterRef: {name: full}, slots: 4, replicas: 1}
 `;
 
 describe.skipIf(!canMount())("a full disk in a local cluster", () => {
-  test("is reported, lets the cluster start and grow, and clears when there is room", async () => {
+  test("is reported until space is freed, and does not keep the cluster from starting or scaling up", async () => {
     const cluster = await LocalClusterProcess.create("full", 2);
     const disk = new SmallDisk(cluster.dataOf("node-0"), 128);
     const redis = cluster.client(0, { lazyConnect: true, retryStrategy: () => 100, maxRetriesPerRequest: null });

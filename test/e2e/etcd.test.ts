@@ -38,7 +38,7 @@ describe.skipIf(!hasEtcd())("three managers on etcd", () => {
     await etcd?.stop();
   });
 
-  test("a cluster that is started before etcd answers says why it waits, also with -d, and then comes up", async () => {
+  test("pika up -d reports that it is waiting for etcd, and the cluster starts once etcd answers", async () => {
     await etcd.pause();
     const file = cluster.writeManifest(spreadQuickstart());
     const place = ["--port-base", `${cluster.portBase}`, "--data-dir", cluster.dataDir];
@@ -119,7 +119,7 @@ spec: {clusterRef: {name: demo}, slots: 4, replicas: 2}
 
   const pauses = () => writers.map(({ longestPauseMs }) => `${Math.round(longestPauseMs)} ms`).join(", ");
 
-  test("the leading manager is killed: another takes over, tables can be made, clients notice nothing", async ({
+  test("when the leading manager is killed, another takes over and can create tables, and clients are unaffected", async ({
     annotate,
   }) => {
     const before = await eventually(leading, ({ count }) => count === 3);
@@ -140,7 +140,7 @@ spec: {clusterRef: {name: demo}, slots: 4, replicas: 2}
     await annotate(`longest pauses of the writers: ${pauses()}`);
   });
 
-  test("a leader that hangs past its lease has no say any more when it goes on", async () => {
+  test("a leading manager that is paused until its lease expires steps down when it resumes", async () => {
     const before = await leading();
     for (const writer of writers) writer.start();
     const resume = cluster.pause(`manager-${before.index}`);
@@ -167,7 +167,7 @@ spec: {clusterRef: {name: demo}, slots: 4, replicas: 2}
     await expectNothingNoticed();
   });
 
-  test("all managers are gone: clients notice nothing, also while etcd hangs; all heals when they are back", async () => {
+  test("clients are unaffected while all managers are killed and etcd hangs, and a manager leads again afterwards", async () => {
     for (const writer of writers) writer.start();
     await etcd.pause();
     try {
@@ -180,7 +180,7 @@ spec: {clusterRef: {name: demo}, slots: 4, replicas: 2}
     await expectNothingNoticed();
   });
 
-  test("a node restarted while no manager is there leads again once the others promise it", async () => {
+  test("a node that restarts while no manager is available leads its slots again with the help of its peers", async () => {
     const [own = ""] = await cluster.keysLedBy(1, 1);
     const [foreign = ""] = await cluster.keysLedBy(0, 1);
     const writer = writers[0] as ListWriter;
@@ -209,7 +209,7 @@ spec: {clusterRef: {name: demo}, slots: 4, replicas: 2}
     expect(await writer.faults(cluster.clientPort(2))).toEqual([]);
   });
 
-  test("no process of the cluster has asked the proxy of the shell", async () => {
+  test("no process of the cluster has used the HTTP proxy from the environment variables", async () => {
     await expect.poll(async () => (await cluster.status()).stdout).toContain("3 in all");
     expect(proxy.asked).toEqual([]);
   });

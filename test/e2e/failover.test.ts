@@ -43,8 +43,8 @@ async function repeatUntilDone(...args: string[]): Promise<void> {
   await expect.poll(() => pika(...args), PATIENT).toMatchObject({ code: 0, stderr: "" });
 }
 
-describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
-  test("is restarted node by node under pipelined load without an error reply or a lost write", async () => {
+describe("a cluster with failover.mode Manual", { timeout: 180_000 }, () => {
+  test("a rolling restart under pipelined load causes no error reply and loses no write", async () => {
     const restart = (name: string) => async () => {
       await cluster.end("SIGTERM", [name]);
       expect(await cluster.leadsOf(name)).toBe(0);
@@ -53,7 +53,7 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     expect(await load(NAMES.map(restart))).toEqual([]);
   });
 
-  test("hands over by pika handover, and by pika failover of a slot whose leader lives", async () => {
+  test("pika handover and pika failover move slots away from a live leader without an error for clients", async () => {
     const [key = ""] = SLOT_KEYS;
     const steps = async () => {
       // From here on the even spread leaves this slot alone.
@@ -70,7 +70,7 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     expect(await load([steps])).toEqual([]);
   });
 
-  test("keeps a watch across a hand-over, at the old leader, the new one and a third node", async () => {
+  test("WATCH keeps working across a hand-over, for clients of the old leader, the new leader and a third node", async () => {
     const [key = ""] = SLOT_KEYS;
     const isLeading = async () => (await Promise.all(NAMES.map(ledBy))).map((led) => led.includes(key));
     const [kept, changed] = [`{${key}} kept`, `{${key}} changed`];
@@ -95,7 +95,7 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     expect(await Promise.all(results)).toEqual(watches.map(({ watched }) => watched === kept));
   });
 
-  test("leaves a killed node its slots until a person runs pika failover, and keeps functions and scripts", async () => {
+  test("a killed node's slots fail over only after pika failover is run, and functions and scripts survive", async () => {
     await cluster.whenReady(3);
     const library = "#!lua name=l\nredis.register_function('f', function() return 'called' end)";
     await cluster.at("a", (redis) => redis.call("FUNCTION", "LOAD", library));
@@ -115,7 +115,7 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     await cluster.bringBack(node);
   });
 
-  test("loses what a killed leader could not send to followers that stood still, and sets all of that aside", async () => {
+  test("writes that a killed leader had not sent to its paused followers are lost, and it saves them all in lost-writes/", async () => {
     await fillSlots(cluster, "in sync");
     const [node = "", ...others] = await cluster.byLeads();
     const lists = (await ledBy(node)).map((key) => `{${key}} list`);
@@ -142,7 +142,7 @@ describe("a cluster whose failover is Manual", { timeout: 180_000 }, () => {
     expect(values.map((value) => Number.parseInt(value, 10))).toEqual(numbers);
   });
 
-  test("promotes followers that were away only with --accept-data-loss, and the old leader sets its writes aside", async () => {
+  test("promoting followers that were down requires --accept-data-loss, and the old leader saves its lost writes", async () => {
     await fillSlots(cluster, "replicated");
     const [node = "", ...others] = await cluster.byLeads();
     await cluster.end("SIGKILL", others);

@@ -59,7 +59,7 @@ test.each([
   ["an SST file", "database", /\.sst$/],
   ["a binlog segment", "binlog", /\.log$/],
 ])(
-  "the background check finds it in %s, and the node hands over and is refilled",
+  "the background check finds a flipped bit in %s, and the node hands over its slots and is refilled",
   { timeout: 240_000 },
   async (_, folder, pattern) => {
     await startPair();
@@ -79,14 +79,16 @@ test.each([
   },
 );
 
-test("in the write-ahead log, it is found at the start, and the node is refilled", { timeout: 240_000 }, async () => {
+test("a node finds a flipped bit in the database's write-ahead log at startup, and is refilled", {
+  timeout: 240_000,
+}, async () => {
   await startPair();
   await cluster.end("SIGKILL", ["a"]);
   const path = damage("a", "database", /^\d+\.log$/);
   await expectRefilled(await cluster.startNode({ name: "a" }), path);
 });
 
-test("a node with the only copy answers an error for the damaged keys, and serves the others", async () => {
+test("a node with no other replica returns an error for damaged keys, and serves the other keys", async () => {
   await cluster.startAlone();
   await cluster.atAlone(fill);
   await cluster.end("SIGTERM");

@@ -41,28 +41,34 @@ async function fillCache(): Promise<void> {
   await waitFor(isFull, { timeoutMs: 60_000, what: "a full cache" });
 }
 
-test.runIf(isRunnable)("the largest MSET", async () => {
+test.runIf(isRunnable)("a memory-limited node with a full cache executes an MSET of the maximum size", async () => {
   expect(commandBytes).toBeGreaterThan(20_000_000);
   await fillCache();
   const pairs = Array.from({ length: Math.floor(commandBytes / 1030) }, (_, i) => [`m${i}`, VALUE]);
   expect(await client.call(["MSET", ...pairs.flat()])).toBe("OK");
 });
 
-test.runIf(isRunnable)("the largest transaction", async () => {
-  await fillCache();
-  const count = Math.floor(transactionLimitBytes(commandBytes) / 1140);
-  const sets = Array.from({ length: count }, (_, i) => ["SET", `t${i}`, VALUE]);
-  const replies = await client.askAll([["MULTI"], ...sets, ["EXEC"]]);
-  expect(replies.at(-1)).toEqual(Array(count).fill("OK"));
-});
+test.runIf(isRunnable)(
+  "a memory-limited node with a full cache executes a transaction of the maximum size",
+  async () => {
+    await fillCache();
+    const count = Math.floor(transactionLimitBytes(commandBytes) / 1140);
+    const sets = Array.from({ length: count }, (_, i) => ["SET", `t${i}`, VALUE]);
+    const replies = await client.askAll([["MULTI"], ...sets, ["EXEC"]]);
+    expect(replies.at(-1)).toEqual(Array(count).fill("OK"));
+  },
+);
 
-test.runIf(isRunnable)("clients that each select 200,000 values of a JSON document", async () => {
-  const rows = Array.from({ length: 50_000 }, (_, id) => ({ id, name: `user${id}`, tags: [1, 2], ok: true }));
-  expect(await client.call(["JSON.SET", "d", "$", JSON.stringify(rows)])).toBe("OK");
-  await fillCache();
-  const text = JSON.stringify(rows.flatMap((row) => Object.values(row)));
-  const readers = await Promise.all(Array.from({ length: 8 }, () => RespClient.connect(port)));
-  const replies = await Promise.all(readers.map((reader) => reader.ask("JSON.GET", "d", "$[*].*")));
-  for (const reader of readers) reader.close();
-  expect(replies.map((reply) => String(reply).length)).toEqual(readers.map(() => text.length));
-});
+test.runIf(isRunnable)(
+  "a memory-limited node with a full cache answers 8 concurrent JSON.GETs of 200,000 values each",
+  async () => {
+    const rows = Array.from({ length: 50_000 }, (_, id) => ({ id, name: `user${id}`, tags: [1, 2], ok: true }));
+    expect(await client.call(["JSON.SET", "d", "$", JSON.stringify(rows)])).toBe("OK");
+    await fillCache();
+    const text = JSON.stringify(rows.flatMap((row) => Object.values(row)));
+    const readers = await Promise.all(Array.from({ length: 8 }, () => RespClient.connect(port)));
+    const replies = await Promise.all(readers.map((reader) => reader.ask("JSON.GET", "d", "$[*].*")));
+    for (const reader of readers) reader.close();
+    expect(replies.map((reply) => String(reply).length)).toEqual(readers.map(() => text.length));
+  },
+);

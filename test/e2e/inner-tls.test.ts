@@ -72,7 +72,7 @@ function status(...flags: readonly string[]): PikaProcess {
   return cluster.start([["status", "--secret-file", secretFile, "--manager", manager.httpUrl, ...flags]]);
 }
 
-describe("a cluster with inner TLS", () => {
+describe("a cluster with internal TLS", () => {
   test("forwards and replicates, and every node is linked to every other one", async () => {
     for (const [i, { name }] of cluster.nodes.entries()) {
       const redis = cluster.client(name);
@@ -95,7 +95,7 @@ describe("a cluster with inner TLS", () => {
     await expectUnaffected();
   });
 
-  test("is asked by people with a certificate, or with the authority alone", async () => {
+  test("answers pika status with either --inner-tls-dir or only --ca-file", async () => {
     const caFile = join(cluster.directory, "ca.crt");
     writeFileSync(caFile, authority.ca);
     for (const flags of [
@@ -120,7 +120,7 @@ describe("a cluster with inner TLS", () => {
     expect(blind.output).toContain("needs --inner-tls-dir or --ca-file");
   });
 
-  test("says nothing in the open", async () => {
+  test("does not answer plaintext requests on the peer and manager ports", async () => {
     const [node] = cluster.nodes as [ClusterMember];
     const managerPort = Number(new URL(cluster.manager.httpUrl).port);
     for (const port of [node.peerPort, managerPort]) {
@@ -131,7 +131,7 @@ describe("a cluster with inner TLS", () => {
     await expectUnaffected();
   });
 
-  test("lets no node in that is of another authority, expired, or without certificates, and says why", async () => {
+  test("rejects a node whose certificate is untrusted, expired or missing, and the node logs why", async () => {
     const intrude = (name: string, flags: readonly string[], managerUrl?: string) => {
       const ports = ["--port", "0", "--peer-port", "0", "--http-port", "0"];
       return cluster.start([cluster.nodeFlags(name, managerUrl), ports, flags]);
@@ -154,7 +154,7 @@ describe("a cluster with inner TLS", () => {
     await expectUnaffected();
   });
 
-  test("a node whose flags or files do not fit ends with an error that says what to do", async () => {
+  test("a node with wrong TLS flags or files exits with an error that says how to fix them", async () => {
     const malformed = cluster.certificates({ ...(await authority.identity("x")), key: "no key" });
     const cases: readonly [readonly string[], string][] = [
       [[], `--managers ${cluster.manager.httpUrl}: without --inner-tls-dir, manager URLs must start with http://`],
@@ -171,7 +171,7 @@ describe("a cluster with inner TLS", () => {
     }
   });
 
-  test("is given another authority under load, and a node joins in between, without an error for clients", {
+  test("can rotate its CA under load, and add a node during the rotation, without an error for clients", {
     timeout: 180_000,
   }, async () => {
     const both = `${authority.ca}\n${other.ca}`;

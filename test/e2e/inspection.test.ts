@@ -45,7 +45,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.remove());
 
-test("cli logs in over TLS, follows redirections, and fails after an error", async () => {
+test("pika cli logs in over TLS, follows redirects, and exits with 1 if a command fails", async () => {
   const keys = ["a", "b", "c", "d", "planted-key"];
   const script = [
     ...keys.map((key) => `set ${key} "planted-value\\x1b"`),
@@ -65,7 +65,7 @@ test("cli logs in over TLS, follows redirections, and fails after an error", asy
   expect((await start("cli order", "").ended).stderr).toBe("pika: there is no table order; the tables are orders\n");
 });
 
-test("logs follows all processes, and a report holds nothing that was planted", async () => {
+test("pika logs -f follows all processes, and pika report leaks none of the test's keys, values or passwords", async () => {
   const logs = start("logs -f --level warn");
   onTestFinished(async () => void (await logs.interrupt()));
   const script = `eval "redis.log(redis.LOG_WARNING, redis.call('get', KEYS[1]))" 1 planted-key\nauth planted-typo x\n`;
@@ -90,7 +90,7 @@ test("logs follows all processes, and a report holds nothing that was planted", 
   expect((await start(`report --file ${file}`, "").ended).stderr).toContain("it exists");
 });
 
-test("kubectl-pika still reaches a local cluster, by --data-dir or from its directory", async () => {
+test("kubectl-pika reaches a local cluster through --data-dir, or through .pika in the working directory", async () => {
   const plugin = join(cluster.dataDir, "kubectl-pika");
   symlinkSync(PIKA, plugin);
   const status = expect.stringMatching(/^cluster +\w+ +ready/m);
@@ -102,7 +102,7 @@ test("kubectl-pika still reaches a local cluster, by --data-dir or from its dire
   await expect.poll(() => run(plugin, ["status"], cluster.dataDir)).toEqual({ code: 0, stdout: status, stderr });
 });
 
-test("ranges proposes split keys for a hash table, and lists the table that is made from them; a report has neither", async () => {
+test("pika ranges proposes split keys for a hash table and lists a Range table's ranges, and pika report omits those keys", async () => {
   const keys = Array.from({ length: 400 }, (_, i) => `"planted\\x1b\\xc3\\xa9:${100 + (i >> 2)}:${i % 4}"`);
   const fill = (table: string) =>
     start(`cli ${table}`, ["flushall", ...keys.map((key) => `set ${key} v`)].join("\n")).ended;

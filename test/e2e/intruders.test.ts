@@ -159,7 +159,7 @@ function fresh(name: string): string {
 describe("on the peer port", () => {
   const secretOf = () => readFileSync(cluster.secretFile, "utf8").trim();
 
-  test("the wrong secret, another cluster", async () => {
+  test("a node refuses a peer with the wrong secret or another cluster id", async () => {
     const { clusterId } = home();
     await expectRefused(
       { cluster: clusterId, node: STRANGER, secret: "guessed" },
@@ -172,7 +172,7 @@ describe("on the peer port", () => {
     await expectUnaffected();
   });
 
-  test("another version of the protocol", async () => {
+  test("a node refuses a peer with an unsupported protocol version", async () => {
     const { clusterId, nodeId } = home();
     const range = { oldestVersion: 200, newestVersion: 201 };
     const who = { cluster: clusterId, node: STRANGER, meant: nodeId, nonce: randomBytes(32), capabilities: 0 };
@@ -185,7 +185,7 @@ describe("on the peer port", () => {
     await expectUnaffected();
   });
 
-  test("garbage of many kinds, and many who say nothing", async () => {
+  test("garbage input and 200 idle connections do not affect the cluster", async () => {
     const random = new Prng(4711);
     const garbage = Array.from({ length: 40 }, (_, i) =>
       Buffer.from(Array.from({ length: 64 + 50 * i }, () => random.nextBelow(256))),
@@ -208,7 +208,7 @@ test("garbage on the client port gets a protocol error and a closed connection",
   await expectUnaffected();
 });
 
-test("who uses the open table gets nothing of one with a password, though there is no administrator's", async () => {
+test("a client of a passwordless table cannot access a protected table, even if no admin password is set", async () => {
   const owner = cluster.client(0, { username: "vault", password: "of-the-vault", connectionName: "owner" });
   const strangers = [cluster.client(0), cluster.client(1)];
   try {
@@ -228,7 +228,7 @@ test("who uses the open table gets nothing of one with a password, though there 
   await expectUnaffected();
 });
 
-test("the managers answer nobody without the secret", async () => {
+test("the managers refuse clients and nodes that lack the cluster secret", async () => {
   const wrong = cluster.write("wrong-secret", `${"ab".repeat(32)}\n`);
   const urls = cluster.record.managers;
   const client = connectManagers({ urls, secretFile: wrong }, new SystemClock());
@@ -240,15 +240,15 @@ test("the managers answer nobody without the secret", async () => {
   await expectUnaffected();
 });
 
-describe("with a data directory", () => {
-  test("that another process uses", async () => {
+describe("a starting node", () => {
+  test("exits if another process uses its data directory", async () => {
     const node = startNode({ data: cluster.dataOf("node-0") });
     expect(await node.ended()).toBe(1);
     expect(node.output).toMatch(/data directory .* is in use by process \d+; stop it, or name another directory/);
     await expectUnaffected();
   });
 
-  test("of another cluster", async () => {
+  test("exits if its data directory belongs to another cluster", async () => {
     const data = fresh("other-cluster");
     const identity = { formatVersion: 1, clusterId: OTHER_CLUSTER, nodeId: STRANGER };
     writeFileSync(join(data, "identity.json"), JSON.stringify({ ...identity, hasData: false }));
@@ -261,7 +261,7 @@ describe("with a data directory", () => {
     await expectUnaffected();
   });
 
-  test("of a newer format", async () => {
+  test("exits if its data directory has a newer format", async () => {
     const data = fresh("newer");
     const identity = JSON.stringify({ formatVersion: 4, clusterId: home().clusterId, nodeId: STRANGER });
     writeFileSync(join(data, "identity.json"), identity);
@@ -271,7 +271,7 @@ describe("with a data directory", () => {
     expect(readFileSync(join(data, "identity.json"), "utf8")).toBe(identity);
   });
 
-  test("that is a copy of a living node's", async () => {
+  test("cannot join if its data directory is a copy of a running node's", async () => {
     const data = join(cluster.dataDir, "copy");
     // A running node renames and deletes files during the copy.
     const resume = cluster.pause("node-1");
@@ -290,7 +290,7 @@ describe("with a data directory", () => {
     }
   });
 
-  test("of its own, but with a name that a living node has", async () => {
+  test("cannot join under the name of a running node", async () => {
     const node = startNode({ data: fresh("namesake"), name: "home-nodes-1" });
     await node.says("a node named home-nodes-1");
     await node.stop();
@@ -298,7 +298,7 @@ describe("with a data directory", () => {
   });
 });
 
-test("a port that is in use", async () => {
+test("a node exits with an error that names the port if its client, peer or HTTP port is in use", async () => {
   const free = [cluster.clientPort(2), peerPort(2), cluster.httpPort(2)] as const;
   const used = [cluster.clientPort(0), peerPort(0), cluster.httpPort(0)] as const;
   for (const index of [0, 1, 2]) {

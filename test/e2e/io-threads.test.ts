@@ -27,7 +27,7 @@ function startCounting(port: number): RespClient {
 }
 
 test.each([0, 2])(
-  "a node with %i I/O threads reports them, and answers each write that it executes before a stop",
+  "a node reports its I/O thread count, and replies to every executed write before it shuts down (%i threads)",
   async (count) => {
     const cluster = new ProcessCluster();
     onTestFinished(() => cluster.remove());

@@ -46,7 +46,7 @@ describe.runIf(canRun("a cluster on IPv6", lacks))("pika up --host ::1", () => {
     expect(new URL(read("bindings", "app", "uri")).host).toBe(`[::1]:${ports[0]}`);
   });
 
-  test("MOVED and CLUSTER NODES have no brackets, and CLIENT INFO has them, as in Redis", async () => {
+  test("IPv6 addresses have brackets in CLIENT INFO, but not in MOVED or CLUSTER NODES, as in Redis", async () => {
     const replies = await Promise.all(KEYS.map((key) => redis.get(key).catch((error: Error) => error.message)));
     expect(replies).toContainEqual(expect.stringMatching(new RegExp(`^MOVED \\d+ ::1:${ports[1]}$`)));
     expect(await redis.cluster("NODES")).toContain(` ::1:${ports[1]}@`);
@@ -68,7 +68,7 @@ describe.runIf(canRun("a cluster on IPv6", lacks))("pika up --host ::1", () => {
     }
   });
 
-  test("a TLS client verifies the generated certificate by the address", async () => {
+  test("a TLS client can verify the generated certificate against the IPv6 address", async () => {
     const secure = new Redis({ host: "::1", port: cluster.clientPort(1), tls: { ca: read("tls", "ca.crt") } });
     await expect(secure.ping().finally(() => secure.disconnect())).resolves.toBe("PONG");
   });

@@ -73,9 +73,9 @@ async function pingedDuring(work: Promise<void>): Promise<number> {
 }
 
 test.each([
-  ["where it is led", 0],
+  ["on the key's leader", 0],
   ["through another node", 1],
-])("100 MB %s, while others are answered", async (_where, node) => {
+])("other clients are served while a 100 MB value is written and read: %s", async (_where, node) => {
   const value = Buffer.alloc(VALUE_BYTES, `of node ${node}, `);
   const client = open(node);
   const pingCount = await pingedDuring(
@@ -89,7 +89,7 @@ test.each([
   expect(await client.call(["DEL", key])).toBe(1);
 });
 
-test.each(NODES)("a bulk above 512 MiB is refused as it is announced, by node %i", async (node) => {
+test.each(NODES)("a bulk string above 512 MiB is refused as soon as its length arrives (node %i)", async (node) => {
   const before = allocatedMib(node);
   const client = open(node);
   client.send(`*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${512 * MIB + 1}\r\n`);
@@ -104,7 +104,7 @@ test.each(NODES)("a bulk above 512 MiB is refused as it is announced, by node %i
   other.socket.destroy();
 });
 
-test.each(NODES)("APPEND and SETRANGE beyond 512 MiB are refused, by node %i", async (node) => {
+test.each(NODES)("SETRANGE cannot grow a string beyond 512 MiB (node %i)", async (node) => {
   const client = open(node);
   const before = allocatedMib(0);
   expect(await client.call(["SETRANGE", key, `${512 * MIB}`, "x"])).toEqual(TOO_LONG);

@@ -50,13 +50,13 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-describe("live options", () => {
-  test("are those of the manifest from the first client on", async () => {
+describe("options that can change without a restart", () => {
+  test("the first client already sees the manifest's values", async () => {
     expect(await shownByAll()).toEqual(["50 everysec 0", "50 everysec 0"]);
     expect(await ask(0, (redis) => redis.info("clients"))).toContain("maxclients:50");
   });
 
-  test("change on all nodes before apply returns, and restart nothing", async () => {
+  test("pika apply changes them on all nodes before it returns, and restarts no process", async () => {
     const before = pids();
     await apply("cacheBytes: 32Mi, maxClients: 60, fsync: always");
     expect(await shownByAll()).toEqual(["60 always 0", "60 always 0"]);
@@ -64,7 +64,7 @@ describe("live options", () => {
     expect(pids()).toEqual(before);
   });
 
-  test("that were set by hand hold until another value is declared", async () => {
+  test("a value from CONFIG SET lasts until the manifest changes that option", async () => {
     await ask(0, (redis) => redis.config("SET", "maxclients", "70"));
     await apply("cacheBytes: 32Mi, maxClients: 60, fsync: always, idleSeconds: 900");
     expect(await shownByAll()).toEqual(["70 always 900", "60 always 900"]);
@@ -72,7 +72,7 @@ describe("live options", () => {
     expect(await shownByAll()).toEqual(["61 always 900", "61 always 900"]);
   });
 
-  test("are kept over a restart while no manager answers", async () => {
+  test("a node keeps their values if it restarts while no manager answers", async () => {
     const resume = cluster.pause("manager-0");
     try {
       await cluster.kill("node-1");
@@ -84,12 +84,12 @@ describe("live options", () => {
     await cluster.ready();
   });
 
-  test("that the manifest has no more go back to what they are without it", async () => {
+  test("an option that is removed from the manifest returns to its default", async () => {
     await apply("cacheBytes: 32Mi");
     expect(await shownByAll()).toEqual(["10000 everysec 0", "10000 everysec 0"]);
   });
 
-  test("are told apart from what needs another start, and a wrong one is refused before anything happens", async () => {
+  test("pika apply says if an option needs a restart, and refuses an invalid value without changing anything", async () => {
     expect(await apply("cacheBytes: 48Mi")).toContain("--cache-bytes takes effect when the nodes restart");
     const refused = await cluster.apply(cluster.writeManifest(manifest("maxClients: 0")));
     expect(refused.code).toBe(1);

@@ -44,7 +44,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-test("a clone with a wrong backup name stays closed and says why, and is restored once the name is right", async () => {
+test("a table restored from a misspelled backup answers LOADING, and is restored once the name is corrected", async () => {
   const orders = connect("orders");
   await orders.set("k", "before");
   expect(await succeed(cluster.pika("backup", "create", "first", "--wait"))).toContain("backup first is ready");
@@ -74,7 +74,7 @@ test("a clone with a wrong backup name stays closed and says why, and is restore
   await succeed(cluster.apply(writeManifest(cloneOf("first"), namedBackupText("kept", "tables: [orders]"))));
 });
 
-test("a new manager is told the held backups again", async () => {
+test("a restarted manager learns again which backups are held", async () => {
   await cluster.kill("manager-0");
   const listHeld = async () => {
     const { isHeldKnown, backups } = await cluster.askManagers((client) => client.backups());
@@ -85,7 +85,7 @@ test("a new manager is told the held backups again", async () => {
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("held by a PikaBackup") });
 });
 
-test("a table is restored in place only to a moment that the archive has, and again from its earlier self", async () => {
+test("a restore in place requires a moment that the archive has, and can be repeated from the replaced table's archive", async () => {
   const users =
     'users: [{name: reader, rules: "+@all ~*", passwordSecretRef: {name: s, key: k}}], quota: {maxBytes: 1Gi}';
   const recreate = (restore: string) => {
@@ -111,7 +111,7 @@ test("a table is restored in place only to a moment that the archive has, and ag
   expect(await connect("carts").get("k")).toBe("damaged");
 });
 
-test("a restore in place keeps a table whose writes are in no archive, or whose quota is too small", async () => {
+test("a restore in place does not delete the table if it has unarchived writes, or if the backup exceeds its quota", async () => {
   const apply = (archived: string, fields: string, ...flags: string[]) => {
     const head = clusterText(`backup: {url: "${cluster.archiveUrl}", tables: [${archived}]}, tls: {mode: Required}`);
     const tables = [tableText("orders", PASSWORD), tableText("notes", `${PASSWORD}, ${fields}`)];
@@ -138,7 +138,7 @@ test("a restore in place keeps a table whose writes are in no archive, or whose 
   expect(await connect("notes").keys("*")).toEqual(["large"]);
 });
 
-test("a standby is filled, follows and is promoted, and a manifest that lacks the promotion does not undo it", async () => {
+test("a standby follows its source until it is promoted, and reapplying the old manifest does not undo the promotion", async () => {
   const orders = connect("orders");
   const withDelay = (seconds: number) => {
     const replicaOf = `replicaOf: {url: "${cluster.archiveUrl}", table: orders, delaySeconds: ${seconds}}`;
@@ -173,7 +173,7 @@ test("a standby is filled, follows and is promoted, and a manifest that lacks th
   ]);
 });
 
-test("`pika down` archives the last write of a busy client, and the verbs find the archive of the stopped cluster", async () => {
+test("pika down archives a busy client's last write, and the backup commands work on the stopped cluster", async () => {
   const orders = connect("orders");
   let count = await orders.incr("count");
   const writing = (async () => {

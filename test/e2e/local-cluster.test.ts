@@ -41,7 +41,7 @@ describe("a local cluster", { timeout: 180_000 }, () => {
     expect(await client(2).del(...keys)).toBe(60);
   });
 
-  test("default reports Redis 7.4 and uses its reply forms at every node, and orders those of 7.0", async () => {
+  test("on every node, each table reports its own Redis version, 7.4 or 7.0, and formats replies as that version does", async () => {
     const tables = [
       [{}, "7.4", "9.9"],
       [ORDERS, "7.0", "9.9000000000000004"],
@@ -56,7 +56,7 @@ describe("a local cluster", { timeout: 180_000 }, () => {
     }
   });
 
-  test("a smart client reads the topology and reaches every slot", async () => {
+  test("a Redis Cluster client discovers the nodes and reaches every slot", async () => {
     const smart = new Cluster([{ host: "127.0.0.1", port: cluster.clientPort(0) }]);
     onTestFinished(() => smart.disconnect());
     for (let i = 0; i < 50; i++) await smart.set(`smart:${i}`, i);
@@ -66,7 +66,7 @@ describe("a local cluster", { timeout: 180_000 }, () => {
     expect(smart.nodes("master").length).toBe(3);
   });
 
-  test("blocking, transactions and WATCH work from a node that does not lead the key", async () => {
+  test("blocking pops, transactions and WATCH work through a node that does not lead the key's slot", async () => {
     for (const node of NODES) {
       const [waiter, asker] = [client(node), client(node)];
       const pusher = client((node + 1) % 3);
@@ -88,7 +88,7 @@ describe("a local cluster", { timeout: 180_000 }, () => {
     }
   });
 
-  test("WAIT counts the followers that have what was written, wherever it is led; expired keys go by themselves", async () => {
+  test("WAIT counts followers for writes sent through any node, and expired keys are deleted without being accessed", async () => {
     const counter = client(1);
     const keptCount = await counter.dbsize();
     for (const node of NODES) {
@@ -103,7 +103,7 @@ describe("a local cluster", { timeout: 180_000 }, () => {
     );
   });
 
-  test("clients notice nothing while the manager is away", async () => {
+  test("writes succeed while the manager is paused", async () => {
     const resume = cluster.pause("manager-0");
     try {
       for (const node of NODES) {

@@ -41,7 +41,7 @@ function layoutOf({ tables, assignments, featureLevel, clusterId }: Topology) {
   return { clusterId, featureLevel, tables, replicas: new Map(replicas) };
 }
 
-test("`pika up` rebuilds its store under writes, and keeps passwords, users and consistent tables", async () => {
+test("pika up rebuilds a lost metadata store while clients write, and keeps passwords, users and consistent tables", async () => {
   const cluster = await LocalClusterProcess.create("lost", 3);
   onTestFinished(() => cluster.remove());
   const started = await cluster.up(cluster.writeManifest(MANIFEST));

@@ -87,7 +87,7 @@ async function expectBackAt(before: Memory): Promise<void> {
   await expect.poll(left("anonMib"), polling).toBeLessThan(LEFT_ANON_MIB);
 }
 
-test("strings of two sizes, hashes and large collections", async () => {
+test("a node's memory stays bounded under small and large strings, hashes and large collections", async () => {
   const start = await measure();
   const small = () => ["EXISTS", `s${random.nextBelow(250_000)}`];
   await load(250_000, (i) => ["SET", `s${i}`, SMALL]);
@@ -109,7 +109,7 @@ test("strings of two sizes, hashes and large collections", async () => {
   expect(liveMib - start.liveMib).toBeLessThan(CACHE_BYTES / MIB + LIVE_BESIDE_CACHE_MIB);
 });
 
-test("a huge value, all keys at once, a long pipeline and a thousand clients leave nothing behind", async () => {
+test("a node's memory returns to its earlier level after a 100 MiB value, a long pipeline and 1,000 clients", async () => {
   const before = await measure();
   await client.ask("SET", "huge", Buffer.alloc(100 * MIB, "h"));
   expect(String(await client.ask("GET", "huge")).length).toBe(100 * MIB);

@@ -8,7 +8,9 @@ import { startSingleSource } from "../migration/sources.ts";
 import { makeFolder } from "../support/backup/import-bench.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 
-test("a Redis under writes moves into a table, through a kill of the import", { timeout: 300_000 }, async () => {
+test("pika import --follow migrates a Redis under writes into a table, even if the import is killed and restarted", {
+  timeout: 300_000,
+}, async () => {
   const cluster = await LocalClusterProcess.create("c", 1);
   onTestFinished(() => cluster.remove());
   const spec = { nodes: { replicas: 1 }, manager: { replicas: 1 } };

@@ -15,7 +15,7 @@ afterEach(async () => {
   await cluster.remove();
 });
 
-test("more idle clients than files may be open", async () => {
+test("a node caps maxclients by its open-file limit, and keeps working when more clients than that connect", async () => {
   const { port, process, httpUrl } = await cluster.startAlone({
     setup: `ulimit -n ${LIMIT}`,
     flags: ["--segment-bytes", "1Mi"],

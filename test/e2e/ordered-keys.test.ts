@@ -59,7 +59,7 @@ beforeAll(async () => {
 afterAll(() => cluster.remove());
 
 describe("a local cluster", { timeout: 300_000 }, () => {
-  test("runs a transaction within a range without hash tags, also for a cluster client", async () => {
+  test("runs multi-key commands within one range without hash tags, and serves a Range table to a cluster client", async () => {
     const inRanges = <T>(work: (redis: Redis) => Promise<T>) => at(0, work, "ranges");
     const multi = await inRanges((redis) => redis.multi().set("apple", 1).rename("apple", "fig").keys("fi*").exec());
     expect(multi?.map(([, reply]) => reply)).toEqual(["OK", "OK", ["fig"]]);
@@ -83,7 +83,7 @@ describe("a local cluster", { timeout: 300_000 }, () => {
     expect(page).toEqual(["fig", ["zebra", "n", "melon", "g"]]);
   });
 
-  test("builds the index of a table that has data, and shows the progress", async () => {
+  test("builds the ordered index of a table that already has data, and reports the progress", async () => {
     await at(0, (redis) => redis.mset([...USERS, ...OTHERS].flatMap((key) => [key, "v"])));
     await cluster.ready(PATIENCE_MS);
     expect(await indexStatus()).toBeUndefined();
@@ -107,7 +107,7 @@ describe("a local cluster", { timeout: 300_000 }, () => {
     expect(cursor).not.toBe("0");
   });
 
-  test("returns every key to a SCAN that is open during a kill, a failover and a move", async () => {
+  test("returns every key to a SCAN whose cursor stays open across a node's kill, a failover and a move", async () => {
     await cluster.ready(PATIENCE_MS);
     await eventually(indexStatus, (index) => index?.isReady === true, PATIENCE_MS);
     const returned = new Set<string>();

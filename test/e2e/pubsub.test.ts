@@ -37,7 +37,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-it("what is published at another node right after SUBSCRIBE is answered arrives", {
+it("a subscriber receives a message that is published on another node right after the reply to SUBSCRIBE", {
   timeout: hangLimitMs(),
 }, async () => {
   const pairs = Array.from({ length: 10 }, async (_, pair) => {
@@ -55,7 +55,7 @@ it("what is published at another node right after SUBSCRIBE is answered arrives"
   expect(await Promise.all(pairs)).toEqual(Array(10).fill(budget(100)));
 });
 
-it("a setting made at one node brings each event of all leaders once", async () => {
+it("notify-keyspace-events set on one node applies to all leaders, and each event arrives once", async () => {
   await ask(open(0), "config set notify-keyspace-events Ex", "+OK\r\n");
   const channel = "__keyevent@0__:expired";
   const subscriber = await listen(1, channel);
@@ -71,7 +71,7 @@ it("a setting made at one node brings each event of all leaders once", async () 
   expect(heard().sort()).toEqual(keys.map((key) => command("message", channel, key)));
 });
 
-it("a subscription that names another table hears the events of all its leaders", async () => {
+it("a subscriber to another table's keyevent channel receives the events from all leaders of that table", async () => {
   const subscriber = await listen(1, "__keyevent@orders:0__:set");
   await cluster.putTable("orders", { slots: 8, replicas: 2 });
   await cluster.whenReady(3);
@@ -84,7 +84,7 @@ it("a subscription that names another table hears the events of all its leaders"
   }
 });
 
-it("a hung node is not waited for, and its next start knows all before its first client", async () => {
+it("SUBSCRIBE does not wait for a hung node, and a restarted node learns all subscriptions before it serves a client", async () => {
   const { name, process } = nodeAt(2);
   process.signal("SIGSTOP");
   const subscriber = await listen(0, "news");

@@ -41,7 +41,7 @@ beforeAll(async () => {
 afterAll(() => cluster.remove());
 
 describe("the quickstart cluster, with leaders on all nodes", () => {
-  test("redis-cli talks to each node", async () => {
+  test("redis-cli can write and read through each node", async () => {
     for (const node of NODES) {
       expect((await cli(node, "set", `cli:${node}`, "x")).stdout.trim()).toBe("OK");
       expect((await cli((node + 1) % 3, "get", `cli:${node}`)).stdout.trim()).toBe("x");
@@ -49,7 +49,7 @@ describe("the quickstart cluster, with leaders on all nodes", () => {
     }
   });
 
-  test("tables are isolated, passwords are checked", async () => {
+  test("tables are isolated from each other, and a wrong password is refused", async () => {
     const orders = client(1, { username: "orders", password: "quick-start-only" });
     await orders.set("{iso}k", "of orders");
     expect(await client(2).get("{iso}k")).toBeNull();
@@ -70,7 +70,7 @@ describe("the quickstart cluster, with leaders on all nodes", () => {
     }
   });
 
-  test("status and the processes' HTTP tell the truth", async () => {
+  test("pika status reports a ready cluster, and each node serves /healthz, /readyz and /metrics", async () => {
     await expect
       .poll(async () => JSON.parse((await cluster.status("-o", "json")).stdout).status)
       .toMatchObject({ isReady: true, slots: { total: 80, withLeader: 80 } });
@@ -84,7 +84,7 @@ describe("the quickstart cluster, with leaders on all nodes", () => {
     }
   });
 
-  test("apply adds a node and a table; the new node gets its share", async () => {
+  test("pika apply adds a node and a table, and slots move to the new node", async () => {
     const applied = await cluster.apply(cluster.writeManifest(MORE));
     expect(applied).toMatchObject({ code: 0 });
     expect(applied.stdout).toContain("1 more node: replicas move there");
@@ -94,7 +94,7 @@ describe("the quickstart cluster, with leaders on all nodes", () => {
     expect(await client(3).get("cli:0")).toBe("x");
   });
 
-  test("a node that a table needs does not leave, also after a restart, and the higher number takes its drain back", async () => {
+  test("a scale-down keeps a node that a table's replica count needs, and scaling back up cancels the drain", async () => {
     const fewer = await cluster.pika("apply", "-f", quickstart(), "--wait");
     expect(fewer).toMatchObject({ code: 1, stderr: expect.stringMatching(/table wide: .*4 replicas.*demo-nodes-3/) });
     await cluster.down();
@@ -107,7 +107,7 @@ describe("the quickstart cluster, with leaders on all nodes", () => {
     expect(await client(3).get("cli:0")).toBe("x");
   }, 240_000);
 
-  test("a second up and a bad manifest are refused with the reason", async () => {
+  test("a second pika up and an invalid manifest each fail with a clear reason", async () => {
     expect((await cluster.up(quickstart())).stderr).toContain("already runs");
     const bad = cluster.write(
       "bad.yaml",

@@ -10,7 +10,7 @@ import { readTable } from "../releases/table-contents.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 
 test.each(releasesWith("standby.tar.br"))(
-  "the standby of %s applies the rest of its source's log, and takes writes after its promotion",
+  "a standby created by release %s catches up with its source's archive, and accepts writes after its promotion",
   async (release) => {
     const cluster = await LocalClusterProcess.create(STANDBY_CLUSTER, 1);
     onTestFinished(() => cluster.remove());

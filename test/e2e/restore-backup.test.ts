@@ -90,7 +90,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.remove());
 
-test("keeps clients out, resumes after a kill and outlasts the death of a node", async () => {
+test("pika restore keeps clients out of the table, resumes after it is killed, and survives a node's crash", async () => {
   const [client, insider] = [connect("spread"), connect("spread")];
   const killed = startRestore("spread", "--time", beforeFlush);
   await waitFor(async () => (await client.call("PKRESTORE", "STATE")) === "restoring", { timeoutMs: 60_000 });
@@ -123,7 +123,7 @@ test("keeps clients out, resumes after a kill and outlasts the death of a node",
   expect(await startRestore("spread").ended).toEqual({ code: 2, output: expect.stringContaining("has keys") });
 });
 
-test("restores into a consistent table that redirects, and reports to the manager", async () => {
+test("pika restore fills a consistent table that answers MOVED, and reports its progress to the manager", async () => {
   const { code, output } = await startRestore("redirected", "--time", beforeFlush).ended;
   expect({ code, output }).toEqual({ code: 0, output: expect.stringContaining("restored 5,051 keys") });
   await expectOrders(connect("redirected"));
@@ -132,7 +132,7 @@ test("restores into a consistent table that redirects, and reports to the manage
   expect(restore).toMatchObject({ state: "restored", progress });
 });
 
-test("a failure before the first key leaves the table open, and a named backup can be restored in place", async () => {
+test("a restore that fails before its first write leaves the table open, and a later restore from a named backup succeeds", async () => {
   const orders = connect("orders");
   const failed = await startRestore("orders", "--scratch-dir", join(cluster.secretFile, "below")).ended;
   expect(failed).toEqual({ code: 1, output: expect.stringContaining("cannot use the scratch directory") });

@@ -150,7 +150,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.remove());
 
-test("a table of the source's shape takes copies, and has what a table of another shape has", async () => {
+test("a restore loads whole slots if the slot layouts match, with the same result as a restore key by key", async () => {
   await declare("resharded", { slots: 2 });
   const slow = await restored("resharded");
   await declare("copied");
@@ -166,7 +166,7 @@ test("a table of the source's shape takes copies, and has what a table of anothe
   expect(Object.keys(table ?? {})).not.toEqual(expect.arrayContaining([expect.stringMatching(/standby|promoted/i)]));
 });
 
-test("the restored table is archived, takes writes, and expires its keys", async () => {
+test("a table restored from whole slots can be archived, accepts writes, and expires its keys", async () => {
   expect(await cluster.pika("backup", "create", "again", "--wait")).toMatchObject({ code: 0, stderr: "" });
   await declare("second", { leaders: "Together" }, { table: "copied", backup: "again" });
   expect(await restored("second")).toContain(COPIES);
@@ -183,12 +183,12 @@ test("the restored table is archived, takes writes, and expires its keys", async
   expect(await cluster.pika("verify", "second")).toMatchObject({ code: 0 });
 });
 
-test("a table whose only node is not the one in the restore's URL takes copies", async () => {
+test("a restore loads whole slots even if the table lives on a different node than the restore's URL names", async () => {
   await declare("single", { replicas: 1, placement: { nodes: ["copies-nodes-2"] } });
   expect(await restored("single")).toContain(COPIES);
 });
 
-test("a consistent table, and a restore with other expiries, take their keys one by one", async () => {
+test("a restore writes key by key if the table is consistent, or if expiries are dropped", async () => {
   await declare("voted", { consistency: "Consistent", replicas: 3 });
   expect(await restored("voted")).not.toContain(COPIES);
   expect(await describeTable("voted")).toEqual(expected);
@@ -213,7 +213,7 @@ async function interrupt(name: string, spec: object = {}): Promise<() => void> {
   return () => renameSync(`${part}.away`, part);
 }
 
-test("an interrupted restore resumes with copies, after its leader has died", async () => {
+test("an interrupted restore resumes with whole slots after the table's leader was killed", async () => {
   const repair = await interrupt("resumed", { leaders: "Together" });
   repair();
   await cluster.kill(`node-${(await cluster.holdersOf("resumed"))[0]?.[0]}`);
@@ -227,7 +227,7 @@ test("an interrupted restore resumes with copies, after its leader has died", as
   expect(await cluster.pika("verify", "resumed")).toMatchObject({ code: 0 });
 });
 
-test("a leader refuses bad copies, and a table that gets a quota resumes key by key", async () => {
+test("a leader refuses invalid PKRESTORE COPY requests, and a restore resumes key by key once the table has a quota", async () => {
   const repair = await interrupt("limited");
   repair();
   const topology = await cluster.askManagers((client) => client.topology());
@@ -269,7 +269,7 @@ test("a leader refuses bad copies, and a table that gets a quota resumes key by 
   expect(await describeTable("limited")).toEqual(expected);
 });
 
-test("a table that one of its logins has closed takes neither a seed nor a copy", async () => {
+test("PKRESTORE COPY is refused for a table that was not created with spec.restore, even after PKRESTORE BEGIN", async () => {
   tables.plain = {};
   expect(await cluster.apply(writeManifest())).toMatchObject({ code: 0 });
   const redis = connect("plain");

@@ -116,16 +116,16 @@ async function restoreAfter(order: readonly string[]): Promise<void> {
   for (const table of ["before", "alpha", "beta"]) await expectOwn(table);
 }
 
-test("tables that the copy lacks have their own data again, made anew in the other order", async () => {
+test("after the metadata is restored from an old copy, newer tables regain their data when recreated in reverse order", async () => {
   await restoreAfter(["beta", "alpha"]);
 }, 300_000);
 
-test("and in the same order", async () => {
+test("after the metadata is restored from an old copy, newer tables regain their data when recreated in the same order", async () => {
   await restoreAfter(["alpha", "beta"]);
 }, 300_000);
 
 test.skipIf(!hasEtcd())(
-  "and on an etcd whose data directory was put back",
+  "after etcd's data directory is restored from an old copy, newer tables regain their data when recreated",
   async () => {
     etcd = await startEtcd();
     await restoreAfter(["beta", "alpha"]);
@@ -133,7 +133,7 @@ test.skipIf(!hasEtcd())(
   300_000,
 );
 
-test("a node whose volume was put back takes from the others what it lacks; what nobody else has is told of", async () => {
+test("a node whose volume is restored from an old copy fetches newer writes from its followers, and reports unreplicated losses", async () => {
   await startAll();
   // The node stays the leader of its slots, so it has to fetch from its followers.
   await cluster.putCluster({ failover: { mode: "Manual", detectionSeconds: PATIENT_DETECTION_SECONDS } });

@@ -127,7 +127,7 @@ async function acceptLoss(): Promise<string> {
   return process.output;
 }
 
-test("where the follower never connected, unwritten slots outlive their leader's disk, and a written one waits for a person", async () => {
+test("if a leader loses its disk before its follower ever synced, empty slots recover, and a written slot needs pika accept-loss", async () => {
   await client.putCluster(putClusterRequest(2));
   const [leader, follower] = [await startMember("a"), await startMember("b")];
   for (const { process } of [leader, follower]) await saysReady(process);
@@ -150,7 +150,7 @@ test("where the follower never connected, unwritten slots outlive their leader's
   expect(await connect(port).set("b", "again", "GET")).toBeNull();
 }, 300_000);
 
-test("a retired id that returns sets its data aside, joins as a new node, and what it left can be read", async () => {
+test("a retired node that returns quarantines its data and joins as a new node, and the quarantined data stay readable", async () => {
   await loseSecond();
   await expect.poll(async () => (await client.table("default")).slots.lost).toBe(4);
   // A node on its own does not serve a member's data.
@@ -186,7 +186,7 @@ test("a retired id that returns sets its data aside, joins as a new node, and wh
   expect((await connect(back.port).keys("*")).sort()).toEqual([...served].sort());
 }, 300_000);
 
-test("a node whose disk was emptied is new, is filled by the others, and leads its share again", async () => {
+test("a node whose disk was wiped joins as a new node, is refilled from the others, and leads its share of slots again", async () => {
   const request = putClusterRequest(3);
   const failover = { mode: "Automatic", detectionSeconds: PATIENT_DETECTION_SECONDS } as const;
   await client.putCluster({ ...request, spec: { ...request.spec, failover } });

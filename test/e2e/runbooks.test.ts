@@ -67,7 +67,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-test("moving in, and going back", async () => {
+test("the commands in migrate.md move a Redis into a table, and back again", async () => {
   const redis = await startRedis("--requirepass", PASSWORD);
   const old = cluster.client(0, { port: redis.port, password: PASSWORD });
   const names = { "old-redis:6379": `127.0.0.1:${redis.port}`, "main.production.svc:6379": address() };
@@ -86,7 +86,7 @@ test("moving in, and going back", async () => {
   expect(await old.mget("stale", "late")).toEqual([null, "2"]);
 });
 
-test("some keys are restored, and a restore in place can be repeated", async () => {
+test("the commands in restore.md restore selected keys, and restore a table in place twice in a row", async () => {
   await connect().set("cart:{42}:items", "first");
   const first = await markTime();
   await connect().set("cart:{42}:items", "second");
@@ -102,7 +102,7 @@ test("some keys are restored, and a restore in place can be repeated", async () 
   expect(await succeed(`pika logs --role restore --since ${second}`)).toContain("restored ");
 });
 
-test("after a mistake, a wrong moment changes nothing, and renewed keys are counted or shifted", async () => {
+test("promoting a delayed standby refuses a wrong time or backup, and counts or shifts the expiries that have since passed", async () => {
   const standbys = (delaySeconds: number) => {
     const replicaOf = `replicaOf: {url: "${cluster.archiveUrl}", table: orders, delaySeconds: ${delaySeconds}}`;
     const fields = `passwordSecretRef: {name: s, key: k}, ${replicaOf}`;
@@ -140,7 +140,7 @@ test("after a mistake, a wrong moment changes nothing, and renewed keys are coun
 });
 
 // It comes last, because the archive of an idle table advances only every 30 s, and `markTime` waits for all tables.
-test("a table gets a new shape", async () => {
+test("the commands in migrate.md copy a live table into a new table", async () => {
   const manifest = writeManifest("", tableText("orders-2", "passwordSecretRef: {name: s, key: k}"));
   expect(await cluster.apply(manifest, ["--wait"])).toMatchObject({ code: 0 });
   const block = readBlock("migrate.md", "orders-2@", { "main.production.svc:6379": address() });

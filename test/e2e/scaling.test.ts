@@ -199,7 +199,7 @@ afterAll(async () => {
 });
 
 describe("a local cluster", { timeout: 240_000 }, () => {
-  test.each([5, 3])("goes to %i nodes without an error, a lost or a doubled write", async (nodes) => {
+  test.each([5, 3])("scales to %i nodes without a client error, a lost write or a duplicated write", async (nodes) => {
     const ends = await Promise.all(TAGS.flatMap((tag) => [straddle("default", tag), straddle("single", tag)]));
     const tryApplication = await straddleApplication("single");
     await during(rounds, async () => void (await apply({ nodes })));
@@ -215,7 +215,7 @@ describe("a local cluster", { timeout: 240_000 }, () => {
     await expect.poll(() => connect(2).info("keyspace"), PATIENT).toContain("keys=24,expires=8");
   });
 
-  test("gathers a table on one leader, gives it one successor after a kill, and spreads it again", async () => {
+  test("switches a table to leaders: Together, fails all its slots over to one node, and switches back to Spread", async () => {
     const tryApplication = await straddleApplication("default");
     await during(rounds, async () => void (await apply({ ofDefault: "leaders: Together" })));
     await tryApplication(2);
@@ -241,7 +241,7 @@ describe("a local cluster", { timeout: 240_000 }, () => {
     expect(await read()).toEqual(counts);
   });
 
-  test("takes a move back at pika cancel, and makes one by pika move", async () => {
+  test("moves a slot with pika move, and aborts a move with pika cancel", async () => {
     const redis = connect(0, "single");
     const value = randomBytes(1024 * 1024);
     await apply({ placement: "rebalance: Manual, bandwidthMiBps: 1" });
@@ -261,7 +261,7 @@ describe("a local cluster", { timeout: 240_000 }, () => {
     await redis.del(`{${TAGS[0]}}large`);
   });
 
-  test("gets zones, and keeps a table in one of them", async () => {
+  test("adds zones to a running cluster, and confines a table to one zone", async () => {
     await apply({ zones: "{name: a}, {name: b}", ofDefault: "placement: {zones: [a]}" });
     expect(await nodesOf("default")).toEqual([0, 2]);
     expect(await connect(1).dbsize()).toBe(24);

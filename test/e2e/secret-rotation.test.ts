@@ -48,8 +48,8 @@ async function exchange(...secrets: readonly string[]): Promise<void> {
   await waitFor(() => all().catch(() => false), { timeoutMs: 60_000, what: `all to have ${secrets.join(", ")}` });
 }
 
-describe("the cluster's secret", () => {
-  test("is rotated without an error for clients, and links are made anew by the new one", async () => {
+describe("rotating the cluster secret", () => {
+  test("causes no client error or restart, and a restarted node connects with the new secret", async () => {
     const pids = ["manager-0", "node-0", "node-1"].map((name) => cluster.pidOf(name));
     const writer = new ListWriter({ name: "key", port: cluster.clientPort(0), pauseMs: 20 });
     onTestFinished(() => writer.close());
@@ -70,12 +70,12 @@ describe("the cluster's secret", () => {
     await cluster.ready();
   });
 
-  test("of before opens nothing any more", async () => {
+  test("makes the old secret invalid", async () => {
     const file = cluster.write("old-secret", `${old}\n`);
     await expect(ask(file, (client) => client.status())).rejects.toMatchObject({ code: "ManagerUnproven" });
   });
 
-  test("has a read-only token, which has followed it, shows no key and changes nothing", async () => {
+  test("also rotates the read-only token, which can neither see key names nor change the cluster", async () => {
     const file = `${dirname(cluster.secretFile)}/read-only-token`;
     await expect.poll(() => readFileSync(file, "utf8")).toBe(`${readOnlyTokenOf("the next secret")}\n`);
     const pika = (...words: string[]) => cluster.pika(...words, "--secret-file", file);

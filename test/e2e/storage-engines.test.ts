@@ -22,7 +22,7 @@ metadata: {name: single}
 spec: {clusterRef: {name: engines}, slots: 4, replicas: 1}
 `;
 
-test("LevelDB → RocksDB → LevelDB loses no write, with two replicas and with one", async () => {
+test("converting from LevelDB to RocksDB and back loses no write, with one replica or two", async () => {
   const cluster = await LocalClusterProcess.create("engines", 2);
   onTestFinished(() => cluster.remove());
   const fileFor = (engine: string): string => cluster.writeManifest(manifest(engine));

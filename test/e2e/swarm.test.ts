@@ -18,7 +18,7 @@ const FORCED =
   "lose-etcd-leader power-cut-all consistency=Consistent nodes.replicas=3 nodes.config.ioThreads=0 manager.replicas=3 backup=any";
 
 test.runIf(hasEtcd() && canRun("a seed of the swarm", findSealLack()))(
-  "tables keep their promises when a machine is lost and when all lose power, and a restore equals its source",
+  "tables keep their guarantees through a lost machine and a total power cut, and a restore equals its source",
   { timeout: 400_000 },
   async () => {
     // Watching the leaders at rest takes too long for CI.
@@ -29,7 +29,7 @@ test.runIf(hasEtcd() && canRun("a seed of the swarm", findSealLack()))(
   },
 );
 
-test("porcupine passes a linearizable history, and fails a stale read and a lost write", {
+test("the Porcupine checker accepts a linearizable history, and rejects a stale read and a lost write", {
   timeout: 400_000,
 }, async () => {
   const checker = buildChecker();

@@ -7,7 +7,7 @@ import { waitFor } from "../support/wait-for.ts";
 const PROGRESS = { doneSlots: 4, totalSlots: 4, doneBytes: 9, totalBytes: 9, keyCount: 2, bytesPerSecond: 3 };
 const LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
 
-test("only the restore uses a table until it ends, and a closed table needs no manager", async () => {
+test("a table that is being restored serves only the restore's connection, even while no manager is running", async () => {
   const cluster = new ProcessCluster();
   onTestFinished(() => cluster.remove());
   await cluster.startManager();

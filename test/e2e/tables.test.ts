@@ -47,7 +47,7 @@ beforeAll(async () => {
 afterAll(() => cluster.remove());
 
 describe("tables", () => {
-  test("administration wants the admin user once it has a password", async () => {
+  test("CONFIG SET requires the admin user once that user has a password", async () => {
     for (const redis of [client(0), client(0, { username: "orders", password: "first" })]) {
       expect(await failure(redis.config("SET", "slowlog-log-slower-than", "5"))).toMatch(/^NOPERM/);
       expect(await failure(redis.call("SELECT", "smart"))).toBe("OK");
@@ -58,7 +58,7 @@ describe("tables", () => {
     expect(await failure(client(0).call("AUTH", "admin", "wrong"))).toMatch(/^WRONGPASS/);
   });
 
-  test("a changed Secret changes what new connections must say; open ones go on", async () => {
+  test("after a password's Secret changes, new connections need the new password, and open connections keep working", async () => {
     const before = client(1, { username: "orders", password: "first" });
     expect(await before.set("k", "v")).toBe("OK");
     expect(await cluster.apply(cluster.writeManifest(manifest("second")))).toMatchObject({ code: 0 });
@@ -69,7 +69,7 @@ describe("tables", () => {
     }
   });
 
-  test("a table that gets a password, and loses it again, keeps its open connections", async () => {
+  test("open connections keep working when a table's password is added or removed", async () => {
     const before = client(0);
     expect(await before.set("k", "v")).toBe("OK");
     expect(await cluster.apply(cluster.writeManifest(manifest("second", "own")))).toMatchObject({ code: 0 });
@@ -80,7 +80,7 @@ describe("tables", () => {
     for (const redis of [before, named, client(0)]) expect(await redis.get("k")).toBe("v");
   });
 
-  test("SELECT 0 stays in the table of the login, and a password without a name gets the error of Redis", async () => {
+  test("SELECT 0 keeps a client in its own table, and AUTH without a user name gets the same error as in Redis", async () => {
     const orders = client(1, { username: "orders", password: "second" });
     expect(await orders.call("SELECT", "0")).toBe("OK");
     expect(await orders.set("mine", "v")).toBe("OK");
@@ -90,7 +90,7 @@ describe("tables", () => {
     );
   });
 
-  test("a redirecting table sends clients to the leader", async () => {
+  test("a table with redirects answers MOVED on a node that does not lead the slot", async () => {
     const plain = [client(0), client(1)];
     for (const redis of plain) expect(await redis.call("SELECT", "smart")).toBe("OK");
     let movedCount = 0;
@@ -102,7 +102,7 @@ describe("tables", () => {
     expect(movedCount).toBe(20);
   });
 
-  test("a smart client works on a redirecting table", async () => {
+  test("a Redis Cluster client works on a table with redirects", async () => {
     const smart = new Cluster([{ host: "127.0.0.1", port: cluster.clientPort(0) }], {
       redisOptions: { username: "smart", password: "any" },
     });

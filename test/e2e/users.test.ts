@@ -55,7 +55,7 @@ async function logIn(node: number, login: string): Promise<RespClient> {
   return client;
 }
 
-it("the connection Secret's combined password logs in a user whose reads each node answers itself", async () => {
+it("the connection Secret's combined password logs in a readFrom: Local user, whose reads each node serves locally", async () => {
   const password = readFileSync(join(cluster.dataDir, "users/bindings/near/combined-password"), "utf8");
   for (const node of NODES) {
     const client = cluster.client(node, { password });
@@ -69,7 +69,7 @@ it("the connection Secret's combined password logs in a user whose reads each no
   }
 });
 
-it("the copying tools find the login in a combined password, and refuse a user whose reads can be stale", async () => {
+it("the migration tools read the user name from a combined password, and refuse a source user with readFrom: Local", async () => {
   const connect = (login: string) => {
     const url = `redis://:pika~${login}~secret@127.0.0.1:${cluster.clientPort(0)}`;
     const server = new Server(readAddress("source", { url }), new SystemClock());
@@ -82,7 +82,7 @@ it("the copying tools find the login in a combined password, and refuse a user w
   await expect(identify(user)).rejects.toThrow("the source's user has readFrom: Local");
 });
 
-it("a user's rules hold at every node of a consistent table, through a restart, until the user is deleted", async () => {
+it("every node enforces a user's rules on a consistent table, even after a restart, until the user is deleted", async () => {
   const owner = await logIn(0, "shop secret");
   expect(await owner.pipeline("SET secret 1", "ACL SETUSER shop_app on >pw +@all ~app:*")).toEqual(["OK", "OK"]);
   await cluster.kill("node-2");

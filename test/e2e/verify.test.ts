@@ -49,7 +49,7 @@ async function changeRecord(dataDirectory: string, key: string): Promise<void> {
   await store.close();
 }
 
-test("replicas are equal under load, and one that was changed is named and repaired", async () => {
+test("pika verify finds the replicas equal under load, and identifies a tampered replica, which is then repaired", async () => {
   const cluster = await LocalClusterProcess.create("demo", 3);
   onTestFinished(() => cluster.remove());
   const manifest = cluster.writeManifest(MANIFEST);

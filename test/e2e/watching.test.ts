@@ -56,13 +56,13 @@ afterAll(async () => {
   await cluster.remove();
 });
 
-test("no node polls for questions before somebody watches", async () => {
+test("nodes start polling the manager for live queries only after a client has asked for live statistics", async () => {
   expect(await countPolls()).toBe(0);
   await cluster.ask((client) => client.live());
   await expect.poll(countPolls).toBeGreaterThan(0);
 });
 
-test("redis-cli finds hot and large keys, and OBJECT FREQ alone answers as before", async () => {
+test("redis-cli --hotkeys, --bigkeys and --memkeys work, while a plain OBJECT FREQ still returns the LFU error", async () => {
   // A sample can miss a key, so the load goes on until both are found.
   await waitFor(async () => {
     await repeat(redis, 1000, "GET", "key:8");
@@ -76,7 +76,7 @@ test("redis-cli finds hot and large keys, and OBJECT FREQ alone answers as befor
   expect(await redisCli("--memkeys")).toMatch(/Biggest string found '"large"' has 3\d{5} bytes/);
 });
 
-test("the status of a table has its slots, slow commands and keys, all as text", async () => {
+test("pika status --table shows slots, slow commands, and hot and large keys, with binary bytes escaped", async () => {
   await redis.config("SET", "slowlog-log-slower-than", "0");
   await redis.call("AUTH", "nobody", "a password").catch(() => undefined);
   await redis.get(BINARY_KEY);
@@ -103,7 +103,7 @@ test("the status of a table has its slots, slow commands and keys, all as text",
   await expect.poll(countKeys).toBe(203);
 });
 
-test("live figures count a consistent table's commands, errors and misses, and its keys are sampled", async () => {
+test("live statistics count a consistent table's commands, errors and misses, and sample its keys", async () => {
   const ledger = connect(2, { username: "ledger", password: "any" });
   try {
     await ledger.set("balance", "1");
@@ -150,7 +150,7 @@ test("a killed node is shown as down, the others still answer, and the time line
   });
 });
 
-test("a leader shows the commands that it executes for others, is busy while one blocks it, and is down once it is paused", async () => {
+test("a leader's status counts forwarded commands, and shows it as busy during a blocking command and as down when paused", async () => {
   const findNode = async (has: (node: NodeReply) => unknown) =>
     (await cluster.ask((client) => client.nodes())).find(has);
   const leader = await waitFor(async () => {

@@ -45,7 +45,7 @@ async function attack(live: LiveNode, protocol: 2 | 3, seed: number): Promise<vo
 for (const seed of seeds({ first: 1, count: 4 })) {
   const protocol = seed % 2 === 0 ? 3 : 2;
   const slots = (seed - 1) % 4 < 2 ? 1 : 4;
-  test(`random commands, seed ${seed}, RESP${protocol}, ${slots} slots`, async () => {
+  test(`random commands cause no internal error, and replay to the same data (seed ${seed}, RESP${protocol}, ${slots} slots)`, async () => {
     node = await LiveNode.start({ slots });
     const live = node;
     await Promise.all(Array.from({ length: CLIENTS }, (_, i) => attack(live, protocol, 1000 * seed + i)));

@@ -189,7 +189,7 @@ function piecesOf({ requests, keep, isInPieces }: { requests: Buffer[]; keep: nu
 
 const PLAIN = [200, 400, 404, 405, 408, 413, 417, 431, 503];
 
-test("hostile bytes to a manager's port", async () => {
+test("malformed HTTP requests leave a manager healthy and its metadata unchanged", async () => {
   const { port } = new URL(manager.url);
   const before = await stored();
   await fc.assert(
@@ -206,7 +206,7 @@ test("hostile bytes to a manager's port", async () => {
   expect((await fetch(`${manager.url}/healthz`)).status).toBe(200);
 });
 
-test("hostile bytes to a node's port", async () => {
+test("malformed HTTP requests leave a node's HTTP server healthy", async () => {
   await fc.assert(
     fc.asyncProperty(attack, async (one) => {
       for (const { status } of answersIn(await exchange(admin.port, piecesOf(one), one.isCut))) {
@@ -243,7 +243,7 @@ const body = fc.oneof(
   ),
 );
 
-test("whatever a caller with the secret asks for, a refusal is JSON with a code and changes nothing", async () => {
+test("when a manager refuses a random authenticated request, it returns a JSON error code and changes nothing", async () => {
   const verb = fc.constantFrom("GET", "PUT", "POST", "DELETE", "PATCH");
   await fc.assert(
     fc.asyncProperty(verb, routePath, body, async (how, where, text) => {
@@ -263,7 +263,7 @@ test("whatever a caller with the secret asks for, a refusal is JSON with a code 
   );
 });
 
-test("bodies of strangers take no memory, and slow bodies keep nobody from an answer", async () => {
+test("a manager bounds the memory for large unauthenticated request bodies, and keeps answering while they stall", async () => {
   const { port } = new URL(manager.url);
   const piece = Buffer.alloc(12 * MIB, 32);
   const before = measureHeldBuffers();

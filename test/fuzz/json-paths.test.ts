@@ -72,61 +72,72 @@ function matches(pattern: string, subject: string, meter = new Meter()): boolean
   return tree instanceof RegexFault ? tree : finishSteps(new RegexMatcher(tree).matches(quote(subject), false, meter));
 }
 
-test.each(seeds({ first: 1, count: 1 }))("a damaged path gives valid JSON or an error inside it, seed %i", (seed) => {
-  const random = new Prng(seed);
-  let parsedCount = 0;
-  for (let round = 0; round < 3000; round++) {
-    let source = pick(random, PATHS);
-    for (let edits = random.nextBelow(4); edits > 0; edits--) {
-      const at = random.nextBelow(source.length + 1);
-      source =
-        source.slice(0, at) +
-        repeat(random, 3, () => pick(random, PATH_TOKENS)) +
-        source.slice(at + random.nextBelow(4));
+test.each(seeds({ first: 1, count: 1 }))(
+  "a mutated JSONPath either yields valid JSON or fails with an offset within the path (seed %i)",
+  (seed) => {
+    const random = new Prng(seed);
+    let parsedCount = 0;
+    for (let round = 0; round < 3000; round++) {
+      let source = pick(random, PATHS);
+      for (let edits = random.nextBelow(4); edits > 0; edits--) {
+        const at = random.nextBelow(source.length + 1);
+        source =
+          source.slice(0, at) +
+          repeat(random, 3, () => pick(random, PATH_TOKENS)) +
+          source.slice(at + random.nextBelow(4));
+      }
+      const buf = Buffer.from(source, pick(random, ["utf8", "utf8", "latin1"] as const));
+      const path = parsePath(buf, { start: 0, end: buf.length });
+      if (path instanceof PathFault) {
+        expect(path.offset, source).toBeLessThanOrEqual(buf.length);
+        continue;
+      }
+      parsedCount++;
+      finishSteps(findInsertions(DOCUMENT, path));
+      const found = finishSteps(findValues(DOCUMENT, path));
+      if (found instanceof PathFault) continue;
+      const values = found.matches.map(({ start, end }) => found.text.toString("utf8", start, end));
+      expect(JSON.parse(`[${values}]`), source).toHaveLength(values.length);
     }
-    const buf = Buffer.from(source, pick(random, ["utf8", "utf8", "latin1"] as const));
-    const path = parsePath(buf, { start: 0, end: buf.length });
-    if (path instanceof PathFault) {
-      expect(path.offset, source).toBeLessThanOrEqual(buf.length);
-      continue;
-    }
-    parsedCount++;
-    finishSteps(findInsertions(DOCUMENT, path));
-    const found = finishSteps(findValues(DOCUMENT, path));
-    if (found instanceof PathFault) continue;
-    const values = found.matches.map(({ start, end }) => found.text.toString("utf8", start, end));
-    expect(JSON.parse(`[${values}]`), source).toHaveLength(values.length);
-  }
-  expect(parsedCount).toBeGreaterThan(700);
-});
+    expect(parsedCount).toBeGreaterThan(700);
+  },
+);
 
-test.each(seeds({ first: 1, count: 1 }))("regular expressions match as JavaScript's do, seed %i", (seed) => {
-  const random = new Prng(seed);
-  for (let round = 0; round < 500; round++) {
-    const flags = pick(random, ["", "", "i", "m", "s", "is"]);
-    const body = makePattern(random, 2);
-    const tree = parseRegex(quote(flags === "" ? body : `(?${flags})${body}`));
-    if (tree instanceof RegexFault) throw new Error(`${body}: ${tree.reason}`);
-    const matcher = new RegexMatcher(tree);
-    const references = [new RegExp(body, `${flags}u`), new RegExp(`(?:${body})(?![^])`, `${flags}uy`)];
-    for (let i = 0; i < 6; i++) {
-      const subject = repeat(random, 6, () => pick(random, LETTERS));
-      const found = [false, true].map((isWhole) => finishSteps(matcher.matches(quote(subject), isWhole, new Meter())));
-      expect(found, `/${body}/${flags} on ${subject}`).toEqual(references.map((one) => subject.search(one) >= 0));
+test.each(seeds({ first: 1, count: 1 }))(
+  "random regular expressions match the same strings as JavaScript's RegExp (seed %i)",
+  (seed) => {
+    const random = new Prng(seed);
+    for (let round = 0; round < 500; round++) {
+      const flags = pick(random, ["", "", "i", "m", "s", "is"]);
+      const body = makePattern(random, 2);
+      const tree = parseRegex(quote(flags === "" ? body : `(?${flags})${body}`));
+      if (tree instanceof RegexFault) throw new Error(`${body}: ${tree.reason}`);
+      const matcher = new RegexMatcher(tree);
+      const references = [new RegExp(body, `${flags}u`), new RegExp(`(?:${body})(?![^])`, `${flags}uy`)];
+      for (let i = 0; i < 6; i++) {
+        const subject = repeat(random, 6, () => pick(random, LETTERS));
+        const found = [false, true].map((isWhole) =>
+          finishSteps(matcher.matches(quote(subject), isWhole, new Meter())),
+        );
+        expect(found, `/${body}/${flags} on ${subject}`).toEqual(references.map((one) => subject.search(one) >= 0));
+      }
     }
-  }
-});
+  },
+);
 
-test.each(seeds({ first: 1, count: 1 }))("a random pattern is matched or refused, seed %i", (seed) => {
-  const random = new Prng(seed);
-  const outcomes = new Set<string>();
-  for (let round = 0; round < 2000; round++) {
-    const pattern = repeat(random, 9, () => pick(random, REGEX_TOKENS));
-    const result = matches(pattern, "ab1é", new Meter(2 ** 20));
-    outcomes.add(result instanceof RegexFault ? `unsupported: ${result.isUnsupported}` : `${result}`);
-  }
-  expect([...outcomes].sort()).toEqual(["false", "true", "unsupported: false", "unsupported: true"]);
-});
+test.each(seeds({ first: 1, count: 1 }))(
+  "a regular expression of random tokens is either evaluated or refused, and never throws (seed %i)",
+  (seed) => {
+    const random = new Prng(seed);
+    const outcomes = new Set<string>();
+    for (let round = 0; round < 2000; round++) {
+      const pattern = repeat(random, 9, () => pick(random, REGEX_TOKENS));
+      const result = matches(pattern, "ab1é", new Meter(2 ** 20));
+      outcomes.add(result instanceof RegexFault ? `unsupported: ${result.isUnsupported}` : `${result}`);
+    }
+    expect([...outcomes].sort()).toEqual(["false", "true", "unsupported: false", "unsupported: true"]);
+  },
+);
 
 test.each([
   ["(?i:a)b", "AB", false],
@@ -137,10 +148,10 @@ test.each([
   ["a(?=b)", "ab", { isUnsupported: false }],
   ["[a&&b]", "a", { isUnsupported: true }],
   ["((){999}){999}", "", { isUnsupported: true }],
-])("%s on %s gives %j", (pattern, subject, expected) => {
+])("matching the regular expression %s against %s gives %j", (pattern, subject, expected) => {
   expect({ result: matches(pattern, subject) }).toMatchObject({ result: expected });
 });
 
-test("a pattern that makes a backtracking matcher explode costs linear work", () => {
+test("a pattern that causes catastrophic backtracking elsewhere is matched in linear time", () => {
   expect(matches("^(a+)+(a|aa)*$", `${"a".repeat(10_000)}!`, new Meter(10_000 * 200))).toBe(false);
 });

@@ -12,7 +12,7 @@ const PIECES = [
   ...["\xf0\x90\x80\x80", "\xf4\x8f\xbf\xbf", "\xf4\x90\x80\x80", "\xf5\x80\x80\x80"],
 ];
 
-test("the validator agrees with the model on damaged texts", () => {
+test("the JSON validator accepts and rejects the same mutated texts as the reference model", () => {
   const seed = seedOr(1);
   const random = new Prng(seed);
   const rounds = budget(4000);

@@ -195,7 +195,7 @@ async function sendInPieces(socket: Socket, all: Buffer, pieceBytes: number): Pr
   }
 }
 
-test("frames right and wrong, in any order, before and behind a handshake", async () => {
+test("the peer server survives valid and corrupt frames in any order, before and after a handshake", async () => {
   const before = measureHeldBuffers();
   await fc.assert(
     fc.asyncProperty(attack, async ({ isProven, frames, order, spoiler, where, keep, pieceBytes }) => {
@@ -219,7 +219,7 @@ test("frames right and wrong, in any order, before and behind a handshake", asyn
   expect(measureHeldBuffers() - before).toBeLessThan(256 * MIB);
 });
 
-test("random bytes, before and behind a handshake", async () => {
+test("the peer server survives random bytes, before and after a handshake", async () => {
   const random = fc.uint8Array({ minLength: 1, maxLength: 2000 }).map((list) => Buffer.from(list));
   await fc.assert(
     fc.asyncProperty(fc.boolean(), random, async (isProven, garbage) => {
@@ -234,7 +234,7 @@ test("random bytes, before and behind a handshake", async () => {
   );
 });
 
-test("what was said in another handshake opens nothing", async () => {
+test("the peer server rejects a replayed handshake", async () => {
   const { said } = await (await Attacker.connect()).prove();
   endings = [];
   const [hello, proof] = said as [Buffer, Buffer];
@@ -250,7 +250,7 @@ test("what was said in another handshake opens nothing", async () => {
   await expectUnharmed();
 });
 
-test("announced and never sent: little is kept, and who falls silent is let go", async () => {
+test("the peer server reserves little memory for incomplete frames, and disconnects peers that go silent", async () => {
   endings = [];
   const before = measureHeldBuffers();
   const announced = Buffer.alloc(FRAME_HEADER_BYTES);
@@ -271,7 +271,7 @@ test("announced and never sent: little is kept, and who falls silent is let go",
   await expectUnharmed();
 });
 
-test("parts of messages that never end are bounded in number", async () => {
+test("the peer server closes a link that sends too many parts of an unfinished message", async () => {
   endings = [];
   const attacker = await (await Attacker.connect()).prove();
   const parts = Buffer.concat(Array(5000).fill(partOf(MESSAGES.forward.type, 1, Buffer.alloc(1))));
@@ -285,7 +285,7 @@ test("parts of messages that never end are bounded in number", async () => {
   await expectUnharmed();
 });
 
-test("who does not read what it asked for is read no further, and let go", async () => {
+test("the peer server stops reading from a peer that reads no replies, and then disconnects it", async () => {
   endings = [];
   const VALUE_BYTES = 100_000;
   const attacker = await (await Attacker.connect()).prove();

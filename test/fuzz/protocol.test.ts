@@ -115,7 +115,7 @@ function unblockAll(): void {
 }
 
 for (const seed of seeds({ first: 1, count: 4 })) {
-  test(`hostile bytes, seed ${seed}`, async () => {
+  test(`a node survives malformed RESP input, and leaks no connection (seed ${seed})`, async () => {
     const random = new RandomSource(seed);
     for (let done = 0; done < CONNECTIONS; done += 10) {
       await Promise.all(Array.from({ length: 10 }, () => attack(new RandomSource(random.integer(0, 2 ** 31)))));
@@ -126,7 +126,7 @@ for (const seed of seeds({ first: 1, count: 4 })) {
   });
 }
 
-test("claimed sizes take no memory, and half a command waits for its other half", async () => {
+test("a node does not preallocate memory for the declared size of a bulk string that has only partly arrived", async () => {
   const before = measureHeldBuffers();
   const sockets = await Promise.all(
     Array.from({ length: 200 }, async () => {

@@ -39,7 +39,7 @@ function runContainer(clock: VirtualClock): { followed: FollowOptions[]; ended: 
   return { followed, ended: program.parseAsync(container.args, { from: "user" }) };
 }
 
-test("the Job follows with the passwords of its Secrets, and keeps its state on the claim", async () => {
+test("the import Job runs --follow with the passwords from its Secrets, and keeps its state on its PVC", async () => {
   const { followed } = runContainer(new VirtualClock());
   const inVolume = (volume: string) => ({
     passwordFile: `${container.volumeMounts.find(({ name }) => name === volume)?.mountPath}/password`,
@@ -50,7 +50,7 @@ test("the Job follows with the passwords of its Secrets, and keeps its state on 
   expect(job.spec.template.spec.volumes).toContainEqual({ name: "state", persistentVolumeClaim });
 });
 
-test("the import outlives finish, which the end of the container would kill", async () => {
+test("the import waits 1 s before it exits, so that the container's exit does not kill pika import finish", async () => {
   const clock = new VirtualClock();
   const { followed, ended } = runContainer(clock);
   let hasEnded = false;

@@ -101,58 +101,61 @@ async function leaveTable({ following, writers }: Migration, table: Place, targe
   await waitFor(() => writers.application.lastError.includes("READONLY"));
 }
 
-describe("into a table and back, with a restart of the import, a cut link and a killed leader", () => {
+describe("a live migration into a table and back", () => {
   test.each([
     ["Redis 7.0", () => startSingleSource("redis-server")],
     ["Redis 8", () => startSingleSource(programOf(NEWER_SERVERS.redis8))],
     ["Valkey", () => startSingleSource(programOf(NEWER_SERVERS.valkey9))],
     ["Redis Cluster", startClusterSource],
-  ])("%s", async (_, startSource: () => Promise<Source>) => {
-    const redis = await startSource();
-    const moved = await moveIn(redis, async (migration) => {
-      await restart(migration);
-      const { passCount } = migration.following;
-      await redis.cutLink(migration.writers.work);
-      await migration.following.inSync(passCount);
-      await cluster.killLeader("orders");
-    });
-    expectEqual(moved.comparison);
+  ])(
+    "loses nothing despite a restarted import, a broken connection and a killed leader: %s",
+    async (_, startSource: () => Promise<Source>) => {
+      const redis = await startSource();
+      const moved = await moveIn(redis, async (migration) => {
+        await restart(migration);
+        const { passCount } = migration.following;
+        await redis.cutLink(migration.writers.work);
+        await migration.following.inSync(passCount);
+        await cluster.killLeader("orders");
+      });
+      expectEqual(moved.comparison);
 
-    // The old server keeps its data, which become stale.
-    const writers = await startWriters(moved.table, moved.writers);
-    await writers.work();
-    const following = await follow([cluster.urlOf("orders"), redis.url, "--delete-extra"]);
-    await restart({ following, writers });
-    await redis.cutLink(writers.work);
-    await cluster.killLeader("orders");
-    await leaveTable({ following, writers }, moved.table, redis.place);
-  });
+      // The old server keeps its data, which become stale.
+      const writers = await startWriters(moved.table, moved.writers);
+      await writers.work();
+      const following = await follow([cluster.urlOf("orders"), redis.url, "--delete-extra"]);
+      await restart({ following, writers });
+      await redis.cutLink(writers.work);
+      await cluster.killLeader("orders");
+      await leaveTable({ following, writers }, moved.table, redis.place);
+    },
+  );
 });
 
-describe("a change that the source does not announce", () => {
-  test("SWAPDB", async () => {
+describe("a live migration leaves source and target equal", () => {
+  test("after a SWAPDB in the source", async () => {
     const redis = await startSingleSource("redis-server");
     expectEqual((await moveIn(redis, redis.swapDatabases)).comparison);
   });
 
-  test("a failover to a replica that lacks the last writes", async () => {
+  test("after the source fails over to a replica that lacks the last writes", async () => {
     const redis = await startSingleSource("redis-server");
     expectEqual((await moveIn(redis, ({ writers }) => redis.failOver(writers.work))).comparison);
   });
 
-  test("a resharding", async () => {
+  test("after a source Redis Cluster is resharded", async () => {
     const redis = await startClusterSource();
     const keys = ["idle-stream", "counter:1", "events:0", ...Array.from({ length: 80 }, (_, i) => `old:${499 - i}`)];
     expectEqual((await moveIn(redis, () => redis.reshard(keys))).comparison);
   });
 
-  test("a failover in a Redis Cluster", async () => {
+  test("after a failover in a source Redis Cluster", async () => {
     const redis = await startClusterSource();
     expectEqual((await moveIn(redis, redis.failOver)).comparison);
   });
 });
 
-test("a new shape: from a hash table to a consistent Range table", async () => {
+test("a live migration from a hash table to a consistent Range table loses nothing", async () => {
   const [old, ranges] = [await prepare(cluster, "orders", [0, 3]), await prepare(cluster, "ranges", [0, 3])];
   const writers = await startWriters(old);
   const following = await follow([cluster.urlOf("orders"), cluster.urlOf("ranges")]);
@@ -161,7 +164,7 @@ test("a new shape: from a hash table to a consistent Range table", async () => {
   await leaveTable({ following, writers }, old, ranges);
 });
 
-test("back to Redis with the changes from the table's archive, and a killed leader", async () => {
+test("a migration back to Redis that reads the changes from the table's archive survives a killed leader", async () => {
   const [table, redis] = [await prepare(cluster, "orders", [0, 3]), await startSingleSource("redis-server")];
   const writers = await startWriters(table);
   const changes = ["--changes", cluster.archiveUrl, "--source-data-dir", cluster.dataDir];
@@ -171,7 +174,7 @@ test("back to Redis with the changes from the table's archive, and a killed lead
   await leaveTable({ following, writers }, table, redis.place);
 });
 
-describe("the checker and pika compare find the planted bug", () => {
+describe("both the test's checker and pika compare detect a bug injected into the import", () => {
   test.each(Object.entries(MUTANTS))("%s", async (name, { foundBy }) => {
     const redis = await startSingleSource("redis-server");
     const { comparison } = await moveIn(redis, ({ writers }) => writers.work(), withMutant(name));

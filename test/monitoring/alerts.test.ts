@@ -88,7 +88,7 @@ function ownGroup(namespace: string, isWanted: (rule: Rule) => boolean): RuleGro
   return { ...group, rules: group.rules.filter((rule) => rule.record !== undefined || isWanted(rule)).map(mark) };
 }
 
-describe.runIf(hasHelm() && hasPrometheus())("the alerts", () => {
+describe.runIf(hasHelm() && hasPrometheus())("alert rules", () => {
   let operator: RuleGroup;
   let clusters: RuleGroup;
   beforeAll(() => {
@@ -121,19 +121,19 @@ describe.runIf(hasHelm() && hasPrometheus())("the alerts", () => {
     return { input_series: inputs, promql_expr_test: checks };
   }
 
-  test("pass promtool's checks, also in a cluster's own group", () => {
+  test("the chart's rules and a cluster's own rules pass promtool check", () => {
     const groups = [operator, clusters, ruleGroupOf({ namespace: "shop", name: "demo" }, "https://example.com")];
     for (const group of groups) {
       expect(promtool(["check", "rules", "rules.yaml"], { "rules.yaml": { groups: [group] } })).toBe("");
     }
   });
 
-  test("all have cases", () => {
+  test("every alert has test cases", () => {
     expect(Object.keys(CLUSTER_CASES)).toEqual(clusters.rules.map(({ alert }) => alert));
     expect(Object.keys(OPERATOR_CASES)).toEqual(operator.rules.map(({ alert }) => alert));
   });
 
-  test("of the chart fire once, with a ServiceMonitor alone and beside a PodMonitor", () => {
+  test("each cluster alert of the chart fires only once, even if both a ServiceMonitor and a PodMonitor scrape the pods", () => {
     const monitors = [[SERVICE_MONITOR], [POD_MONITOR, SERVICE_MONITOR]];
     expect(
       runTests(
@@ -143,7 +143,7 @@ describe.runIf(hasHelm() && hasPrometheus())("the alerts", () => {
     ).toBe("");
   });
 
-  test("of a cluster replace the chart's, and ignore other clusters", () => {
+  test("a cluster's own alerts replace the chart's alerts for that cluster, and ignore other clusters", () => {
     const own = situationsOf(CLUSTER_CASES).map(({ alert, namespace }) =>
       ownGroup(namespace, (rule) => rule.alert === alert),
     );
@@ -151,7 +151,7 @@ describe.runIf(hasHelm() && hasPrometheus())("the alerts", () => {
     expect(runTests(groups, [clusterTest([POD_MONITOR, SERVICE_MONITOR], true)])).toBe("");
   });
 
-  test("about the operator fire", () => {
+  test("each operator alert fires as its test cases expect", () => {
     const tests = situationsOf(OPERATOR_CASES).map((situation) => ({
       name: situation.namespace,
       input_series: seriesOf({ ...HEALTHY_OPERATOR, ...situation.inputs }, OPERATOR_LABELS),
@@ -160,7 +160,7 @@ describe.runIf(hasHelm() && hasPrometheus())("the alerts", () => {
     expect(runTests([operator], tests)).toBe("");
   });
 
-  test("name the table or the node, and keep the labels of a node's PodMonitor", () => {
+  test("alerts name the affected table or node, and node alerts keep the PodMonitor's labels", () => {
     const target = { namespace: "shop", instance: "10.0.0.1:9223", ...POD };
     const inputs = { ...HEALTHY_CLUSTER, ...CLUSTER_CASES.PikaTableSlow?.fires[0], pika_node_ready: "0+0x20" };
     const expected = (alertname: string, labels: Labels, summary: string) => {
@@ -182,7 +182,7 @@ describe.runIf(hasHelm() && hasPrometheus())("the alerts", () => {
     expect(runTests([clusters], [one])).toBe("");
   });
 
-  test("each link to a section of the manual, and each section has its alert", () => {
+  test("each alert links to its section of troubleshoot.md, and each such section has an alert", () => {
     const page = "docs/operations/troubleshoot.md";
     const manual = readFileSync(join(import.meta.dirname, "../..", page), "utf8");
     const sections = [...manual.matchAll(/^#### (Pika\w+)\n./gm)].map(([, name = ""]) => name);
@@ -193,7 +193,7 @@ describe.runIf(hasHelm() && hasPrometheus())("the alerts", () => {
   });
 
   test.each(["https://git.example.com/pika/blob/v1", "https://git.example.com/pika/blob/v1/"])(
-    "link below %s, in the chart and in a cluster's group",
+    "all runbook links start with runbookBaseUrl: %s",
     (base) => {
       const groups = chartGroups({ "monitoring.runbookBaseUrl": base });
       const own = ruleGroupOf({ namespace: "shop", name: "demo" }, base);

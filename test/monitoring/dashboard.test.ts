@@ -12,14 +12,14 @@ const of = (namespace: string, name: string) => dashboardOf({ namespace, name })
 const ALL = dashboardOf(undefined) as unknown as Dashboard;
 const ONE = of("shop", "demo");
 
-test("the chart has the operator's alerts and dashboard; `make docs` writes them", () => {
+test("the chart's alerts and dashboard are up to date (`make docs` regenerates them)", () => {
   const read = (path: string) => readFileSync(join(import.meta.dirname, "../..", path), "utf8");
   const files = chartMonitoringFiles();
   expect(read(ALERTS_FILE)).toBe(files.get(ALERTS_FILE));
   expect(JSON.parse(read(DASHBOARD_FILE))).toEqual(ALL);
 });
 
-test("Grafana can hold the dashboards of the chart and of many clusters", () => {
+test("the chart's dashboard and each cluster's dashboard have unique titles and valid, unique Grafana uids", () => {
   const dashboards = [ALL, ONE, of("a-b", "c"), of("a", "b-c"), of("n".repeat(63), "c".repeat(40))];
   expect(new Set(dashboards.map(({ uid }) => uid)).size).toBe(dashboards.length);
   expect(new Set(dashboards.map(({ title }) => title)).size).toBe(dashboards.length);
@@ -35,7 +35,7 @@ test("a cluster's dashboard selects no series of another cluster", () => {
   }
 });
 
-test("the chart's dashboard keeps clusters apart in every chart and list", () => {
+test("the all-clusters dashboard groups every graph and list by namespace and cluster", () => {
   const panels = panelsOf(ALL).filter(({ type }) => type !== "stat");
   const queries = panels.flatMap(({ targets = [] }) => targets).filter(({ expr }) => expr.includes("$cluster"));
   const groupings = queries.flatMap(({ expr }) => expr.match(/ by \([^)]*\)/g) ?? ["none"]);
@@ -52,7 +52,7 @@ describe.each([
     expect(promtool(["check", "rules", "rules.yaml"], { "rules.yaml": { groups: [{ name: "all", rules }] } })).toBe("");
   });
 
-  test("has panels with distinct ids that do not overlap", () => {
+  test("gives each panel a unique id, and no panels overlap", () => {
     const ids = panelsOf(dashboard).map(({ id }) => id);
     expect(new Set(ids).size).toBe(ids.length);
     const cellsOf = ({ gridPos: { x, y, w, h } }: GrafanaPanel) =>
@@ -64,7 +64,7 @@ describe.each([
     }
   });
 
-  test("draws a bounded number of tables in each chart", () => {
+  test("plots at most 10 tables in each graph", () => {
     const charts = panelsOf(dashboard).filter(({ type }) => type === "timeseries");
     const byTable = charts
       .flatMap(({ targets = [] }) => targets)

@@ -7,7 +7,7 @@ import { runJob } from "./cluster/jobs.ts";
 
 const first = seedOr(1);
 
-test(`consistent tables stay linearizable in every story, from seed ${first} on`, {
+test(`consistent tables stay linearizable in every simulated scenario (seeds from ${first})`, {
   timeout: hangLimitMs(),
 }, async () => {
   const count = Math.max(2 * LADDER.length, budget(50));

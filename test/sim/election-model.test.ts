@@ -12,7 +12,7 @@ const KNOWN_SEEDS: Partial<Record<Bug, number>> = {
   "promise-to-old-topology": 1191,
 };
 
-test(`no committed entry is lost or changed, from seed ${first} on`, () => {
+test(`random runs of the election model never lose or change a committed entry (seeds from ${first})`, () => {
   const reached = { committedCount: 0, changeCount: 0 };
   const count = budget(3000);
   for (let seed = first; seed < first + count; seed++) {
@@ -24,7 +24,7 @@ test(`no committed entry is lost or changed, from seed ${first} on`, () => {
   expect(Math.min(reached.committedCount, reached.changeCount)).toBeGreaterThan(count);
 });
 
-test.each(BUGS)("the bug %s is found", (bug) => {
+test.each(BUGS)("the election model detects an injected bug: %s", (bug) => {
   let seed = KNOWN_SEEDS[bug] ?? 1;
   while (seed < SEARCHED_WALKS && walkModel(seed, bug).violation === undefined) seed++;
   expect(walkModel(seed, bug).violation).toMatch(/^(lost write|changed commit)/);

@@ -10,7 +10,7 @@ test.each([
   ["Asynchronous", ["growth", "nodeKilled", "restart"]],
   ["Consistent", ["zoneSilent"]],
 ] as const)(
-  `a cluster in three zones: %s, %j, seed ${first}`,
+  `a simulated cluster in three zones recovers within its time limit: %s, %j (seed ${first})`,
   { timeout: hangLimitMs() },
   async (consistency, steps) => {
     const large = { nodes: 6, slots: 32, consistency, steps, auditEvery: 1 };

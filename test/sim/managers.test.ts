@@ -96,30 +96,33 @@ class Run {
 }
 
 describe("managers under faults", () => {
-  test.each(seeds({ first: 1000, count: 12 }))("seed %d", async (seed) => {
-    const run = new Run(seed);
-    await run.pass(2000);
-    for (let i = 0; i < STEP_COUNT; i++) {
-      run.step();
-      await run.pass(100 * (1 + run.world.random.nextBelow(8)));
-    }
-    // The storm is over: one leads, everybody has its topology, and all that can be led is led.
-    run.world.lossShare = 0;
-    for (const manager of run.managers) manager.resume();
-    await run.pass(15_000);
-    expect(run.leaders).toHaveLength(1);
-    const state = run.leaders[0]?.session?.state;
-    if (!state) throw new Error("the leader has a state");
-    expect(state.epoch).toBeGreaterThan(5);
-    for (const node of run.nodes) {
-      expect(node.topology?.epoch).toBe(state.epoch);
-      expect(state.nodes.get(node.id)?.node.state).toBe("active");
-    }
-    for (const slots of state.assignments.values()) {
-      for (const slot of slots) {
-        const isLost = slot.replicas.every((replica) => isRetired(state, replica.node));
-        expect(slot.leader === -1).toBe(isLost);
+  test.each(seeds({ first: 1000, count: 12 }))(
+    "once the faults end, one manager leads and every node has its topology (seed %d)",
+    async (seed) => {
+      const run = new Run(seed);
+      await run.pass(2000);
+      for (let i = 0; i < STEP_COUNT; i++) {
+        run.step();
+        await run.pass(100 * (1 + run.world.random.nextBelow(8)));
       }
-    }
-  });
+      // The storm is over: one leads, everybody has its topology, and all that can be led is led.
+      run.world.lossShare = 0;
+      for (const manager of run.managers) manager.resume();
+      await run.pass(15_000);
+      expect(run.leaders).toHaveLength(1);
+      const state = run.leaders[0]?.session?.state;
+      if (!state) throw new Error("the leader has a state");
+      expect(state.epoch).toBeGreaterThan(5);
+      for (const node of run.nodes) {
+        expect(node.topology?.epoch).toBe(state.epoch);
+        expect(state.nodes.get(node.id)?.node.state).toBe("active");
+      }
+      for (const slots of state.assignments.values()) {
+        for (const slot of slots) {
+          const isLost = slot.replicas.every((replica) => isRetired(state, replica.node));
+          expect(slot.leader === -1).toBe(isLost);
+        }
+      }
+    },
+  );
 });

@@ -9,7 +9,9 @@ import { runJob } from "./cluster/jobs.ts";
 
 const first = seedOr(1);
 
-test(`ordered keys agree with a sorted map, from seed ${first} on`, { timeout: hangLimitMs() }, async () => {
+test(`ordered scans agree with a sorted map under simulated faults (seeds from ${first})`, {
+  timeout: hangLimitMs(),
+}, async () => {
   const results = await Array.fromAsync(runJob({ first, count: Math.max(16, budget(16)), story: "ordered" }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(

@@ -134,34 +134,37 @@ class Run {
   }
 }
 
-describe("metadata of an older copy", () => {
-  test.each(seeds({ first: 7000, count: 40 }))("seed %d", async (seed) => {
-    const run = new Run(seed);
-    const { world } = run;
-    await run.start();
-    for (let round = 0; round < 2; round++) {
-      for (let i = world.random.nextBelow(5); i > 0; i--) await run.step();
-      world.copy();
-      for (let i = 1 + world.random.nextBelow(8); i > 0; i--) await run.step();
-      await world.pass(12_000);
-      const before = run.newest;
-      const whole = before ? run.listWhole(before) : [];
-      await world.restore();
-      run.sendAway();
-      if (world.random.nextBelow(2) === 0) for (const node of world.nodes) node.restart();
-      for (let i = world.random.nextBelow(4); i > 0; i--) await run.wish(run.pick(NAMES));
-      await world.pass(12_000);
-      for (const node of world.nodes) node.isAway = false;
-      await world.pass(12_000);
-      if (before) run.expectBack(before, whole);
-      // What was deleted after the copy is not there again.
-      for (const { table } of run.state.tables.values()) expect(run.deleted.has(table.hashSeed)).toBe(false);
-      for (const node of world.nodes) expect(node.topology?.epoch).toBe(run.state.epoch);
-    }
-  });
+describe("after the metadata store is restored from an older copy", () => {
+  test.each(seeds({ first: 7000, count: 40 }))(
+    "the managers recover the newer tables and slots from the nodes (seed %d)",
+    async (seed) => {
+      const run = new Run(seed);
+      const { world } = run;
+      await run.start();
+      for (let round = 0; round < 2; round++) {
+        for (let i = world.random.nextBelow(5); i > 0; i--) await run.step();
+        world.copy();
+        for (let i = 1 + world.random.nextBelow(8); i > 0; i--) await run.step();
+        await world.pass(12_000);
+        const before = run.newest;
+        const whole = before ? run.listWhole(before) : [];
+        await world.restore();
+        run.sendAway();
+        if (world.random.nextBelow(2) === 0) for (const node of world.nodes) node.restart();
+        for (let i = world.random.nextBelow(4); i > 0; i--) await run.wish(run.pick(NAMES));
+        await world.pass(12_000);
+        for (const node of world.nodes) node.isAway = false;
+        await world.pass(12_000);
+        if (before) run.expectBack(before, whole);
+        // What was deleted after the copy is not there again.
+        for (const { table } of run.state.tables.values()) expect(run.deleted.has(table.hashSeed)).toBe(false);
+        for (const node of world.nodes) expect(node.topology?.epoch).toBe(run.state.epoch);
+      }
+    },
+  );
 });
 
-test("what a node has that comes back late is there beside the table that has its name now", async () => {
+test("a table that only a late node has is recovered as NAME-lost-ID if a new table has taken its name", async () => {
   const run = new Run(1);
   const { world } = run;
   await run.start();
@@ -185,7 +188,7 @@ test("what a node has that comes back late is there beside the table that has it
   expect(run.notes.filter((text) => text.includes(note))).toHaveLength(1);
 });
 
-test("a node that cannot tell keeps what it has, and holds nobody up for long", async () => {
+test("nodes that are too old to report their topology keep it, and do not block the creation of new tables", async () => {
   const run = new Run(2);
   const { world } = run;
   await run.start();
@@ -208,7 +211,7 @@ test("a node that cannot tell keeps what it has, and holds nobody up for long", 
   expect(run.notes.filter((text) => text.includes("has not reported it"))).toEqual([]);
 });
 
-test("many tables that are wished anew at once are those that the nodes have, whatever ids they got meanwhile", async () => {
+test("30 tables that are declared again at once regain their original ids, even if their temporary ids collide with them", async () => {
   const run = new Run(3);
   const { world } = run;
   await run.start();
@@ -229,7 +232,7 @@ test("many tables that are wished anew at once are those that the nodes have, wh
   expect(run.notes.filter((text) => text.includes("keeps data"))).toEqual([]);
 });
 
-test("numbers that were given twice show nobody another table's data, and the copy put back once more heals it", async () => {
+test("reused table ids never expose another table's data, and restoring the copy again recovers the tables", async () => {
   const run = new Run(4);
   const { world } = run;
   // Before numbers follow the time they grow by one, as those of 0.1.0 do.

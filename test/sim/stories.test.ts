@@ -8,18 +8,22 @@ const first = seedOr(1);
 
 const next = first + Math.max(11, budget(40));
 
-test(`clusters keep their promises, from seed ${next} on`, { timeout: 2 * hangLimitMs() }, async () => {
+test(`simulated clusters keep their guarantees in random scenarios (seeds from ${next})`, {
+  timeout: 2 * hangLimitMs(),
+}, async () => {
   const results = await Array.fromAsync(runJob({ first: next, count: budget(160) }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
 });
 
-test(`an autoscaler's changes go unnoticed, from seed ${first} on`, { timeout: hangLimitMs() }, async () => {
+test(`clients are unaffected while an autoscaler adds and removes nodes (seeds from ${first})`, {
+  timeout: hangLimitMs(),
+}, async () => {
   const results = await Array.fromAsync(runJob({ first, count: budget(10), story: "autoscaler" }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
   expect(results.some(({ counts }) => counts.moves)).toBe(true);
 });
 
-test(`a follower that was cut off leads only if it lacks little, from seed ${first} on`, {
+test(`a partitioned follower is promoted only if the writes that it lacks are within the loss window (seeds from ${first})`, {
   timeout: hangLimitMs(),
 }, async () => {
   const results = await Array.fromAsync(runJob({ first, count: budget(12), story: "cutThenDeath" }));
@@ -29,7 +33,7 @@ test(`a follower that was cut off leads only if it lacks little, from seed ${fir
   );
 });
 
-test(`a slot waits for the write that a power cut took, from seed ${first} on`, {
+test(`a slot waits rather than lose a write if one replica that has it dies and the other loses power (seeds from ${first})`, {
   timeout: hangLimitMs(),
 }, async () => {
   const results = await Array.fromAsync(runJob({ first, count: budget(12), story: "powerCutBesideDeath" }));
@@ -37,14 +41,14 @@ test(`a slot waits for the write that a power cut took, from seed ${first} on`, 
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toContain("slots that waited after a power cut");
 });
 
-test(`a leader that lost its unsynced log fetches it from its followers, from seed ${first} on`, {
+test(`a leader that lost its unsynced log fetches it from its followers (seeds from ${first})`, {
   timeout: hangLimitMs(),
 }, async () => {
   const results = await Array.fromAsync(runJob({ first, count: budget(6), story: "quickRestarts" }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
 });
 
-test(`a wrong clock frees no lock, and a full disk stops no slot, from seed ${first} on`, {
+test(`a wrong clock expires no lock key early, and a full disk makes no slot unavailable (seeds from ${first})`, {
   timeout: hangLimitMs(),
 }, async () => {
   const results = [
@@ -55,7 +59,7 @@ test(`a wrong clock frees no lock, and a full disk stops no slot, from seed ${fi
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toContain("hand-overs");
 });
 
-test(`after a stop of everything, followers replace a leader only if they have all its writes, from seed ${first} on`, {
+test(`after a full shutdown, followers replace a missing leader only if they have all its writes (seeds from ${first})`, {
   timeout: hangLimitMs(),
 }, async () => {
   const results = await Array.fromAsync(runJob({ first, count: Math.max(6, budget(12)), story: "stopOfEverything" }));
@@ -65,7 +69,7 @@ test(`after a stop of everything, followers replace a leader only if they have a
   );
 });
 
-test(`nobody sees a part of a transaction, from seed ${first} on`, { timeout: hangLimitMs() }, async () => {
+test(`no client ever sees a partly applied transaction (seeds from ${first})`, { timeout: hangLimitMs() }, async () => {
   const results = [
     ...(await Array.fromAsync(runJob({ first, count: budget(10), story: "transactions" }))),
     ...(await Array.fromAsync(runJob({ first, count: budget(3), story: "deathAmidSnapshots" }))),

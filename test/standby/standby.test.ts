@@ -92,7 +92,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
     vi.unstubAllEnvs();
   });
 
-  test("a planned switch loses nothing, and a disaster on the way back leaves a restorable moment", async () => {
+  test("loses nothing in a planned switchover, and equals a restore if it is promoted after its source is destroyed", async () => {
     const [east, west] = [await createRegion("east", { nodeCount: 3 }), await createRegion("west", { nodeCount: 3 })];
     for (const name of NAMES) east.tables.set(name, { ...TABLES[name].shape, ...TABLES[name].primary });
     await east.up();
@@ -154,7 +154,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
     for (const name of NAMES) await expectEqualToRestore(east, name, west.sourceOf(name));
   });
 
-  test("lost writes and a gap are repaired, and a promotion needs neither the bucket nor the old replicator", async () => {
+  test("recovers from lost writes and an archive gap, and can be promoted without the bucket or its old replicator", async () => {
     const config = { followerLogBytes: "4Mi", segmentBytes: "1Mi" };
     const east = await createRegion("east", { nodeCount: 3, config, detectionSeconds: 5 });
     const west = await createRegion("west", { nodeCount: 2 });
@@ -224,7 +224,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
   });
 
   test.runIf(hasCommit(RELEASE, "a standby of a released source"))(
-    "a delayed standby of a source that runs 0.3.0 stops before a mistake",
+    "can follow a 0.3.0 source with a delay, and be promoted to the moment before a mistake",
     async () => {
       const released = new ProgramCopy(RELEASE);
       onTestFinished(() => released.remove());

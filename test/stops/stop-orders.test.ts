@@ -28,23 +28,23 @@ test.each(
     [A, ...ONE_BY_ONE, M],
     [M, ...ONE_BY_ONE, A],
   ].map((groups) => ({ groups, order: groups.map((group) => group.join(" ")).join(", then ") })),
-)("$order", async ({ groups }) => {
+)("the archive has every acknowledged write after the processes stop in this order: $order", async ({ groups }) => {
   expect(await world.stopInOrder(groups, SKEW_MS)).toEqual([0, 0, 0, 0, 0]);
   expect([await world.listMissing("carts"), await world.listMissing("ledger")]).toEqual([[], []]);
 });
 
-test("nodes that stop long after each other, while the manager fails their slots over", async () => {
+test("the archive has every acknowledged write if the nodes stop one by one, with failovers in between", async () => {
   expect(await world.stopInOrder([...ONE_BY_ONE, A, M], 60_000)).toEqual([0, 0, 0, 0, 0]);
   expect([await world.listMissing("carts"), await world.listMissing("ledger")]).toEqual([[], []]);
 });
 
-test("a table that is no longer archived has all that was acknowledged before", async () => {
+test("when archiving is turned off for a table, the archive has all of its earlier acknowledged writes", async () => {
   const before = world.ledgersOf("carts");
   await world.archiveOnly(["ledger"]);
   await expect.poll(() => world.listMissing("carts", before)).toEqual([]);
 });
 
-test("deleted tables have all that was acknowledged, and a restore takes the last table of each name", async () => {
+test("the archive has every acknowledged write of a deleted table, and a restore picks the newest table of that name", async () => {
   for (const name of ["carts", "ledger"]) {
     await world.cluster.ask((client) => client.deleteTable(name, { owner: "test", generation: 1 }));
   }
@@ -54,13 +54,13 @@ test("deleted tables have all that was acknowledged, and a restore takes the las
   for (const { process } of world.cluster.nodes) expect(process.output).not.toContain(GAVE_UP);
 });
 
-test("a node stops while the archiver hangs", async () => {
+test("a node exits cleanly even while the archiver hangs", async () => {
   world.archiver.signal("SIGSTOP");
   expect(await world.stopInOrder([["node-0"]], 60_000)).toEqual([0]);
   world.archiver.signal("SIGCONT");
 });
 
-test("the archiver stops alone, and a node then waits for nobody", async () => {
+test("a stopping node does not wait for an archiver that has already exited", async () => {
   expect(await world.stopInOrder([A, ["node-0"]], 60_000)).toEqual([0, 0]);
   expect(world.cluster.member("node-0").process.output).not.toContain(GAVE_UP);
 });

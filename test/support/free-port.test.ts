@@ -19,7 +19,7 @@ async function foreignPorts(count: number): Promise<{ ports: readonly number[]; 
   return { ports, end: () => child.send("end") };
 }
 
-test("are given once, also to other processes, and lie below those of outgoing connections", async () => {
+test("freePort never returns a port twice, even across processes, and stays below the ephemeral range", async () => {
   const others = await Promise.all([foreignPorts(150), foreignPorts(150)]);
   const own = await Promise.all(Array.from({ length: 150 }, freePort));
   const all = [...own, ...others.flatMap(({ ports }) => ports)];
@@ -28,7 +28,7 @@ test("are given once, also to other processes, and lie below those of outgoing c
   for (const port of all) expect(port).toBeLessThan(32_768);
 });
 
-test("that somebody listens on are passed over", async () => {
+test("freePort skips a port that is in use", async () => {
   const after = (await freePort()) + 1;
   const server = createServer().listen(after, "127.0.0.1");
   await once(server, "listening");

@@ -9,14 +9,14 @@ afterEach(() => {
 
 const listen = () => vi.spyOn(process.stderr, "write").mockReturnValue(true);
 
-test("tests that lack nothing run, and nothing is said", () => {
+test("canRun returns true and prints nothing if no prerequisite is missing", () => {
   const said = listen();
   vi.stubEnv("CI", "true");
   expect(canRun("tests on a moon", "")).toBe(true);
   expect(said).not.toHaveBeenCalled();
 });
 
-test("tests that lack something are named with it, and fail under CI=true", () => {
+test("canRun prints NOT RUN with the missing prerequisite, and throws under CI=true", () => {
   const said = listen();
   vi.stubEnv("CI", "");
   expect(canRun("tests on a moon", "no rocket: run make rocket")).toBe(false);
@@ -27,7 +27,7 @@ test("tests that lack something are named with it, and fail under CI=true", () =
   );
 });
 
-test("tests that need a control plane of their own are named where KUBECONFIG is somebody's choice, which is no failure", () => {
+test("hasOwnControlPlane prints NOT RUN if KUBECONFIG names another cluster, and does not throw even under CI=true", () => {
   const said = listen();
   vi.stubEnv("KUBECONFIG", "/somebody's");
   vi.stubEnv("CI", "true");

@@ -20,12 +20,12 @@ test.each([
   ["TEST_BUDGET", "0"],
   ["TEST_BUDGET", "much"],
   ["TEST_SEED", "1.5"],
-])("%s=%s is refused", (name, value) => {
+])("an invalid setting is refused: %s=%s", (name, value) => {
   vi.stubEnv(name, value);
   expect(() => seeds({ first: 1, count: 1 })).toThrow(`${name} cannot be ${value}`);
 });
 
-test("a property without options has the seed of the run and the usual budget", () => {
+test("a fast-check property uses the test run's seed and budget by default", () => {
   const { seed, numRuns } = fc.check(fc.property(fc.nat(), () => true));
   expect([seed, numRuns]).toEqual([inject("seed") | 0, budget(100)]);
 });

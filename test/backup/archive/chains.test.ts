@@ -7,7 +7,7 @@ import { drawSome, ModelArchive } from "../../support/backup/model-archive.ts";
 import { seeds } from "../../support/random-budget.ts";
 
 test.each(seeds({ first: 1, count: 10 }))(
-  "every moment restores what a leader had, through failovers, rewinds and two archivers (seed %i)",
+  "a restore to any moment gives the data that the leaders had then, despite failovers and two archivers (seed %i)",
   async (seed) => {
     const random = new Prng(seed);
     const archive = new ModelArchive();
@@ -20,7 +20,7 @@ test.each(seeds({ first: 1, count: 10 }))(
   },
 );
 
-test("takes the newest base copy up to the moment, and counts the bytes to read", async () => {
+test("walkChains picks the newest base copy before the target time, and counts the bytes to read", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   await archive.passHour({ copies: true });
@@ -33,7 +33,7 @@ test("takes the newest base copy up to the moment, and counts the bytes to read"
   expect(chains.totalBytes).toBe(2 * 52 + 4 * 58);
 });
 
-test("falls back on an older base copy when the done.json of the newest is damaged", async () => {
+test("a restore falls back on an older base copy when the newest copy's done.json is damaged", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   await archive.passHour({ copies: true });
@@ -41,7 +41,7 @@ test("falls back on an older base copy when the done.json of the newest is damag
   await archive.expectRestore({});
 });
 
-test("names the entries that are missing, and the damaged objects that it met", async () => {
+test("the error of a failed restore names the missing log entries and the damaged objects", async () => {
   const archive = new ModelArchive();
   const before = await archive.passHour();
   const { key } = await archive.passHour();
@@ -53,7 +53,7 @@ test("names the entries that are missing, and the damaged objects that it met", 
   await expect(archive.expectRestore({})).rejects.toThrow("no complete base copy of slot 1");
 });
 
-test("does not restore from a checkpoint that a failover has rewound to before the moment", async () => {
+test("findMoment reports damage if a log object is missing and a failover has discarded the entries that it held", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   const { key, timeMs } = await archive.passHour();

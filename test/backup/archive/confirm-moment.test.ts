@@ -13,7 +13,7 @@ async function createArchive() {
   return { archive, timeMs, confirm };
 }
 
-test("confirms a moment exactly if a restore reaches it, whichever object is missing", async () => {
+test("whichever object is missing, confirmMoment succeeds if and only if a restore to that moment does", async () => {
   const { archive, timeMs, confirm } = await createArchive();
   expect(await confirm()).toBeUndefined();
   const outcomes: boolean[] = [];
@@ -27,7 +27,7 @@ test("confirms a moment exactly if a restore reaches it, whichever object is mis
   expect(new Set(outcomes)).toEqual(new Set([true, false]));
 });
 
-test("refuses a part that was cut short", async () => {
+test("confirmMoment reports a truncated part of a base copy as damage", async () => {
   const { archive, confirm } = await createArchive();
   const key = archive.keys(/\/000000$/)[0] as string;
   archive.store.objects.set(key, (archive.store.objects.get(key) as Buffer).subarray(0, -1));

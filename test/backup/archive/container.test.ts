@@ -31,7 +31,7 @@ function withField(at: number, value: number): Buffer {
   return bytes;
 }
 
-test("gives back its sections, and the header from the object's beginning alone", async () => {
+test("a container's header and body round-trip, and the header can be read without the body", async () => {
   await fc.assert(
     fc.asyncProperty(anyBytes, anyBytes, async (header, body) => {
       const bytes = await packContainer("log", { header, body });
@@ -42,7 +42,7 @@ test("gives back its sections, and the header from the object's beginning alone"
   );
 });
 
-test("finds a change of any byte, a cut at any length, an added byte and another kind", async () => {
+test("unpacking a container detects a changed byte, truncation, an appended byte and the wrong kind of object", async () => {
   for (const [at, byte] of SAMPLE.entries()) {
     await expect(unpack(Buffer.from(SAMPLE).fill(byte ^ 0x80, at, at + 1)), `byte ${at}`).rejects.toMatchObject(
       DAMAGED,
@@ -53,13 +53,13 @@ test("finds a change of any byte, a cut at any length, an added byte and another
   await expect(unpackBody("part", { key, bytes: SAMPLE })).rejects.toMatchObject(DAMAGED);
 });
 
-test("tells a later format or feature level from damage", async () => {
+test("an object with a newer format or feature level fails with ArchiveTooNew, not as damage", async () => {
   for (const at of [5, 7]) await expect(unpack(withField(at, 99))).rejects.toMatchObject({ code: "ArchiveTooNew" });
   const bytes = Buffer.from(packDocument({}).toString().replace('"format":1', '"format":2'));
   expect(() => unpackDocument(z.object({}), { key, bytes })).toThrow("use the release of pika that wrote it");
 });
 
-test("gives the sections or an archive's error for any prefix with a right checksum", async () => {
+test("a container with a changed prefix field and a valid checksum unpacks correctly or fails with an archive error", async () => {
   const sections = await unpack(SAMPLE);
   for (let at = 0; at < FIELD_BYTES; at++) {
     for (const value of [0, 0xff]) {
@@ -69,7 +69,7 @@ test("gives the sections or an archive's error for any prefix with a right check
   }
 });
 
-test("a document survives reformatting, and no change of a byte alters its content unnoticed", () => {
+test("the checksum of a JSON document tolerates reformatting, and detects any changed byte that alters the content", () => {
   const schema = z.object({ name: z.string(), count: z.int() });
   const content = { name: "größe", count: 12 };
   const packed = packDocument(content);

@@ -14,7 +14,7 @@ async function setUp() {
   return { store, remove };
 }
 
-test("deletes one cluster's backup, and never chooses between two", async () => {
+test("deleting a named backup requires --cluster-id if two clusters use the name, and spares the other cluster's backup", async () => {
   const { store, remove } = await setUp();
   await expect(remove("x")).rejects.toThrow("choose one with --cluster-id");
   await remove("x", A);
@@ -22,13 +22,13 @@ test("deletes one cluster's backup, and never chooses between two", async () => 
   expect([...store.objects.keys()]).toEqual([namedBackupKey(B, "x")]);
 });
 
-test("an unknown name is an error, unless its request was removed", async () => {
+test("deleting a backup that the archive lacks is an error, unless a request for that backup was just removed", async () => {
   const { remove } = await setUp();
   await expect(remove("y")).rejects.toThrow('has no backup "y"; it has x');
   await expect(remove("y", A, true)).resolves.toBeUndefined();
 });
 
-test("says that the name stays taken on a locked bucket", async () => {
+test("if a locked bucket refuses to delete a backup, the error says that the backup's name stays taken", async () => {
   const { store, remove } = await setUp();
   store.delete = () => Promise.reject(new OperatingError("ObjectLocked", "the bucket refuses"));
   await expect(remove("x", A)).rejects.toThrow("backup x stays, and so its name is taken");

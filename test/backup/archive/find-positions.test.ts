@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { findPositions } from "../../../backup/archive/find-positions.ts";
 import { ArchiverWorld, FOLDER } from "../../support/backup/archiver-world.ts";
 
-test("finds the CRC of every archived entry, also of a voided one, and nothing for another term", async () => {
+test("findPositions finds the CRC of an archived entry by its term and index, even if a failover discarded the entry", async () => {
   const world = await ArchiverWorld.create();
   const running = world.startArchiver();
   await world.archived();

@@ -11,7 +11,7 @@ const TABLE = "c/1-a/";
 const keyAt = (timeMs: number) => logKey(TABLE, { timeMs, run: "0".repeat(16) });
 const storeOf = (keys: readonly string[]) => new MemoryObjectStore(keys.map((key) => [key, Buffer.alloc(0)]));
 
-test("lists backwards from any key or from the end, whatever the times and stray files", async () => {
+test("log objects are listed newest first, from the end or from a given key, and stray files are ignored", async () => {
   const anyTime = fc.oneof(
     fc.nat(2_000_000),
     fc.nat({ max: 10 ** 14 - 1 }),
@@ -29,7 +29,7 @@ test("lists backwards from any key or from the end, whatever the times and stray
   );
 });
 
-test("finds the newest objects of a long log with a few short listings", async () => {
+test("newestLogKeys needs only a few short listings to find the newest of 30,000 log objects", async () => {
   const keys = Array.from({ length: 30_000 }, (_, at) => keyAt(1.8e12 + at * 20_000));
   const store = storeOf(keys);
   const list = store.list.bind(store);
@@ -46,7 +46,7 @@ test("finds the newest objects of a long log with a few short listings", async (
   expect(counts.objects).toBeLessThan(100);
 });
 
-test.each([1, 4096])("reads the header of %i slots without the body", async (count) => {
+test.each([1, 4096])("readLogHeader reads a log object's header without needing its body (%i slots)", async (count) => {
   const base = { timeMs: 1, index: 2, sizeBytes: 3, storedBytes: 4 };
   const random = seededRandom();
   const randomInt = (end: number) => Math.floor(random() * end);

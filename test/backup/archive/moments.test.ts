@@ -19,7 +19,7 @@ function failure(code: string, text: string) {
   return { code, message: expect.stringContaining(text) };
 }
 
-test("finds the latest moment, a time and a name, and finds a moment again", async () => {
+test("findMoment resolves the latest moment, a time or a backup's name to a log object", async () => {
   const { archive, first, second, find } = await twoHours();
   expect(await find()).toEqual({
     folder: archive.folder,
@@ -34,7 +34,7 @@ test("finds the latest moment, a time and a name, and finds a moment again", asy
   expect(await momentAt(archive.store, await find())).toEqual(await find());
 });
 
-test("names the windows for a time before, between or after them", async () => {
+test("the error for a time outside the restore windows lists the windows", async () => {
   const { archive, second, find } = await twoHours();
   archive.loseLog(archive.first, 0);
   const { timeMs: lastMs } = await archive.passHour();
@@ -44,13 +44,13 @@ test("names the windows for a time before, between or after them", async () => {
   }
 });
 
-test("refuses a time that only older log objects still name", async () => {
+test("findMoment refuses a time that retention has removed from the window, although older log objects still cover it", async () => {
   const { archive, first, second, find } = await twoHours();
   await archive.clip(second.timeMs);
   await expect(find({ timeMs: first.timeMs })).rejects.toMatchObject({ code: "TimeOutsideWindow" });
 });
 
-test("names what the archive has in place of what was asked for", async () => {
+test("the error for an unknown table, cluster or backup lists those that the archive has", async () => {
   const { archive, find } = await twoHours();
   new ModelArchive({ id: 2, name: "users" }, archive.store);
   for (const [query, code, text] of [
@@ -66,7 +66,7 @@ test("names what the archive has in place of what was asked for", async () => {
   await expect(findMoment(new MemoryObjectStore(), { table: "a" })).rejects.toThrow("it is empty, so check its URL");
 });
 
-test("chooses among the generations of a table by the moment", async () => {
+test("if a table was deleted and recreated, findMoment picks the table id that has the requested time or backup", async () => {
   const old = await twoHours();
   const archive = new ModelArchive({ id: 2 }, old.archive.store);
   archive.nowMs += 5 * HOUR_MS;
@@ -76,7 +76,7 @@ test("chooses among the generations of a table by the moment", async () => {
   expect(await old.find({ backup: "nightly" })).toMatchObject({ folder: old.archive.folder });
 });
 
-test("chooses between clusters only if one alone has the moment", async () => {
+test("if two clusters share an archive, findMoment asks for --cluster-id when both have the requested moment", async () => {
   const { archive, first, find } = await twoHours();
   const other = await twoHours(new ModelArchive({ clusterId: OTHER_CLUSTER }, archive.store));
   const { timeMs } = await other.archive.passHour();
@@ -94,14 +94,14 @@ test("chooses between clusters only if one alone has the moment", async () => {
   }
 });
 
-test("does not call an older moment the latest when the newest log object is damaged", async () => {
+test("if the newest log object is damaged, a query for the latest moment fails instead of returning an older one", async () => {
   const { archive, first, second, find } = await twoHours();
   archive.damage(second.key, 0);
   await expect(find()).rejects.toMatchObject(failure("ArchiveDamaged", `to ${formatTime(first.timeMs)}`));
   expect(await find({ timeMs: first.timeMs })).toMatchObject({ logKey: first.key });
 });
 
-test("a damaged table.json is named, and hides no other table", async () => {
+test("a damaged table.json is named in the error, and other tables can still be found", async () => {
   const { archive, find } = await twoHours();
   const users = new ModelArchive({ id: 2, name: "users" }, archive.store);
   await users.passHour();
@@ -110,14 +110,14 @@ test("a damaged table.json is named, and hides no other table", async () => {
   await expect(find({ table: "users" })).rejects.toMatchObject(failure("ArchiveDamaged", tableKey(users.folder)));
 });
 
-test("the latest moment is that of the later table of a name, even if the earlier one's clock was ahead", async () => {
+test("for a recreated table, the latest moment comes from the new table, even if the old table has later timestamps", async () => {
   const { archive, find } = await twoHours();
   const later = new ModelArchive({ id: 2 }, archive.store);
   await later.passHour();
   expect((await find()).table.id).toBe(2);
 });
 
-test("a resumed restore refuses a backup of positions whose name has passed to another one", async () => {
+test("a resumed restore fails if its backup's name now belongs to another backup", async () => {
   const { archive, second, find } = await twoHours();
   const fixed = { ...(await find({ backup: "nightly" })), backup: "nightly" };
   expect(await momentAt(archive.store, fixed)).toMatchObject({ logKey: fixed.logKey });
@@ -126,7 +126,7 @@ test("a resumed restore refuses a backup of positions whose name has passed to a
   await expect(momentAt(archive.store, fixed)).rejects.toMatchObject(failure("BackupNotFound", "start over"));
 });
 
-test("void entries that a lagging archiver stores after a failover are not taken for late ones", async () => {
+test("findMoment ignores entries that a failover discarded and a lagging archiver stored afterwards", async () => {
   const model = new ModelArchive({ slots: 1 });
   model.store.clock = { wallMs: () => model.nowMs };
   await model.catchUp(model.first);

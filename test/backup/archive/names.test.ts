@@ -4,7 +4,7 @@ import * as names from "../../../backup/archive/names.ts";
 
 const anyStamp = fc.record({ timeMs: fc.nat({ max: 10 ** 14 - 1 }), run: fc.stringMatching(/^[0-9a-f]{16}$/) });
 
-test("the keys are those of the format", () => {
+test("object keys follow the archive format", () => {
   const table = names.tableFolder("c", { id: 7, hashSeed: "ab" });
   const stamp = { timeMs: 1234, run: "0123456789abcdef" };
   const base = names.baseFolder(table, 3, stamp);
@@ -15,7 +15,7 @@ test("the keys are those of the format", () => {
   expect(names.baseDoneKey(base)).toBe("c/7-ab/base/00003/00000000001234-0123456789abcdef/done.json");
 });
 
-test("log keys give their stamps back and sort by time", () => {
+test("log object keys sort by time, and parseStamp recovers their time and run id", () => {
   fc.assert(
     fc.property(anyStamp, anyStamp, (a, b) => {
       expect(names.parseStamp(names.logKey("t/", a))).toEqual(a);
@@ -26,6 +26,6 @@ test("log keys give their stamps back and sort by time", () => {
 });
 
 test.each(["", "t/log/", "t/log/1234-0123456789abcdef", "t/log/00000000001234-0123456789abcdef.tmp"])(
-  "%j has no stamp",
+  "parseStamp returns undefined for a malformed key: %j",
   (key) => expect(names.parseStamp(key)).toBeUndefined(),
 );

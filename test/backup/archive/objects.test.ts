@@ -50,7 +50,7 @@ async function readPart(bytes: Buffer) {
   return { header, entries: [...entries] };
 }
 
-test("log objects and parts give back what was packed", async () => {
+test("log objects and base copy parts round-trip through packing and unpacking", async () => {
   await fc.assert(
     fc.asyncProperty(anyLog, anyPart, async (log, part) => {
       expect(await readLog(await packLog(log.header, log.body))).toEqual({ header: log.header, entries: log.entries });
@@ -62,7 +62,7 @@ test("log objects and parts give back what was packed", async () => {
   );
 });
 
-test("changed contents inside a valid container are read, or refused as damage", async () => {
+test("an object with mutated contents and a valid checksum is either parsed or refused as damaged", async () => {
   const anyEdit = fc.record({
     isOfBody: fc.boolean(),
     at: fc.nat(),
@@ -99,7 +99,7 @@ test.each([
     "has 2 keys, and the table has 3 slots",
     { distribution: "Range", bounds: [{ fromMs: 0, firstKeys: ["", "Zw=="] }] },
   ],
-])("a table is refused where its bounds do not fit: %s", (message, layout) => {
+])("the schema of table.json rejects invalid range bounds: %s", (message, layout) => {
   const ids = { clusterId: "c".repeat(32), id: 1, name: "orders", hashSeed: "0".repeat(16) };
   const table = { ...ids, slots: 3, replicas: 1, consistency: "Asynchronous", leaders: "Spread", ...layout };
   expect(archivedTableSchema.safeParse(table).error?.issues).toMatchObject([{ path: ["bounds"], message }]);

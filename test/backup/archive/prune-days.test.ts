@@ -19,7 +19,7 @@ function oldestAgeHours({ archive }: RetentionDays): number {
   return (archive.nowMs - (parseStamp(archive.keys(/log/)[0] ?? "")?.timeMs ?? 0)) / HOUR_MS;
 }
 
-test("100 idle tables make at most 3,000 LIST and 20,000 GET a day, and on the day of a restart twice that", async () => {
+test("retention of 100 idle tables needs at most 3,000 LISTs and 20,000 GETs a day, or twice that after a restart", async () => {
   const days = new RetentionDays({ slots: 64, retentionDays: 1, graceHours: 24, sealMs: IDLE_SEAL_MS, copyHours: 24 });
   await days.passHours(3 * 24 + 6);
   const steady = await days.passHours(24);
@@ -33,7 +33,7 @@ test("100 idle tables make at most 3,000 LIST and 20,000 GET a day, and on the d
 });
 
 test.each([7, 60])(
-  "skipping a table leaves nothing that a pass would delete, with copies every %i hours",
+  "retention skips a table only if the table has nothing to delete (base copies every %i hours)",
   async (copyHours) => {
     const days = new RetentionDays({ ...SMALL, sealMs: HOUR_MS, copyHours });
     const { archive, heldNames } = days;
@@ -51,14 +51,14 @@ test.each([7, 60])(
   },
 );
 
-test("a lock that is shorter than the retention refuses nothing", async () => {
+test("an object lock that is shorter than the retention period blocks no deletion", async () => {
   const days = new RetentionDays(SMALL);
   const lock = lockBucket(days.archive.store, DAY_MS, () => days.archive.nowMs);
   expect((await days.passHours(4 * 24)).delete).toBeGreaterThan(0);
   expect([lock.refused, days.memory.isLocked]).toEqual([[], false]);
 });
 
-test("under a longer lock it deletes what the lock releases, with few refusals, and the rest once the lock ends", async () => {
+test("if an object lock outlasts the retention period, objects are deleted as their locks expire, with few refused requests", async () => {
   const days = new RetentionDays(SMALL);
   const { archive } = days;
   const lock = lockBucket(archive.store, 4 * DAY_MS, () => archive.nowMs);
@@ -75,7 +75,7 @@ test("under a longer lock it deletes what the lock releases, with few refusals, 
   expect(oldestAgeHours(days)).toBeLessThanOrEqual(2 * 24 + 1);
 });
 
-test("an expired named backup that a lock keeps stays restorable", async () => {
+test("an expired named backup stays restorable while an object lock prevents its deletion", async () => {
   const days = new RetentionDays(SMALL);
   const { archive } = days;
   await days.passHours(30);
@@ -89,7 +89,7 @@ test("an expired named backup that a lock keeps stays restorable", async () => {
   await expect(archive.expectRestore({ backup: "late" })).rejects.toMatchObject({ code: "BackupNotFound" });
 });
 
-test("a table that is no longer archived costs few requests while it waits, and goes whole when its lock ends", async () => {
+test("retention sends few requests for a table that is no longer archived, and deletes it all when its object lock ends", async () => {
   const days = new RetentionDays(SMALL);
   const { archive } = days;
   lockBucket(archive.store, 3 * DAY_MS, () => archive.nowMs);

@@ -48,7 +48,7 @@ function ignoreInterruption(error: Error): void {
 }
 
 test.each(seeds({ first: 1, count: 10 }))(
-  "after any prune, also an interrupted or refused one, the windows and held backups can be restored (seed %i)",
+  "windows and held backups stay restorable after any prune, even one that is interrupted or refused (seed %i)",
   async (seed) => {
     const random = new Prng(seed);
     const archive = new ModelArchive();
@@ -84,7 +84,7 @@ test.each(seeds({ first: 1, count: 10 }))(
   },
 );
 
-test("deletes the copies, log and named backups that the horizon has passed, and counts them", async () => {
+test("prune deletes expired base copies, log objects and named backups, and returns their count and size", async () => {
   const { archive, keys, lastMs } = await sixHours();
   await archive.clip(lastMs);
   const sizeOf = () => [archive.store.objects.size, Buffer.concat([...archive.store.objects.values()]).length] as const;
@@ -102,7 +102,7 @@ test("deletes the copies, log and named backups that the horizon has passed, and
   expect(await pruneAt(archive, lastMs)).toEqual({ deletedObjects: 0, deletedBytes: 0 });
 });
 
-test("keeps what a held backup needs, but not what lies between it and the window", async () => {
+test("prune keeps the objects of a held backup, and deletes the log between that backup and the window", async () => {
   const { archive, keys, lastMs } = await sixHours();
   await archive.clip(lastMs);
   await pruneAt(archive, lastMs, { heldNames: new Set(["second"]) });
@@ -111,14 +111,14 @@ test("keeps what a held backup needs, but not what lies between it and the windo
   await archive.expectRestore({ backup: "second" });
 });
 
-test("deletes nothing of a table while its newest log object still names the moments", async () => {
+test("prune deletes no expired objects while the window in the table's newest log object still covers them", async () => {
   const { archive, lastMs } = await sixHours();
   const before = archive.keys(/./);
   await pruneAt(archive, lastMs);
   expect(archive.keys(/./)).toEqual(before);
 });
 
-test("keeps the base copy that the horizon needs when a failover has voided a newer one", async () => {
+test("prune keeps an older base copy if a failover has invalidated the newer one", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   await archive.passHour();
@@ -132,7 +132,7 @@ test("keeps the base copy that the horizon needs when a failover has voided a ne
   await archive.expectRestore({ timeMs });
 });
 
-test("deletes the descriptions before the horizon, but never the newest", async () => {
+test("prune deletes a table's expired settings objects, except the newest", async () => {
   const { archive, lastMs } = await sixHours();
   const keys = [1, 2].map((timeMs) => settingsKey(archive.folder, { timeMs, run: archive.first.run }));
   for (const key of keys) await archive.store.put(key, packDocument(archive.table));
@@ -141,7 +141,7 @@ test("deletes the descriptions before the horizon, but never the newest", async 
   expect(archive.keys(/settings/)).toEqual(keys.slice(1));
 });
 
-test("deletes nothing while the document of a held backup is damaged", async () => {
+test("prune deletes nothing while the JSON document of a held backup is damaged", async () => {
   const { archive, lastMs } = await sixHours();
   await archive.clip(lastMs);
   archive.damage(namedBackupKey(archive.table.clusterId, "second"), -20);
@@ -150,7 +150,7 @@ test("deletes nothing while the document of a held backup is damaged", async () 
   expect(archive.store.objects.size).toBe(count);
 });
 
-test("deletes the parts of an unfinished copy only when they are a day old", async () => {
+test("prune deletes the parts of an unfinished base copy only once they are a day old", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   const part = `${archive.folder}base/00000/${String(archive.nowMs).padStart(14, "0")}-${"f".repeat(16)}/000000`;
@@ -160,7 +160,7 @@ test("deletes the parts of an unfinished copy only when they are a day old", asy
   expect(archive.store.objects.has(part)).toBe(false);
 });
 
-test("a table that is no longer archived loses its windows and backups first, and its objects a grace later", async () => {
+test("for a table that is no longer archived, prune removes windows and backups first, and the data after a grace period", async () => {
   const { archive, lastMs } = await sixHours();
   const query = { table: archive.table.name };
   const moment = await findMoment(archive.store, query);
@@ -177,7 +177,7 @@ test("a table that is no longer archived loses its windows and backups first, an
   expect(archive.keys(/./)).toEqual([]);
 });
 
-test("keeps a table that is no longer archived whole, then deletes it, and touches nothing else", async () => {
+test("prune keeps all of a table that is no longer archived until it expires, and then deletes only that table's objects", async () => {
   const { archive, lastMs } = await sixHours();
   const other = await sixHours(new ModelArchive({ clusterId: "d".repeat(32) }, archive.store));
   await archive.store.put(

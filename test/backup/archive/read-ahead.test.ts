@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { readAhead } from "../../../backup/archive/read-ahead.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
 
-test("keeps the order and the limit, throws a failure in its turn, and leaves no call running", async () => {
+test("readAhead yields results and errors in input order, limits concurrency, and leaves no call running after an error", async () => {
   const running = { now: 0, most: 0 };
   const work = async (item: number) => {
     running.most = Math.max(running.most, ++running.now);

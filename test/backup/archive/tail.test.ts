@@ -20,7 +20,7 @@ async function readAll(archive: ModelArchive, span: { sinceMs?: number; untilMs?
 }
 
 test.each(seeds({ first: 1, count: 20 }))(
-  "gives the leaders' entries once or names a gap, through failovers and two archivers (seed %i)",
+  "tailing the archive yields each entry once or reports a gap, despite failovers and two archivers (seed %i)",
   async (seed) => {
     const random = new Prng(seed);
     const archive = new ModelArchive();
@@ -39,7 +39,7 @@ test.each(seeds({ first: 1, count: 20 }))(
   },
 );
 
-test("orders the slots by time although one is archived later, and keeps to the span", async () => {
+test("tailing yields the entries of the requested span in time order, even if one slot was archived later", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   const sinceMs = archive.nowMs + 2;
@@ -55,7 +55,7 @@ test("orders the slots by time although one is archived later, and keeps to the 
   ]);
 });
 
-test("notices a failover after the span, also if the slot gets no further entry", async () => {
+test("tailing omits an entry that a failover after the requested span discarded, even if the slot gets no more writes", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   await archive.passHour();
@@ -65,21 +65,24 @@ test("notices a failover after the span, also if the slot gets no further entry"
   expect((await readAll(archive, { untilMs })).entries.map(({ slot }) => slot)).toEqual([1]);
 });
 
-test.each([0, 1])("gives entries again that a second failover brings back, with archiver %i", async (at) => {
-  const archive = new ModelArchive();
-  await archive.passHour();
-  await archive.startArchiver(1);
-  const sinceMs = archive.nowMs;
-  archive.write(0);
-  for (const archiver of archive.archivers) await archive.catchUp(archiver);
-  archive.failOver(0, 1);
-  await archive.catchUp(archive.first);
-  archive.failBack(0);
-  await archive.catchUp(archive.archivers[at] ?? archive.first);
-  expect((await readAll(archive, { sinceMs })).entries.map(({ timeMs }) => timeMs)).toEqual([sinceMs + 1]);
-});
+test.each([0, 1])(
+  "tailing yields an entry that one failover discarded and a second failover brought back (archiver %i)",
+  async (at) => {
+    const archive = new ModelArchive();
+    await archive.passHour();
+    await archive.startArchiver(1);
+    const sinceMs = archive.nowMs;
+    archive.write(0);
+    for (const archiver of archive.archivers) await archive.catchUp(archiver);
+    archive.failOver(0, 1);
+    await archive.catchUp(archive.first);
+    archive.failBack(0);
+    await archive.catchUp(archive.archivers[at] ?? archive.first);
+    expect((await readAll(archive, { sinceMs })).entries.map(({ timeMs }) => timeMs)).toEqual([sinceMs + 1]);
+  },
+);
 
-test("goes on past a damaged object, and notices that the first object of a span is missing", async () => {
+test("tailing continues past a damaged log object, and reports a gap if the span's first object is missing", async () => {
   const archive = new ModelArchive();
   const first = await archive.passHour();
   const second = await archive.passHour();

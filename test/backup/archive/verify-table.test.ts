@@ -14,7 +14,7 @@ function verify({ store, table, folder }: ModelArchive) {
 }
 
 test.each(seeds({ first: 1, count: 10 }))(
-  "calls a moment restorable exactly if a restore reaches it, whatever is damaged (seed %i)",
+  "whatever is damaged, verification reports a moment as restorable if and only if restoring it works (seed %i)",
   async (seed) => {
     const random = new Prng(seed);
     const archive = new ModelArchive();
@@ -36,7 +36,7 @@ test.each(seeds({ first: 1, count: 10 }))(
   },
 );
 
-test("names a missing done.json, also where an older copy serves", async () => {
+test("verification reports a missing done.json, even if an older base copy keeps every moment restorable", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   await archive.passHour({ copies: true });
@@ -45,7 +45,7 @@ test("names a missing done.json, also where an older copy serves", async () => {
   expect(await verify(archive)).toMatchObject({ lost: [], problems: [{ key, problem: "it is missing" }] });
 });
 
-test("finds objects whose checksums are right and whose contents are not", async () => {
+test("verification detects objects that have valid checksums but the wrong contents", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   const { key } = await archive.passHour();
@@ -59,21 +59,24 @@ test("finds objects whose checksums are right and whose contents are not", async
   ]);
 });
 
-test.each([/\/000000$/, /log\/.*/])("does not report what retention deletes while it reads %s", async (pattern) => {
-  const archive = new ModelArchive();
-  for (let hour = 0; hour < 12; hour++) await archive.passHour({ copies: hour % 3 === 0 });
-  const { timeMs } = await archive.passHour();
-  const trigger = archive.keys(pattern).at(-4);
-  archive.store.before = async (operation, key) => {
-    if (operation !== "get" || key !== trigger) return;
-    archive.store.before = () => undefined;
-    await archive.clip(timeMs);
-    const sets = { heldNames: new Set<string>(), archivedFolders: new Set([archive.folder]) };
-    await prune(archive.store, { clusterId: archive.table.clusterId, horizonMs: timeMs, nowMs: timeMs, ...sets });
-  };
-  expect(await verify(archive)).toMatchObject({
-    restorable: [{ fromMs: timeMs, untilMs: timeMs }],
-    lost: [],
-    problems: [],
-  });
-});
+test.each([/\/000000$/, /log\/.*/])(
+  "verification does not report objects that retention deletes while it runs, at a read of %s",
+  async (pattern) => {
+    const archive = new ModelArchive();
+    for (let hour = 0; hour < 12; hour++) await archive.passHour({ copies: hour % 3 === 0 });
+    const { timeMs } = await archive.passHour();
+    const trigger = archive.keys(pattern).at(-4);
+    archive.store.before = async (operation, key) => {
+      if (operation !== "get" || key !== trigger) return;
+      archive.store.before = () => undefined;
+      await archive.clip(timeMs);
+      const sets = { heldNames: new Set<string>(), archivedFolders: new Set([archive.folder]) };
+      await prune(archive.store, { clusterId: archive.table.clusterId, horizonMs: timeMs, nowMs: timeMs, ...sets });
+    };
+    expect(await verify(archive)).toMatchObject({
+      restorable: [{ fromMs: timeMs, untilMs: timeMs }],
+      lost: [],
+      problems: [],
+    });
+  },
+);

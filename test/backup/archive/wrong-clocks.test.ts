@@ -29,9 +29,9 @@ async function copyOf(world: ArchiverWorld): Promise<{ store: MemoryObjectStore 
 
 describe.each([
   ["a node's clock", false],
-  ["the clock of the machine that also has the archiver and the directory", true],
+  ["the clock shared by a node, the archiver and the store", true],
 ])("after %s was an hour ahead", (_, isOneMachine) => {
-  test("a time after 100 later writes is refused, and the store's clock and the latest moment have them", async () => {
+  test("a restore by time that would miss 100 writes is refused, but a restore by the store's clock includes them", async () => {
     const world = await startWorld();
     const beforeMs = await writeAndStore(world);
     await writeAndStore(world);
@@ -58,7 +58,7 @@ describe.each([
   });
 });
 
-test("a first start with the clock ahead is named, although the time is outside the window", async () => {
+test("if the leader's clock was ahead from the start, a restore by time reports the wrong clock, and works by the store's clock", async () => {
   const world = await ArchiverWorld.create();
   world.offsetsMs.nodes[0] = HOUR_MS;
   world.startArchiver();
@@ -68,7 +68,7 @@ test("a first start with the clock ahead is named, although the time is outside 
   expect(await restoredIndexes(world, { timeMs, clock: "store" })).toEqual(indexesAt(world, timeMs));
 });
 
-test("writes are found behind a window that an idle leader's clock has pushed ahead, also in a copy", async () => {
+test("a restore includes the writes made after an idle leader's wrong clock extended the window into the future", async () => {
   const world = await startWorld();
   world.offsetsMs.nodes[0] = HOUR_MS;
   await world.until(() => (world.report?.windows.at(-1)?.untilMs ?? 0) > world.clock.wallMs() + HOUR_MS / 2);
@@ -84,7 +84,7 @@ test("writes are found behind a window that an idle leader's clock has pushed ah
   }
 });
 
-test("a time is refused if the table's time was behind, so that later writes would be restored", async () => {
+test("a restore to a time is refused if the leader's clock was behind then, since it would include later writes", async () => {
   const world = await startWorld();
   world.offsetsMs.nodes[0] = -HOUR_MS;
   for (let count = 0; count < 20; count++) await writeAndStore(world);
@@ -99,24 +99,27 @@ test("a time is refused if the table's time was behind, so that later writes wou
 test.each([
   ["long", 120_000],
   ["short", 20_000],
-])("the store's clock refuses a time in a %s outage of the archiver, and names one before it", async (_, outageMs) => {
-  const world = await startWorld();
-  const beforeMs = world.clock.wallMs();
-  world.archivers[0]?.kill();
-  await world.write();
-  await world.clock.advanceAsync(outageMs);
-  const timeMs = world.clock.wallMs();
-  await world.clock.advanceAsync(2000);
-  world.startArchiver();
-  await writeAndStore(world);
-  const refusal: unknown = await restoredIndexes(world, { timeMs, clock: "store" }).catch((error) => error);
-  expect(refusal).toMatchObject({ code: "TimeOutsideWindow", data: { latestMs: timeMs } });
-  const namedMs = Date.parse(/--time (\S+Z)/.exec(messageOf(refusal))?.[1] ?? "");
-  expect(await restoredIndexes(world, { timeMs: namedMs, clock: "store" })).toEqual(indexesAt(world, beforeMs));
-  expect(await restoredIndexes(world, { timeMs, clock: "table" })).toEqual(indexesAt(world, timeMs));
-});
+])(
+  "a restore by the store's clock refuses a time during an archiver outage, and suggests an earlier time (%s outage)",
+  async (_, outageMs) => {
+    const world = await startWorld();
+    const beforeMs = world.clock.wallMs();
+    world.archivers[0]?.kill();
+    await world.write();
+    await world.clock.advanceAsync(outageMs);
+    const timeMs = world.clock.wallMs();
+    await world.clock.advanceAsync(2000);
+    world.startArchiver();
+    await writeAndStore(world);
+    const refusal: unknown = await restoredIndexes(world, { timeMs, clock: "store" }).catch((error) => error);
+    expect(refusal).toMatchObject({ code: "TimeOutsideWindow", data: { latestMs: timeMs } });
+    const namedMs = Date.parse(/--time (\S+Z)/.exec(messageOf(refusal))?.[1] ?? "");
+    expect(await restoredIndexes(world, { timeMs: namedMs, clock: "store" })).toEqual(indexesAt(world, beforeMs));
+    expect(await restoredIndexes(world, { timeMs, clock: "table" })).toEqual(indexesAt(world, timeMs));
+  },
+);
 
-test("the store's clock takes a time between two log objects of an idle table", async () => {
+test("a restore by the store's clock accepts a time between two log objects of an idle table", async () => {
   const world = await startWorld();
   await world.clock.advanceAsync(20_000);
   const timeMs = world.clock.wallMs();
@@ -125,7 +128,7 @@ test("the store's clock takes a time between two log objects of an idle table", 
   expect(await restoredIndexes(world, { timeMs, clock: "store" })).toEqual(indexesAt(world, timeMs));
 });
 
-test("a slow store, a copy and a store whose clock is always a little off cause no refusal", async () => {
+test("slow uploads, a copied archive and a constant offset of the store's clock do not make a restore refuse a time", async () => {
   for (const storeMs of [0, -20_000, HOUR_MS]) {
     const world = await ArchiverWorld.create();
     world.offsetsMs.store = storeMs;
@@ -145,7 +148,7 @@ test("a slow store, a copy and a store whose clock is always a little off cause 
   }
 });
 
-test("under any steps of the clocks, no restore succeeds without an earlier write", async () => {
+test("however the clocks jump, a successful restore includes every write from before the requested time", async () => {
   const step = fc.oneof(
     fc.constantFrom("write", "write", "idle", "failOver", "restart"),
     fc.record({ party: fc.nat(3), offsetMs: fc.constantFrom(0, 0, 600_000, HOUR_MS, 30 * DAY_MS, -HOUR_MS) }),

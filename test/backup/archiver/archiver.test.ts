@@ -45,7 +45,7 @@ function failStore(world: ArchiverWorld): () => void {
   };
 }
 
-test("restores each write's millisecond, and the one before it", async () => {
+test("the archive can be restored to the exact millisecond of each write, and to the millisecond before", async () => {
   const { world } = await startWorld();
   const times = [await world.write(), await world.write(50), await world.write()];
   await expectPresentRestorable(world);
@@ -56,7 +56,7 @@ test("restores each write's millisecond, and the one before it", async () => {
   expect(countCopies(world)).toBe(SLOTS);
 });
 
-test("objects have the cluster's feature level, so that the release before can read them", async () => {
+test("archived objects carry the cluster's feature level, so that the previous release can read them", async () => {
   const { world } = await startWorld();
   const levels = [...world.store.objects].map(([key, bytes]) =>
     key.endsWith(".json") ? JSON.parse(bytes.toString()).level : bytes.readUInt16BE(6),
@@ -65,7 +65,7 @@ test("objects have the cluster's feature level, so that the release before can r
   expect(new Set(levels)).toEqual(new Set([world.topology.featureLevel]));
 });
 
-test("a part with a long inline collection has level 6, although the archiver's topology lags", async () => {
+test("a base copy part with a long inline collection is marked feature level 6, even if the archiver still sees level 5", async () => {
   const world = await ArchiverWorld.create();
   world.featureLevel = 5;
   world.entryLevel = 6;
@@ -77,14 +77,14 @@ test("a part with a long inline collection has level 6, although the archiver's 
   expect(parts.map(([, bytes]) => bytes.readUInt16BE(6)).filter((level) => level !== 5)).toEqual([6]);
 });
 
-test("archives a table that was never written", async () => {
+test("the archiver archives a table that has never had a write", async () => {
   const world = await ArchiverWorld.create();
   world.startArchiver();
   await world.archived();
   await expectPresentRestorable(world);
 });
 
-test("describes the table's ranges, and describes it again when its settings change", async () => {
+test("the archiver stores a table's ranges in table.json, and updates the file when the table's settings change", async () => {
   const firstKeys = ["Zw==", ""];
   const table = { ...ORDERS, firstKeys, orderedKeys: true } as const;
   const world = await ArchiverWorld.create(1, table);
@@ -106,7 +106,7 @@ test("describes the table's ranges, and describes it again when its settings cha
 test.each([
   [4, undefined],
   [5, true],
-])("at level %i, the description of a read-only table has readOnly %s", async (level, readOnly) => {
+])("at feature level %i, the archived settings of a read-only table have readOnly: %s", async (level, readOnly) => {
   const world = await ArchiverWorld.create(1, { ...ORDERS, readOnly: true });
   world.featureLevel = level;
   const running = world.startArchiver();
@@ -134,7 +134,7 @@ test("a base copy has all that a snapshot has, except the ordered index", async 
   await expectPresentRestorable(world);
 });
 
-test("takes base copies from the followers", async () => {
+test("the archiver takes base copies from followers, not from the leader", async () => {
   const world = await ArchiverWorld.create();
   await world.write();
   for (const slot of world.slots) world.machine(0).replica(slot).openSnapshot = () => expect.unreachable();
@@ -143,7 +143,7 @@ test("takes base copies from the followers", async () => {
   await expectPresentRestorable(world);
 });
 
-test("stores the last writes when it stops, and the next process continues without a copy", async () => {
+test("a stopping archiver stores the last writes, and the next archiver continues without a new base copy", async () => {
   const { world, running } = await startWorld();
   const lastMs = await world.write();
   await running.stop();
@@ -154,8 +154,8 @@ test("stores the last writes when it stops, and the next process continues witho
   expect([countCopies(world), world.report?.windows.length]).toEqual([SLOTS, 1]);
 });
 
-describe("a failover", () => {
-  test("is followed while the managers are down", async () => {
+describe("failovers", () => {
+  test("the archiver finds the new leader while the managers are down", async () => {
     const { world } = await startWorld();
     world.isManagerUp = false;
     await world.failOver(2);
@@ -163,7 +163,7 @@ describe("a failover", () => {
     expect(world.report?.windows).toHaveLength(1);
   });
 
-  test("voids archived entries, but not the moments that had them", async () => {
+  test("archived writes that a failover lost can still be restored by choosing a time before the failover", async () => {
     const { world } = await startWorld();
     await expectPresentRestorable(world);
     const lostMs = await world.write(5, { isReplicated: false });
@@ -174,7 +174,7 @@ describe("a failover", () => {
     expect([countCopies(world), world.report?.windows.length]).toEqual([SLOTS, 1]);
   });
 
-  test("that voids the base copy starts a new window", async () => {
+  test("a new window starts if a failover loses writes that the base copy contains", async () => {
     const world = await ArchiverWorld.create();
     await world.write();
     await world.write(5, { isReplicated: false });
@@ -186,7 +186,7 @@ describe("a failover", () => {
     await expectPresentRestorable(world);
   });
 
-  test("during a base copy makes the copy again", async () => {
+  test("the archiver repeats a base copy if a failover invalidates it during the upload", async () => {
     const world = await ArchiverWorld.create();
     await world.write();
     await world.write(5, { isReplicated: false });
@@ -202,7 +202,7 @@ describe("a failover", () => {
     await expectPresentRestorable(world);
   });
 
-  test("to a replica that began with a snapshot is bridged by a follower's log", async () => {
+  test("the archiver fetches entries from a follower if the new leader was built from a snapshot and lacks them", async () => {
     const { world } = await startWorld();
     const heal = [0, 1, 2].map((node) => world.cut(node));
     await world.write(10);
@@ -214,7 +214,7 @@ describe("a failover", () => {
   });
 });
 
-test("replicas keep the log that the archive lacks, and drop it once it is stored", async () => {
+test("replicas keep log entries until the archiver has stored them", async () => {
   const { world } = await startWorld();
   const heal = world.cut(0);
   const firstIndex = world.machine(1).replica(0).last.index + 1;
@@ -242,7 +242,7 @@ test("a gap in the log closes the window, and a new base copy opens the next", a
   await expectPresentRestorable(world);
 });
 
-test("a store that is down for an hour is reported, and nothing is lost", async () => {
+test("the archiver reports a one-hour outage of the object store, and loses no write", async () => {
   const { world } = await startWorld();
   const repair = failStore(world);
   const times = [];
@@ -260,7 +260,7 @@ test("a store that is down for an hour is reported, and nothing is lost", async 
   expect(world.report?.windows).toHaveLength(1);
 });
 
-test("a table that is no longer archived gets its last writes stored, and leaves the report", async () => {
+test("when a table leaves the topology, its last writes stay restorable and the archiver stops reporting it", async () => {
   const { world, running } = await startWorld();
   const lastMs = await world.write();
   await world.archived();
@@ -276,7 +276,7 @@ describe("named backups", () => {
   const request = { id: "1", name: "before-upgrade", isHeld: true };
   const stateOf = (world: ArchiverWorld) => world.archivers[0]?.archiver.report.backups[0];
 
-  test("hold every write from before the request, also ahead of the first base copy", async () => {
+  test("a backup contains every earlier write, even if it is requested before the first base copy exists", async () => {
     const world = await ArchiverWorld.create();
     await world.write();
     world.wanted = [request];
@@ -288,7 +288,7 @@ describe("named backups", () => {
     expect(await world.restore(stored.timeMs)).toEqual(await world.current());
   });
 
-  test("keep their moment across a restart, and a second request for the name fails", async () => {
+  test("a backup keeps its time when the archiver restarts, and a second request for its name fails with NameTaken", async () => {
     const { world, running } = await startWorld();
     world.wanted = [request];
     await world.until(() => stateOf(world)?.state === "ready");
@@ -304,7 +304,7 @@ describe("named backups", () => {
     expect(stateOf(world)?.state).toBe("failed");
   });
 
-  test("count the log in their size, since the base copy of a new table is empty", async () => {
+  test("a backup's size includes the log, since the base copy of a new table is empty", async () => {
     const world = await ArchiverWorld.create();
     world.startArchiver();
     await world.archived();
@@ -314,7 +314,7 @@ describe("named backups", () => {
     expect(stateOf(world)?.sizeBytes).toBeGreaterThan(100 * SLOTS * 48);
   });
 
-  test("wait for a table that is not archived", async () => {
+  test("a backup of a table that is not archived waits until archiving is turned on", async () => {
     const world = await ArchiverWorld.create();
     world.table = { ...ORDERS, isArchived: undefined };
     world.wanted = [{ ...request, tables: ["orders"] }];
@@ -362,7 +362,7 @@ describe("retention", () => {
     expect(await world.restore(running.archiver.report.backups[0]?.timeMs as number)).toEqual(held);
   });
 
-  test("deletes nothing while the held backups are unknown", async () => {
+  test("deletes nothing while the archiver does not know which backups are held", async () => {
     const { world } = await startWorld({ retentionMs: DAY_MS });
     world.wanted = undefined;
     await world.clock.advanceAsync(3000);

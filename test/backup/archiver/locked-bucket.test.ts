@@ -34,7 +34,7 @@ async function setReplicas(world: ArchiverWorld, replicas: number): Promise<void
   await expectArchiving(world);
 }
 
-test("restarts, a higher feature level and changed settings write no object twice", async () => {
+test("the archiver overwrites no object in a locked bucket after a restart, a feature level increase or a settings change", async () => {
   const { world, lock, running } = await startLocked(3);
   await running.stop();
   const second = world.startArchiver();
@@ -51,7 +51,7 @@ test("restarts, a higher feature level and changed settings write no object twic
   expect([...world.store.objects.keys()].filter((key) => key.includes("/settings/"))).toHaveLength(2);
 });
 
-test("at level 3 the old description stays until the lock ends, and archiving goes on", async () => {
+test("at feature level 3, archiving continues while table.json is locked, and the file is updated once the lock ends", async () => {
   const { world, lock } = await startLocked(3);
   await setReplicas(world, 2);
   await expectArchiving(world);
@@ -63,7 +63,7 @@ test("at level 3 the old description stays until the lock ends, and archiving go
 });
 
 test.each(["ObjectLocked", "StoreAccessDenied"])(
-  "a PUT refused with %s succeeds only if the object has its bytes",
+  "a refused PUT counts as a success only if the stored object already has the same bytes: %s",
   async (code) => {
     const bucket = new MemoryObjectStore([["a", Buffer.from("stored")]]);
     bucket.before = (operation) => {
@@ -76,7 +76,7 @@ test.each(["ObjectLocked", "StoreAccessDenied"])(
   },
 );
 
-test("a retention that the lock refuses is no problem of the backup", async () => {
+test("the archiver reports isRetentionLocked, and no problem, when an object lock blocks deletions", async () => {
   const { world, lock, running } = await startLocked(4);
   for (let day = 0; day < 20 && lock.refused.length === 0; day++) {
     world.clock.stall(DAY_MS + 60_000);
@@ -89,7 +89,7 @@ test("a retention that the lock refuses is no problem of the backup", async () =
   expect(running.archiver.report.problem).toBeUndefined();
 });
 
-test("a lock and versions are each logged once", () => {
+test("the archiver logs once that the bucket is locked, and once that it is versioned", () => {
   const lines: string[] = [];
   const record = (level: string) => (_: unknown, message: string) => lines.push(`${level}: ${message}`);
   const store = Object.assign(new MemoryObjectStore(), { isVersioned: false });

@@ -21,7 +21,7 @@ async function stopNode(world: ArchiverWorld, node: number): Promise<void> {
 }
 
 test.each([[[0, 1, 2]], [[2, 1, 0]]])(
-  "the last window has a write that only the leader has, if the nodes stop in the order %j",
+  "the leader's last unreplicated write is restorable after the nodes stop in the order %j",
   async (order) => {
     const { world, running } = await startWorld();
     const before = order.slice(0, order.indexOf(world.leader));
@@ -33,7 +33,7 @@ test.each([[[0, 1, 2]], [[2, 1, 0]]])(
   },
 );
 
-test("an archiver that is told to stop first stays for as long as a node is stopping", async () => {
+test("an archiver that gets its stop signal before the nodes keeps archiving while a node is shutting down", async () => {
   const { world, running } = await startWorld();
   const stopped = running.signalStop();
   await world.clock.advanceAsync(1000);
@@ -47,7 +47,7 @@ test("an archiver that is told to stop first stays for as long as a node is stop
 });
 
 test.each([0, 500, 1000, 1500, 1900])(
-  "an archiver stays for the nodes if the managers stop %i ms after it",
+  "a stopping archiver waits for the nodes' last writes if the managers stop %i ms after its stop signal",
   async (afterMs) => {
     const { world, running } = await startWorld();
     const stopped = running.signalStop();
@@ -65,18 +65,21 @@ test.each([0, 500, 1000, 1500, 1900])(
 test.each([
   { isManagerUp: true, limitMs: 3000 },
   { isManagerUp: false, limitMs: 8000 },
-])("an archiver that stops alone follows the log for at most $limitMs ms", async ({ isManagerUp, limitMs }) => {
-  const { world, running } = await startWorld();
-  world.isManagerUp = isManagerUp;
-  const stopped = running.signalStop();
-  await world.clock.advanceAsync(1900);
-  expect(running.archiver.report.tables).toHaveLength(1);
-  await world.clock.advanceAsync(limitMs + 100 - 1900);
-  expect(running.archiver.report.tables).toEqual([]);
-  await world.finish(stopped);
-});
+])(
+  "if no node is shutting down, a stopping archiver follows the log for at most $limitMs ms",
+  async ({ isManagerUp, limitMs }) => {
+    const { world, running } = await startWorld();
+    world.isManagerUp = isManagerUp;
+    const stopped = running.signalStop();
+    await world.clock.advanceAsync(1900);
+    expect(running.archiver.report.tables).toHaveLength(1);
+    await world.clock.advanceAsync(limitMs + 100 - 1900);
+    expect(running.archiver.report.tables).toEqual([]);
+    await world.finish(stopped);
+  },
+);
 
-test("an archiver does not stay for ever for a node that never ends its stop", async () => {
+test("a stopping archiver does not wait forever for a node whose shutdown hangs", async () => {
   const { world, running } = await startWorld();
   world.endsOf(0).announceStop();
   const lastMs = await world.write();
@@ -84,7 +87,7 @@ test("an archiver does not stay for ever for a node that never ends its stop", a
   expect(await world.restore(lastMs)).toEqual(await world.current());
 });
 
-test("the window does not pass the last write while a follower may still become the leader", async () => {
+test("after the leader stops, the window excludes its last write while a running follower could still take over", async () => {
   const { world, running } = await startWorld();
   const lastMs = await world.write();
   for (const node of [0, 1]) await stopNode(world, node);
@@ -92,7 +95,7 @@ test("the window does not pass the last write while a follower may still become 
   await expect(world.restore(lastMs)).rejects.toThrow("a window with");
 });
 
-test("a node that was down all along does not keep the last write out of the window", async () => {
+test("the last write before a shutdown is restorable even if one node was already down", async () => {
   const { world, running } = await startWorld();
   world.cut(2);
   const lastMs = await world.write();
@@ -101,7 +104,7 @@ test("a node that was down all along does not keep the last write out of the win
   expect(await world.restore(lastMs)).toEqual(await world.current());
 });
 
-test("nodes stop while the store is down, and their last writes are stored afterwards", async () => {
+test("if the nodes stop during an outage of the object store, the archiver stores their last writes afterwards", async () => {
   const { world, running } = await startWorld();
   world.store.before = () => {
     throw new OperatingError("StoreUnavailable", "the store answers 503");
@@ -116,7 +119,7 @@ test("nodes stop while the store is down, and their last writes are stored after
 test.each([
   ["deleted", undefined],
   ["no longer archived", { ...ORDERS, isArchived: undefined }],
-])("a table that is %s right after a write has that write in its window", async (_what, table) => {
+])("a table's last write is restorable if, right after that write, the table is %s", async (_what, table) => {
   const { world, running } = await startWorld();
   for (const node of [0, 1, 2]) world.endsOf(node).apply(world.topology);
   const lastMs = await world.write();

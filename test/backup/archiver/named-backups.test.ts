@@ -88,17 +88,20 @@ function failStore(world: ArchiverWorld): () => void {
   };
 }
 
-describe("a backup with positions", () => {
-  test.for([0, HOUR_MS, -HOUR_MS])("lacks the writes right after it, with the clock set by %i ms", async (stepMs) => {
-    const { world } = await startWorld();
-    await world.write(5);
-    const positions = await request(world);
-    world.offsetsMs.nodes.fill(stepMs);
-    await world.write(5);
-    await expectRestores(world, positions);
-  });
+describe("a named backup with recorded log positions", () => {
+  test.for([0, HOUR_MS, -HOUR_MS])(
+    "excludes the writes right after its request, even if the nodes' clocks then jump by %i ms",
+    async (stepMs) => {
+      const { world } = await startWorld();
+      await world.write(5);
+      const positions = await request(world);
+      world.offsetsMs.nodes.fill(stepMs);
+      await world.write(5);
+      await expectRestores(world, positions);
+    },
+  );
 
-  test("has the writes from a clock that was ahead", async () => {
+  test("includes earlier writes of a leader whose clock was ahead", async () => {
     const { world } = await startWorld();
     world.offsetsMs.nodes[0] = HOUR_MS;
     await world.write(5);
@@ -109,7 +112,7 @@ describe("a backup with positions", () => {
     await expectRestores(world, positions);
   });
 
-  test("is the moment of its request although the archiver and the store were down", async () => {
+  test("restores the data as of its request, although the archiver and the object store were down then", async () => {
     const { world, running } = await startWorld({ copyEveryMs: 5000 });
     running.kill();
     const repair = failStore(world);
@@ -122,7 +125,7 @@ describe("a backup with positions", () => {
     await expectRestores(world, positions);
   });
 
-  test("keeps archived writes that a failover voids, also after newer base copies", async () => {
+  test("keeps archived writes that a later failover loses, even after newer base copies", async () => {
     const { world } = await startWorld({ copyEveryMs: 5000 });
     await world.write(5, { isReplicated: false });
     const positions = await request(world);
@@ -136,7 +139,7 @@ describe("a backup with positions", () => {
     await expectRestores(world, positions);
   });
 
-  test.for([0, 9])("fails if a failover loses its writes first, and %i others follow", async (count) => {
+  test.for([0, 9])("fails if a failover loses its writes before they are archived (%i later writes)", async (count) => {
     const { world, running } = await startWorld();
     await running.stop();
     await world.write(5, { isReplicated: false });
@@ -147,7 +150,7 @@ describe("a backup with positions", () => {
     await expectLost(world, "a failover lost them");
   });
 
-  test("fails if it lies in a gap of the log", async () => {
+  test("fails if its positions lie in a gap of the archived log", async () => {
     const { world, running } = await startWorld();
     await running.stop();
     await world.write(100);
@@ -158,7 +161,7 @@ describe("a backup with positions", () => {
     await expectLost(world, "the archive has a gap");
   });
 
-  test("is served by a later first base copy only if nothing was written in between", async () => {
+  test("can use a first base copy taken after its request only if nothing was written in between", async () => {
     for (const isWritten of [false, true]) {
       const world = await ArchiverWorld.create();
       await world.write();
@@ -170,7 +173,7 @@ describe("a backup with positions", () => {
     }
   });
 
-  test("is not ready while a part of a base copy is missing", async () => {
+  test("fails if a part of its base copy is missing", async () => {
     const { world } = await startWorld();
     const { folder } = await findMoment(world.store, { table: ORDERS.name });
     const part = [...world.store.objects.keys()].find((key) => key.startsWith(basesFolder(folder)) && /\d$/.test(key));
@@ -179,7 +182,7 @@ describe("a backup with positions", () => {
     await expectLost(world, "is missing");
   });
 
-  test("belongs to the table that had the name at its request", async () => {
+  test("refers to the original table, even if that table is then deleted and recreated", async () => {
     for (const isArchived of [true, false]) {
       const { world, running } = await startWorld();
       if (!isArchived) await running.stop();
@@ -193,7 +196,7 @@ describe("a backup with positions", () => {
     }
   });
 
-  test("is kept by the retention while it is held, although its base copies are later than its time", async () => {
+  test("survives retention while it is held, even if its base copies were taken after its request", async () => {
     const world = await ArchiverWorld.create();
     await world.write();
     const positions = await request(world);
@@ -214,7 +217,7 @@ describe("a backup with positions", () => {
     expect(await restore(world)).toEqual(positions);
   });
 
-  test("is exact or fails under any mix of faults, and fails only if writes were lost", async () => {
+  test("restores exactly its positions under random faults, or fails because writes were lost", async () => {
     const steps = fc.array(fc.constantFrom("write", "failOver", "loseTail", "kill", "outage", "clock"), {
       maxLength: 5,
     });
@@ -246,7 +249,7 @@ describe("a backup with positions", () => {
   });
 });
 
-test("a backup whose moment the manager has not recorded is not taken", async () => {
+test("the archiver does not take a named backup until the manager has recorded its log positions", async () => {
   const { world, running } = await startWorld();
   world.wanted = [{ ...REQUEST, lacksMoment: true }];
   await world.until(() => running.archiver.report.backups.length > 0);
@@ -255,8 +258,8 @@ test("a backup whose moment the manager has not recorded is not taken", async ()
   await expectRestores(world, await request(world));
 });
 
-describe("below feature level 4", () => {
-  test("the time is fixed while the store is down", async () => {
+describe("a named backup below feature level 4", () => {
+  test("gets its time when it is requested, even if the object store is down", async () => {
     const { world, running } = await startWorld();
     const repair = failStore(world);
     world.wanted = [REQUEST];
@@ -267,7 +270,7 @@ describe("below feature level 4", () => {
     expect((await finish(world)).timeMs).toBeLessThan(laterMs);
   });
 
-  test("a pending backup does not pass to a new table of the same name", async () => {
+  test("fails if its table is deleted and recreated while the backup is pending", async () => {
     const { world, running } = await startWorld();
     const repair = failStore(world);
     world.wanted = [{ ...REQUEST, tables: [ORDERS.name] }];
@@ -280,7 +283,7 @@ describe("below feature level 4", () => {
   });
 });
 
-test("a backup that needs a part with changed bytes fails, although the part has its size", async () => {
+test("a named backup fails if it needs a base copy part that has the right size but corrupt bytes", async () => {
   const { world } = await startWorld({ verifyPeriodMs: HOUR_MS });
   await world.until(() => world.archivers[0]?.archiver.report.check?.last);
   const isBaseKey = (key: string) => key.startsWith(basesFolder(FOLDER));

@@ -16,7 +16,7 @@ async function reasonsUntilArchived(world: ArchiverWorld): Promise<string[]> {
   return [...reasons];
 }
 
-test("a process that was frozen for an hour reports no problem", async () => {
+test("an archiver that was frozen for an hour reports no problem when it resumes", async () => {
   const world = await ArchiverWorld.create();
   world.startArchiver();
   await world.archived();
@@ -24,7 +24,7 @@ test("a process that was frozen for an hour reports no problem", async () => {
   expect(await reasonsUntilArchived(world)).toEqual([]);
 });
 
-test("nor does it if the pause has broken a request", async () => {
+test("an archiver that was frozen for an hour reports no problem, even if its first requests to the nodes fail", async () => {
   const world = await ArchiverWorld.create();
   const { nodeLinks } = world.startArchiver();
   await world.archived();
@@ -36,7 +36,7 @@ test("nor does it if the pause has broken a request", async () => {
   expect(await reasonsUntilArchived(world)).toEqual([]);
 });
 
-test("a new process reports no problem while one slot's leader answers before the other's", async () => {
+test("a restarted archiver reports no problem if one slot becomes available 5 s after the other", async () => {
   const world = await ArchiverWorld.create();
   const first = world.startArchiver();
   await world.archived();
@@ -50,7 +50,7 @@ test("a new process reports no problem while one slot's leader answers before th
   expect(await reasonsUntilArchived(world)).toEqual([]);
 });
 
-test("a log that it never reads to the end is reported, until it does", async () => {
+test("the archiver reports FallingBehind until it reaches the end of the log", async () => {
   const world = await ArchiverWorld.create();
   const { nodeLinks } = world.startArchiver();
   await world.archived();

@@ -41,7 +41,7 @@ test.each([
   ["the archiver's clock", { archiver: 30 * DAY_MS }, 5 * 6],
   ["the clocks of the archiver and the nodes", { archiver: 30 * DAY_MS, nodes: [30 * DAY_MS, 0, 0] }, 5 * 6],
   ["all clocks", { archiver: 30 * DAY_MS, nodes: [30 * DAY_MS, 0, 0], store: 30 * DAY_MS }, 3 * 6],
-])("nothing is lost with %s a month ahead, also across restarts", async (_, offsetsMs, hours) => {
+])("retention deletes nothing early, even across restarts, with %s a month ahead", async (_, offsetsMs, hours) => {
   const { world, timeMs, indexes } = await startWorld();
   const copies = listCopies(world);
   Object.assign(world.offsetsMs, offsetsMs);
@@ -56,25 +56,28 @@ test.each([
 test.each([
   ["its moment leaves the window", OPTIONS, 30],
   ["the retention is shortened", { ...OPTIONS, retentionMs: HOUR_MS }, 12],
-])("a restore can finish for a day after %s, and then gets a clear error", async (_, options, hours) => {
-  const { world, timeMs, indexes } = await startWorld();
-  await pass(world, hours);
-  const restore = await PlannedRestore.begin(world, { timeMs });
-  await restart(world, options);
-  await pass(world, 18);
-  await restart(world, options);
-  await pass(world, 2);
-  await expect(restoredIndexes(world, { timeMs })).rejects.toMatchObject({ code: "TimeOutsideWindow" });
-  expect(await restore.finish()).toEqual(indexes);
-  expect(await restoredIndexes(world, { timeMs }, restore.plan.moment)).toEqual(indexes);
-  await pass(world, 36);
-  await expect(restore.finish()).rejects.toMatchObject({ code: "MomentExpired" });
-  await expect(restoredIndexes(world, { timeMs }, restore.plan.moment)).rejects.toMatchObject({
-    code: "MomentExpired",
-  });
-});
+])(
+  "a restore in progress has a day to finish before it fails with MomentExpired, after %s",
+  async (_, options, hours) => {
+    const { world, timeMs, indexes } = await startWorld();
+    await pass(world, hours);
+    const restore = await PlannedRestore.begin(world, { timeMs });
+    await restart(world, options);
+    await pass(world, 18);
+    await restart(world, options);
+    await pass(world, 2);
+    await expect(restoredIndexes(world, { timeMs })).rejects.toMatchObject({ code: "TimeOutsideWindow" });
+    expect(await restore.finish()).toEqual(indexes);
+    expect(await restoredIndexes(world, { timeMs }, restore.plan.moment)).toEqual(indexes);
+    await pass(world, 36);
+    await expect(restore.finish()).rejects.toMatchObject({ code: "MomentExpired" });
+    await expect(restoredIndexes(world, { timeMs }, restore.plan.moment)).rejects.toMatchObject({
+      code: "MomentExpired",
+    });
+  },
+);
 
-test("the archiver reports a slot whose time is ahead", async () => {
+test("the archiver reports ClockWrong if a leader's clock is an hour ahead", async () => {
   const world = await ArchiverWorld.create();
   world.startArchiver();
   await writeAndStore(world);
@@ -84,7 +87,7 @@ test("the archiver reports a slot whose time is ahead", async () => {
   expect(world.report?.problem).toMatchObject({ reason: "ClockWrong" });
 });
 
-test("a table whose archiving has stalled keeps its moments, however old they are", async () => {
+test("retention keeps the last window of a table whose archiving has stalled, however old that window is", async () => {
   const { world, timeMs, indexes } = await startWorld();
   await world.archivers[0]?.stop();
   world.clock.stall(10 * DAY_MS);

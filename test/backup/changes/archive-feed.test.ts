@@ -69,7 +69,7 @@ async function start({ login = "orders_reader", node = NODE, copiesStore = false
   return { world, archive, archiver, failOver, barrier };
 }
 
-test("a barrier brings the writes that were not yet archived, and leaves no backup", async () => {
+test("a barrier of the archive feed delivers all earlier writes, and leaves no named backup in the archive", async () => {
   const { archive, barrier, failOver } = await start();
   archive.write(0, "SET a v");
   archive.write(1, "MOVE b 2");
@@ -79,7 +79,7 @@ test("a barrier brings the writes that were not yet archived, and leaves no back
   expect([...archive.store.objects.keys()].filter((key) => key.includes("/backups/"))).toEqual([]);
 });
 
-test("a flush, a swap and a gap are one reset each", async () => {
+test("the archive feed emits a single reset for a FLUSHALL, a SWAPDB or a gap in the archive", async () => {
   const { archive, barrier } = await start();
   for (const command of ["FLUSHALL", "SWAPDB 0 1"]) {
     for (const slot of [0, 1]) archive.write(slot, command);
@@ -90,7 +90,7 @@ test("a flush, a swap and a gap are one reset each", async () => {
   expect(await barrier()).toEqual([expect.stringContaining("reset: the archive has a gap")]);
 });
 
-test("names a key that was read with a write which a failover lost before it was archived", async () => {
+test("after a failover, the archive feed reports a key that the import read before its last write was archived", async () => {
   const { archive, barrier, failOver } = await start();
   archive.write(0, "SET a v");
   feed.noteRead(Buffer.from("a"));
@@ -98,7 +98,7 @@ test("names a key that was read with a write which a failover lost before it was
   expect(await barrier()).toEqual(["any:a"]);
 });
 
-test("a failover needs another pass only until the archive has what a pass has read", async () => {
+test("a failover of the source forces a new scan only until the writes that the last scan saw are archived", async () => {
   const { world, barrier, failOver } = await start();
   feed.noteScan(true);
   await barrier();
@@ -112,7 +112,7 @@ test("a failover needs another pass only until the archive has what a pass has r
   expect(await barrier()).toEqual([]);
 });
 
-test("a failover of a consistent table needs no pass, unless the table has just become asynchronous", async () => {
+test("a failover of a consistent source forces no new scan, unless the table has just become asynchronous", async () => {
   const { archive, barrier, failOver } = await start({ consistency: "Consistent" });
   feed.noteScan(true);
   failOver(0);
@@ -122,7 +122,7 @@ test("a failover of a consistent table needs no pass, unless the table has just 
   expect(await barrier()).toEqual([expect.stringContaining("reset: a leader of the source changed")]);
 });
 
-test("waits out an outage of the store, and fails when the table is deleted", async () => {
+test("the archive feed survives an outage of the object store, and fails when the source table is deleted", async () => {
   const { world, archive } = await start();
   archive.store.before = (operation) => {
     if (operation === "list") throw new OperatingError("StoreUnreachable", "the store is down");
@@ -139,7 +139,7 @@ test("waits out an outage of the store, and fails when the table is deleted", as
   expect([world.heard, feed.isIntact]).toEqual([["0:a", "SourceLost"], false]);
 });
 
-test("says why a barrier waits while the archiver is down, so that finish can give up", async () => {
+test("the archive feed reports a problem while a barrier waits for an archiver that is down", async () => {
   const { world, archiver, barrier } = await start();
   for (const outageCount of [1, 2]) {
     archiver.isDown = true;
@@ -156,6 +156,6 @@ test.each([
   [{ node: "b".repeat(32) }, "the source is not a node of cluster"],
   [{ login: "carts" }, "is not archived"],
   [{ copiesStore: true }, "did not appear in"],
-])("refuses an archive that is not the source's (%o)", async (options, message) => {
+])("the archive feed refuses an archive that does not belong to the source table: %o", async (options, message) => {
   await expect(start(options)).rejects.toThrow(message);
 });

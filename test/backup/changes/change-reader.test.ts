@@ -39,7 +39,7 @@ async function startArchive(): Promise<ModelArchive> {
 }
 
 test.each(seeds({ first: 1, count: 30 }).flatMap((seed) => [false, true].map((failsBack) => ({ seed, failsBack }))))(
-  "names each key after its last change, through failovers, two archivers and restarts (%j)",
+  "the change reader reports each key after its last change, despite failovers, two archivers and restarts: %j",
   async ({ seed, failsBack }) => {
     const random = new Prng(seed);
     const archive = await startArchive();
@@ -113,7 +113,7 @@ test.each(seeds({ first: 1, count: 30 }).flatMap((seed) => [false, true].map((fa
   },
 );
 
-test("gives voided keys again after a restart, although the new leader's clock is behind", async () => {
+test("a restarted change reader reports the keys of writes lost in a failover, even if the new leader's clock is behind", async () => {
   const archive = await startArchive();
   const reader = await open(archive.store);
   for (const key of ["a", "b", "c"]) {
@@ -134,26 +134,29 @@ test("gives voided keys again after a restart, although the new leader's clock i
 test.each([
   { isRestarted: false, later: [] },
   { isRestarted: true, later: ["d"] },
-])("gives voided keys again when a second failover brings their entries back (%o)", async ({ isRestarted, later }) => {
-  const archive = await startArchive();
-  const reader = await open(archive.store);
-  for (const key of ["a", "b", "c"]) {
-    archive.write(0, `SET ${key} v`);
+])(
+  "the change reader reports keys again when a second failover brings back their lost writes: %o",
+  async ({ isRestarted, later }) => {
+    const archive = await startArchive();
+    const reader = await open(archive.store);
+    for (const key of ["a", "b", "c"]) {
+      archive.write(0, `SET ${key} v`);
+      await archive.catchUp(archive.first);
+    }
+    await read(reader);
+    archive.failOver(0, 2);
     await archive.catchUp(archive.first);
-  }
-  await read(reader);
-  archive.failOver(0, 2);
-  await archive.catchUp(archive.first);
-  expect(await read(reader)).toEqual(["voided c", "voided b"]);
-  archive.failBack(0);
-  if (isRestarted) await archive.startArchiver(0);
-  for (const key of later) archive.write(0, `SET ${key} v`);
-  await archive.catchUp(archive.first);
-  expect(await read(restart(archive.store, reader.cursor))).toEqual(["b", "c", ...later]);
-});
+    expect(await read(reader)).toEqual(["voided c", "voided b"]);
+    archive.failBack(0);
+    if (isRestarted) await archive.startArchiver(0);
+    for (const key of later) archive.write(0, `SET ${key} v`);
+    await archive.catchUp(archive.first);
+    expect(await read(restart(archive.store, reader.cursor))).toEqual(["b", "c", ...later]);
+  },
+);
 
 test.each([[[]], [["d"]]])(
-  "gives keys that came back, if one archiver saw neither failover (then %j)",
+  "the change reader reports writes that were lost and came back, from an archiver that saw neither failover (later keys: %j)",
   async (later) => {
     const archive = await startArchive();
     await archive.startArchiver(1);
@@ -174,7 +177,7 @@ test.each([[[]], [["d"]]])(
   },
 );
 
-test("reports a gap if the voided entries can no longer be read", async () => {
+test("the change reader reports a gap if it can no longer read the entries that a failover discarded", async () => {
   const archive = await startArchive();
   const reader = await open(archive.store);
   archive.write(1, "SET a v");
@@ -186,7 +189,7 @@ test("reports a gap if the voided entries can no longer be read", async () => {
   expect(await read(reader)).toEqual(["gap 1"]);
 });
 
-test("finds an object that a second archiver stores late, before the cursor", async () => {
+test("the change reader finds a log object that a second archiver stores late, with a key before the cursor", async () => {
   const archive = await startArchive();
   await archive.startArchiver(1);
   const second = archive.archivers[1] as typeof archive.first;
@@ -203,7 +206,7 @@ test("finds an object that a second archiver stores late, before the cursor", as
   expect(await read(reader)).toEqual(["late", "next"]);
 });
 
-test("reports what the retention, damage or a late start of the archive have taken, and nothing else", async () => {
+test("the change reader reports a gap only for changes that are expired, damaged or older than the archive", async () => {
   const archive = await startArchive();
   const startMs = archive.nowMs;
   const reader = await open(archive.store);
@@ -221,7 +224,7 @@ test("reports what the retention, damage or a late start of the archive have tak
   expect(await read(reader)).toEqual(["gap 0", "c"]);
 });
 
-test("a poll is one listing, and one more request for each new object", async () => {
+test("a poll of the change reader costs one LIST, plus one GET for each new log object", async () => {
   const archive = await startArchive();
   const store = new CountingStore(archive.store);
   const reader = await open(store);
@@ -233,7 +236,7 @@ test("a poll is one listing, and one more request for each new object", async ()
   expect(store.takeCounts()).toMatchObject({ list: 41, get: 1 });
 });
 
-test("follows a real archiver through its restart and a failover that loses writes", async () => {
+test("the change reader follows a real archiver through its restart and a failover that loses writes", async () => {
   const world = await ArchiverWorld.create();
   const first = world.startArchiver();
   await world.archived();

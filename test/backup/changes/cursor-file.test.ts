@@ -22,7 +22,7 @@ const cursor = cursorSchema.parse({
 
 afterAll(() => rmSync(directory, { recursive: true }));
 
-test("gives back the cursor that was saved, and none before that", () => {
+test("readCursorFile returns the saved cursor, or undefined if the file does not exist", () => {
   const path = join(directory, "saved");
   expect(readCursorFile(path)).toBeUndefined();
   writeCursorFile(path, cursor);
@@ -34,13 +34,13 @@ test.each([
   ["null", "is not a cursor"],
   [JSON.stringify({ ...cursor, slots: [] }), "is not a cursor"],
   [JSON.stringify({ ...cursor, format: CURSOR_FORMAT + 1 }), "a later version"],
-])("refuses a file that it cannot continue from (%#)", (content, message) => {
+])("readCursorFile refuses a file that is malformed or has a newer format (case %#)", (content, message) => {
   const path = join(directory, "refused");
   writeFileSync(path, content);
   expect(() => readCursorFile(path)).toThrow(message);
 });
 
-test("says if the path cannot be read or written", () => {
+test("a cursor file that cannot be read or written causes an error that says which of the two failed", () => {
   expect(() => readCursorFile(directory)).toThrow("cannot be read");
   expect(() => writeCursorFile(join(directory, "missing", "cursor"), cursor)).toThrow("cannot be written");
 });

@@ -9,7 +9,7 @@ function collect(...parts: readonly (readonly [slot: number, timeMs: number])[])
   return history;
 }
 
-test("a second flush is told from the first, also if it begins in a slot that was empty before", () => {
+test("the history lists two flushes separately, even if the second starts in a slot that the first did not touch", () => {
   const history = collect([0, 100], [1, 130], [2, 900], [0, 910], [3, 5000]);
   expect(history.items.map((item) => [timeOf(item), item.parts.length])).toEqual([
     [100, 2],
@@ -18,7 +18,7 @@ test("a second flush is told from the first, also if it begins in a slot that wa
   ]);
 });
 
-test("a rewind marks only its slot's later entries of old terms", () => {
+test("after a failover, the history marks as lost only that slot's old-term entries past the rewind index", () => {
   const history = collect([0, 100], [1, 100], [1, 9000]);
   history.add({ slot: 1, term: 2, index: 2, timeMs: 20_000 }, FLUSH);
   history.rewind(1, { afterIndex: 1, untilTerm: 1 });

@@ -8,7 +8,7 @@ function read({ store, folder }: ModelArchive) {
   return readHistory(store, request, {});
 }
 
-test("the time between two windows is a gap, and no damage", async () => {
+test("the history reports the time between two windows as a gap, but not as damage", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   await archive.passHour();
@@ -23,7 +23,7 @@ test("the time between two windows is a gap, and no damage", async () => {
   expect(gaps[0]?.untilMs).toBeGreaterThanOrEqual((windows[1]?.fromMs ?? 0) - 1);
 });
 
-test("an object that is missing inside a window is a gap, and damage", async () => {
+test("the history reports a missing log object inside a window as both a gap and damage", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   const { key } = await archive.passHour();

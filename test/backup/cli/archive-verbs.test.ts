@@ -50,7 +50,7 @@ async function fourHours() {
   return { archive, secondKey: key };
 }
 
-test("verify notices by the cluster's status that the newest log objects or a whole table are missing", async () => {
+test("verify uses the cluster's status to detect that the newest log objects or a whole table are missing", async () => {
   const { archive } = await fourHours();
   const { key } = await archive.passHour();
   const promised = [{ id: archive.table.id, name: "orders", windows: [...archive.first.log.windows] }];
@@ -92,7 +92,7 @@ test("list shows each window of each table, and the named backups", async () => 
   ]);
 });
 
-test("list gives JSON for one table, and warns of a damaged newest object", async () => {
+test("list warns if the newest log object is damaged, in both text and JSON output", async () => {
   const { archive } = await fourHours();
   archive.damage(archive.keys(/log/).at(-1) as string, 0);
   expect((await runVerb(listBackups, archive)).text).toContain("Warning: cannot read C/1/log/");
@@ -141,7 +141,7 @@ test("verify passes an intact archive", async () => {
   ]);
 });
 
-test("verify says where a log object is missing, and which moments remain", async () => {
+test("verify reports where a log object is missing, and which times are still restorable", async () => {
   const { archive, secondKey } = await fourHours();
   archive.store.objects.delete(secondKey);
   const { result, text } = await runVerb(verifyBackups, archive, { table: "orders" });
@@ -157,19 +157,22 @@ test("verify says where a log object is missing, and which moments remain", asyn
   ]);
 });
 
-test.each([/\/000000$/, /table\.json/, /done\.json/])("verify names a missing %s in JSON", async (pattern) => {
-  const { archive } = await fourHours();
-  archive.store.objects.delete(archive.keys(pattern)[0] as string);
-  const { result, text } = await runVerb(verifyBackups, archive, { isJson: true });
-  const { isIntact, problems, tables } = JSON.parse(text);
-  expect([result, isIntact]).toEqual([false, false]);
-  expect([...problems, ...tables[0].problems]).toContainEqual({
-    key: expect.stringMatching(pattern),
-    problem: "it is missing",
-  });
-});
+test.each([/\/000000$/, /table\.json/, /done\.json/])(
+  "the JSON output of verify names a missing object: %s",
+  async (pattern) => {
+    const { archive } = await fourHours();
+    archive.store.objects.delete(archive.keys(pattern)[0] as string);
+    const { result, text } = await runVerb(verifyBackups, archive, { isJson: true });
+    const { isIntact, problems, tables } = JSON.parse(text);
+    expect([result, isIntact]).toEqual([false, false]);
+    expect([...problems, ...tables[0].problems]).toContainEqual({
+      key: expect.stringMatching(pattern),
+      problem: "it is missing",
+    });
+  },
+);
 
-test("an empty archive is listed as empty, and does not pass as intact", async () => {
+test("list reports an empty archive as having no tables, and verify fails on it", async () => {
   const { archive } = await fourHours();
   await expect(runVerb(listBackups, archive, { table: "order" })).rejects.toThrow("its tables are orders, users");
   archive.store.objects.clear();

@@ -68,7 +68,7 @@ beforeAll(async () => {
 
 afterAll(() => bench.stop());
 
-test("a flush over all slots is one line, whose time restores the state before it", async () => {
+test("history shows a FLUSHALL of all slots as one line, with a time that restores the data from before it", async () => {
   expect((await run()).rows).toEqual(["swap SWAPDB 2,3", "flush FLUSHALL all"]);
   const { changes } = JSON.parse((await run({ since: { timeMs: quietMs }, isJson: true })).text).tables[0];
   expect(changes).toMatchObject([{ command: "FLUSHALL", isRestorable: true, lost: "none" }]);
@@ -76,7 +76,7 @@ test("a flush over all slots is one line, whose time restores the state before i
   expect(await readTable(bench.client)).toEqual(beforeFlush);
 });
 
-test("lists JSON and Bloom writes, and the deletion of a document's root as a delete", async () => {
+test("history lists JSON and Bloom filter writes, and counts deleting a document's root as a delete", async () => {
   expect((await run({ match: "{m}*", until: { timeMs: quietMs } })).rows?.slice(0, -1)).toEqual([
     'write JSON.MSET 0 "{m}a" "{m}b"',
     'write JSON.DEL 0 "{m}a"',
@@ -86,7 +86,7 @@ test("lists JSON and Bloom writes, and the deletion of a document's root as a de
   ]);
 });
 
-test("lists the writes of commands, scripts and transactions by key and database, with names as text", async () => {
+test("history filters writes by key pattern and database, and escapes unprintable bytes in keys", async () => {
   expect((await run({ match: "user:*", until: { timeMs: quietMs } })).rows).toEqual([
     'write SET 0 "user:\\x1b[2J\\n\\"\\xff"',
     'write HSET 0 "user:{1}"',
@@ -110,19 +110,19 @@ test("lists the writes of commands, scripts and transactions by key and database
   expect(await commandsOf({ match: "*", database: 3 })).toEqual(["MOVE", "SWAPDB", "FLUSHALL"]);
 });
 
-test("of too many changes it shows the ends and every flush, and counts the rest", async () => {
+test("above its limit, history shows the first and last changes and every flush, and counts the rest", async () => {
   const { rows, text } = await run({ match: "*", limit: 2 });
   expect(rows?.map((row) => row.split(" ")[1])).toEqual(["SET", "EXPIRE", "SWAPDB", "FLUSHALL"]);
   expect(text).toMatch(/^Not shown: 51 changes from \S+ to \S+\. Narrow --since/m);
 });
 
-test("says what is wrong with a span or a table", async () => {
+test("history explains a reversed time span, an unknown table and a time span outside the archive", async () => {
   await expect(run({ since: { agoMs: 1000 }, until: { agoMs: 9000 } })).rejects.toThrow("is after --until");
   await expect(run({ table: "order" })).rejects.toThrow("its tables are orders");
   expect((await run({ since: { timeMs: 4e12 } })).text).toContain("nothing in that time; the archive has 20");
 });
 
-test("names a damaged object, lists the rest, and fails", async () => {
+test("history names a damaged log object, lists the remaining changes, and fails", async () => {
   const [path = ""] = bench.source.paths(/log\/./);
   const bytes = readFileSync(path);
   writeFileSync(path, bytes.subarray(0, -1));
@@ -131,7 +131,7 @@ test("names a damaged object, lists the rest, and fails", async () => {
   expect(text).toMatch(/Warning: cannot read \S+\/log\//);
 });
 
-test("lists a write with an expiry in the past as a delete", async () => {
+test("history lists a write with an expiry in the past as a delete", async () => {
   await bench.source.client.askAll([
     ["MSET", "{p}a", "1", "{p}b", "1", "{p}c", "1"],
     ["SET", "{p}a", "exat", "EXAT", "1"],

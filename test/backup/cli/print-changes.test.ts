@@ -81,7 +81,7 @@ beforeAll(async () => {
 
 afterAll(() => source.stop());
 
-test("prints each write with its exact bytes, and nothing of the internal database", async () => {
+test("pika changes prints each write with its exact bytes, and omits writes to the internal database", async () => {
   const { isComplete, lines, text } = await run({ hasArguments: true });
   const binary = { base64: "/wA=" };
   expect(lines).toMatchObject([
@@ -99,7 +99,7 @@ test("prints each write with its exact bytes, and nothing of the internal databa
   expect((await run()).text).not.toContain("arguments");
 });
 
-test("the cursor passes only what the output has taken", async () => {
+test("the saved cursor advances only past changes that were written to the output", async () => {
   await expect(start({ cursorFile }, new Error("EPIPE")).ended).rejects.toThrow("EPIPE");
   expect((await run({ cursorFile })).lines).toHaveLength(9);
   await write(["SET", "next", "v"]);
@@ -107,7 +107,7 @@ test("the cursor passes only what the output has taken", async () => {
   expect((await run({ cursorFile })).lines).toEqual([]);
 });
 
-test("--follow goes on after an outage of the store", async () => {
+test("pika changes --follow continues after an outage of the object store", async () => {
   const logs = dirname(source.paths(/log\/./)[0] as string);
   const { ended, seen, stop } = start({ cursorFile, isFollowing: true });
   await write(["SET", "before", "v"]);
@@ -124,7 +124,7 @@ test("--follow goes on after an outage of the store", async () => {
   expect(seen.text.match(/\n/g)).toHaveLength(2);
 });
 
-test("an archive that has ended is not complete, and --follow says so once", async () => {
+test("pika changes warns if the archive is out of date, and with --follow warns only once", async () => {
   nowMs += 3_600_000;
   const once = start();
   expect([await once.ended, once.seen.warnings]).toEqual([false, expect.stringContaining("is complete only up to")]);
@@ -150,7 +150,7 @@ test("PKPATTERNMATCHDEL reaches the archive as DELs of the keys that it has dele
   ]);
 });
 
-test("refuses a cursor of another table, a damaged one, and one whose table was created again", async () => {
+test("pika changes refuses a cursor that is damaged, belongs to another table, or predates the table's recreation", async () => {
   await expect(run({ cursorFile, table: "carts" })).rejects.toThrow("belongs to table orders");
   writeFileSync(`${cursorFile}2`, "{");
   await expect(run({ cursorFile: `${cursorFile}2` })).rejects.toThrow("is not a cursor");

@@ -37,7 +37,7 @@ function openReader(patienceSeconds: number) {
   return { store, lines, reader: new ArchiveReader(store, patienceSeconds, deps) };
 }
 
-test("an outage is waited out, and each object is downloaded once", async () => {
+test("the archive reader retries through an outage of the store, and downloads each object only once", async () => {
   const { store, lines, reader } = openReader(FOREVER_SECONDS);
   const plan = await reader.plan({ table: "orders" }, undefined);
   const downloads: string[] = [];
@@ -53,7 +53,7 @@ test("an outage is waited out, and each object is downloaded once", async () => 
   expect(lines[0]).toMatch(/^the server answers 503; trying again/);
 });
 
-test("a store that stays down ends the restore with its error, and one that refuses does so at once", async () => {
+test("a restore gives up after its time limit if the store is down, and at once if access is denied", async () => {
   const { store, reader } = openReader(10);
   store.before = () => Promise.reject(DOWN);
   await expect(reader.plan({ table: "orders" }, undefined)).rejects.toThrow(

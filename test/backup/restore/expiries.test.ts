@@ -66,14 +66,14 @@ function readFieldExpiries(key: string): Promise<number[]> {
   return bench.client.ask("HPEXPIRETIME", key, "FIELDS", 5, ...FIELDS.slice(0, 5)) as Promise<number[]>;
 }
 
-test("keep counts the keys and the fields that have expired since the moment, and names the remedy", async () => {
+test("--expiries keep omits and counts the keys and hash fields that have since expired, and suggests shift or drop", async () => {
   await bench.restore({ time });
   expect(bench.output).toMatch(/left out 4 keys and 6 hash fields whose expiry has passed .* --expiries shift or drop/);
   for (const key of Object.keys(HASHES))
     expect(await readFieldExpiries(key)).toEqual([-2, -2, -2, soonMs + HOUR_MS, -1]);
 });
 
-test("drop brings back all that existed at the moment, without expiries", async () => {
+test("--expiries drop restores all keys and hash fields that existed at the restore time, without their expiries", async () => {
   await bench.restore({ time, expiries: "drop" });
   expect(bench.output).not.toContain("left out");
   for (const key of STRINGS) expect([key, await bench.client.ask("PTTL", key)]).toEqual([key, -1]);
@@ -82,7 +82,7 @@ test("drop brings back all that existed at the moment, without expiries", async 
   expect(await bench.client.ask("EXISTS", "{a}dead", WORK_KEY)).toBe(0);
 });
 
-test("shift gives each key and field the time that it had left", async () => {
+test("--expiries shift gives each key and hash field the TTL that it had at the restore time", async () => {
   const sent: string[] = [];
   bench.filter = (text) => {
     sent.push(text);
@@ -128,7 +128,7 @@ async function interrupt(options: Parameters<RestoreBench["restore"]>[0]) {
   return await readJournal();
 }
 
-test("a table that opens later than its shifted expiries assume gets a warning", async () => {
+test("--expiries shift warns if the restore ends later than was estimated when the expiries were shifted", async () => {
   const options = { time, expiries: "shift" } as const;
   const journal = await interrupt(options);
   journal.tally.earliestShiftMs -= HOUR_MS;
@@ -138,7 +138,7 @@ test("a table that opens later than its shifted expiries assume gets a warning",
   expect([undefined, 1000].map((shiftMs) => describeLateOpening(shiftMs, 61_000))).toEqual([undefined, undefined]);
 });
 
-test("a resumed restore keeps its mode and its relative time, and shifts again after a long pause", async () => {
+test("a restore with --expiries shift that resumes after a long pause writes all slots again, as of its original time", async () => {
   const options = { time: `${Math.ceil((Date.now() - momentMs) / 1000) - 1}s ago`, expiries: "shift" } as const;
   await bench.source.seal();
   const journal = await interrupt(options);
@@ -155,7 +155,7 @@ test("a resumed restore keeps its mode and its relative time, and shifts again a
   expect(await bench.client.ask("EXISTS", "{b}base")).toBe(1);
 });
 
-test("the expected end of a restore follows the measured rate", () => {
+test("estimateLeftMs estimates a restore's remaining time from its measured rate", () => {
   expect(estimateLeftMs({ doneBytes: 0, leftBytes: 1e9, elapsedMs: 0 })).toBe(100_000);
   expect(estimateLeftMs({ doneBytes: 1e9, leftBytes: 1e9, elapsedMs: 1e6 }) / 1e6).toBeCloseTo(1, 1);
   expect(estimateLeftMs({ doneBytes: 1e9, leftBytes: 0, elapsedMs: 1e6 })).toBe(0);

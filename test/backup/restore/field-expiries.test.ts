@@ -8,7 +8,7 @@ const FAR_MS = 4_000_000_000_000;
 const VALUES = { small: "v", large: "v".repeat(4000) };
 const FIELDS = Array.from({ length: 300 }, (_, i) => `f${i}`);
 
-test("fields keep their expiries, and those that have expired since the backup stay away", async () => {
+test("a restore keeps the expiries of hash fields, and omits the fields that have expired since the backup", async () => {
   const bench = await RestoreBench.start();
   onTestFinished(() => bench.stop());
   const { source, client } = bench;

@@ -6,7 +6,7 @@ import { Prng } from "../../../node/base/prng.ts";
 import { Quotas } from "../../../node/quota/quotas.ts";
 import { RestoreBench } from "../../support/backup/restore-bench.ts";
 
-test("a restore stops at the quota, and warns where the cache is nearly full", async () => {
+test("a restore into a table with an eviction policy stops at the quota, and warns if the table ends up nearly full", async () => {
   const bench = await RestoreBench.start();
   const { calls, plane } = bench.target;
   const world = { calls, shards: plane.executors, engine: plane.engine, random: new Prng(1), fatal() {} };
@@ -42,7 +42,7 @@ test("a restore stops at the quota, and warns where the cache is nearly full", a
   expect(await bench.client.ask("DBSIZE")).toBe(200);
 });
 
-test("a restore works in a table with fewer connections than it has lanes", async () => {
+test("a restore succeeds even if the target table allows only 2 connections", async () => {
   const bench = await RestoreBench.start();
   onTestFinished(() => bench.stop());
   const table = bench.target.calls.tables.default;

@@ -42,7 +42,7 @@ async function holdLastSlot(until: Promise<unknown>): Promise<void> {
   await waitFor(() => /restoring: .* 3 of 4 slots, [\d,]+ keys, .*\/s/.test(bench.output));
 }
 
-test("a stopped restore resumes at its moment without the slots that are done, and refuses other options", async () => {
+test("an interrupted restore resumes at its original moment, skips finished slots, and refuses changed options", async () => {
   const stop = new AbortController();
   const first = failureOf(bench.restore({}, stop.signal));
   await holdLastSlot(new Promise(() => {}));
@@ -62,7 +62,7 @@ test("a stopped restore resumes at its moment without the slots that are done, a
   expect(await readTable(bench.client)).toEqual(expected);
 });
 
-test("a second restore leaves a running one alone", async () => {
+test("a second restore into the same table fails with RestoreRunning, and the first one finishes", async () => {
   const held = Promise.withResolvers<void>();
   const first = bench.restore();
   await holdLastSlot(held.promise);
@@ -72,7 +72,7 @@ test("a second restore leaves a running one alone", async () => {
   expect(await readTable(bench.client)).toEqual(expected);
 });
 
-test("a restore that was cut off is replaced, and writes nothing when it comes back", async () => {
+test("a new restore takes over from a disconnected one, which writes nothing when it reconnects", async () => {
   const held = Promise.withResolvers<void>();
   const first = failureOf(bench.restore());
   await holdLastSlot(held.promise);
@@ -96,7 +96,7 @@ test("a restore that was cut off is replaced, and writes nothing when it comes b
   expect(await bench.client.ask("EXISTS", JOURNAL_KEY)).toBe(0);
 });
 
-test("writes that the target acknowledges and loses are sent again, as are those of a broken connection", async () => {
+test("a restore resends writes if the connection breaks, or if the target acknowledges and then loses them", async () => {
   const faults = [(text: string) => text.replace("$4\r\nMSET\r\n", "$6\r\nEXISTS\r\n"), () => undefined];
   bench.filter = (text) => (text.includes("key-7\r\n") && faults.length > 0 ? faults.shift()?.(text) : text);
   await bench.restore();
@@ -105,7 +105,7 @@ test("writes that the target acknowledges and loses are sent again, as are those
   expect(await readTable(bench.client)).toEqual(expected);
 });
 
-test("keys that the target loses later are missed by the last count, and written again", async () => {
+test("a restore writes all slots again if its final key count shows that the target has lost keys", async () => {
   const held = Promise.withResolvers<void>();
   const restoring = bench.restore();
   await holdLastSlot(held.promise);
@@ -116,7 +116,7 @@ test("keys that the target loses later are missed by the last count, and written
   expect(await readTable(bench.client)).toEqual(expected);
 });
 
-test("a target with a key in any database is refused and unchanged", async () => {
+test("a restore refuses a target that has a key in any database, and leaves it unchanged", async () => {
   for (const setUp of [
     [["SET", JOURNAL_KEY, "mine"]],
     [["RPUSH", JOURNAL_KEY, "mine"]],
@@ -136,7 +136,7 @@ test.each([
   ["ERR any wording [reason=TargetNotEmpty]", /^2 TargetNotEmpty/],
   ["ERR table t has keys, about 6: restore into a new or empty table", /^2 TargetNotEmpty/],
   ["ERR table t is read-only", /^\d Refused/],
-])("the refusal '%s' decides the exit code, although the node counts no keys", async (reply, failure) => {
+])("a restore derives its exit code from the error reply to PKRESTORE BEGIN: %s", async (reply, failure) => {
   const script = `return redis.error_reply('${reply}')`;
   const refuse = `*3\r\n$4\r\nEVAL\r\n$${script.length}\r\n${script}\r\n$1\r\n0\r\n`;
   bench.filter = (text) => text.replace("*2\r\n$9\r\nPKRESTORE\r\n$5\r\nBEGIN\r\n", () => refuse);
@@ -171,7 +171,7 @@ test("bad options are refused before anything is written", async () => {
   expect(bench.target.entryCount).toBe(entryCount);
 });
 
-test("a moment of the last seconds is awaited, since the window of an idle table lags", async () => {
+test("a restore to a very recent time waits until the archive reaches that time", async () => {
   const time = new Date(await markMoment()).toISOString();
   const restoring = bench.restore({ time });
   await waitFor(() => bench.output.includes(`the archive does not reach ${time} yet`));
@@ -180,7 +180,7 @@ test("a moment of the last seconds is awaited, since the window of an idle table
   expect(await readTable(bench.client)).toEqual(expected);
 });
 
-test("a damaged log is named, and the target stays empty", async () => {
+test("a restore names a damaged log object in its error, and leaves the target empty", async () => {
   const [path = ""] = bench.source.paths(/log\/\d/);
   const bytes = readFileSync(path);
   bytes.writeUInt8(bytes.readUInt8(bytes.length - 3) ^ 1, bytes.length - 3);
@@ -191,7 +191,7 @@ test("a damaged log is named, and the target stays empty", async () => {
   expect([await bench.client.ask("DBSIZE"), readdirSync(bench.scratchDir)]).toEqual([0, []]);
 });
 
-test("a missing or misplaced part is named, and the restore resumes once it is back", async () => {
+test("a restore fails on a missing or misplaced base copy part, and resumes once the right part is back", async () => {
   const [path = ""] = bench.source.paths(PART);
   const saved = join(bench.source.directory, "saved");
   renameSync(path, saved);
@@ -203,7 +203,7 @@ test("a missing or misplaced part is named, and the restore resumes once it is b
   expect(await readTable(bench.client)).toEqual(expected);
 });
 
-test("refused keys stop no others, and keep the table closed until their loss is accepted", async () => {
+test("if the target refuses some keys, a restore writes the rest, and keeps the table closed until the loss is accepted", async () => {
   const { client, source, target } = bench;
   let [state, problem]: ["none" | "restoring" | "restored", string | undefined] = ["none", undefined];
   target.server.restoreGate.useManagers(async ({ action, progress }) => {
@@ -248,7 +248,7 @@ test("refused keys stop no others, and keep the table closed until their loss is
   expect(await readTable(client)).toEqual(await readTable(source.client));
 });
 
-test("a scratch directory that cannot be made is named", async () => {
+test("a restore fails with ScratchFailed if it cannot create the scratch directory", async () => {
   const scratchDir = join(bench.source.paths(/table.json$/)[0] as string, "below");
   expect(await failureOf(bench.restore({ scratchDir }))).toMatch(
     /^1 ScratchFailed: .*below.*pass another --scratch-dir/,
@@ -256,23 +256,26 @@ test("a scratch directory that cannot be made is named", async () => {
   expect(await bench.client.ask("DBSIZE")).toBe(0);
 });
 
-test.runIf(canMount())("a full scratch disk is named at every stage, and a larger one resumes", async () => {
-  const random = () => Buffer.from(crypto.getRandomValues(new Uint8Array(50_000)));
-  await bench.source.client.askAll(Array.from({ length: 60 }, () => ["RPUSH", LAST, random()]));
-  await bench.source.seal();
-  // The log takes 3 MB as a scratch file, then in the binlog, then in the database.
-  for (const sizeMib of [1, 4, 7]) {
-    const disk = new SmallDisk(join(bench.scratchDir, "small"), sizeMib);
-    try {
-      const failure = await failureOf(bench.restore({ scratchDir: disk.path }));
-      expect(failure).toMatch(
-        sizeMib === 1 ? /^1 ScratchFull: the restore needs/ : /^1 ScratchFull: the scratch disk of .* is full/,
-      );
-      expect(readdirSync(disk.path)).toEqual([]);
-    } finally {
-      disk.remove();
+test.runIf(canMount())(
+  "a restore fails with ScratchFull at whichever stage the scratch disk fills up, and resumes on a larger disk",
+  async () => {
+    const random = () => Buffer.from(crypto.getRandomValues(new Uint8Array(50_000)));
+    await bench.source.client.askAll(Array.from({ length: 60 }, () => ["RPUSH", LAST, random()]));
+    await bench.source.seal();
+    // The log takes 3 MB as a scratch file, then in the binlog, then in the database.
+    for (const sizeMib of [1, 4, 7]) {
+      const disk = new SmallDisk(join(bench.scratchDir, "small"), sizeMib);
+      try {
+        const failure = await failureOf(bench.restore({ scratchDir: disk.path }));
+        expect(failure).toMatch(
+          sizeMib === 1 ? /^1 ScratchFull: the restore needs/ : /^1 ScratchFull: the scratch disk of .* is full/,
+        );
+        expect(readdirSync(disk.path)).toEqual([]);
+      } finally {
+        disk.remove();
+      }
     }
-  }
-  await bench.restore();
-  expect(await bench.client.ask("LLEN", LAST)).toBe(63);
-});
+    await bench.restore();
+    expect(await bench.client.ask("LLEN", LAST)).toBe(63);
+  },
+);

@@ -57,24 +57,27 @@ function loseReply(marker: string, meanwhile: () => Promise<unknown>, change = (
 
 const readKeys = async () => ((await bench.client.ask("KEYS", "*")) as string[]).sort();
 
-test.each([false, true])("after a lost reply, a client's write and delete stay (replace: %s)", async (replace) => {
-  await start(SMALL);
-  await bench.client.askAll([["SET", "{t}c", "live"]]);
-  loseReply("{t}a\r\n$3\r\nold", () =>
-    bench.client.askAll([
-      ["SET", "{t}a", "client"],
-      ["DEL", "{t}b"],
-    ]),
-  );
-  await bench.restore({ match: ["{t}*"], replace });
-  expect(await bench.client.ask("MGET", "{t}a", "{t}b", "{t}c")).toEqual(["client", null, replace ? "old" : "live"]);
-  expect(bench.output).toMatch(
-    replace ? /trying again.*restored 4 keys/s : /trying again.*restored 3 keys.*kept 1 key/s,
-  );
-  expect(await readKeys()).toEqual(["{t}a", "{t}c", "{t}d"]);
-});
+test.each([false, true])(
+  "a partial restore that retries after a lost reply does not undo a client's SET or DEL (replace: %s)",
+  async (replace) => {
+    await start(SMALL);
+    await bench.client.askAll([["SET", "{t}c", "live"]]);
+    loseReply("{t}a\r\n$3\r\nold", () =>
+      bench.client.askAll([
+        ["SET", "{t}a", "client"],
+        ["DEL", "{t}b"],
+      ]),
+    );
+    await bench.restore({ match: ["{t}*"], replace });
+    expect(await bench.client.ask("MGET", "{t}a", "{t}b", "{t}c")).toEqual(["client", null, replace ? "old" : "live"]);
+    expect(bench.output).toMatch(
+      replace ? /trying again.*restored 4 keys/s : /trying again.*restored 3 keys.*kept 1 key/s,
+    );
+    expect(await readKeys()).toEqual(["{t}a", "{t}c", "{t}d"]);
+  },
+);
 
-test("a value that the target refuses in a transaction whose reply is lost is named", async () => {
+test("a partial restore reports a key that the target refused, even if the reply to that transaction was lost", async () => {
   await start(SMALL);
   const spoil = (text: string) => text.replace(/(RESTORE.*?)old/s, "$1bad");
   loseReply("RESTORE\r\n$4", async () => void Object.assign(bench, { filter: spoil }), spoil);
@@ -82,7 +85,7 @@ test("a value that the target refuses in a transaction whose reply is lost is na
   expect(bench.output).toMatch(/restored 3 keys.*not restored: "{t}d": .*payload/s);
 });
 
-test("a key that a client creates just before the transaction is kept", async () => {
+test("a partial restore keeps a key that a client creates just before the restore writes it", async () => {
   await start(SMALL);
   interceptOnce("{t}a\r\n$3\r\nold", (text) => bench.client.askAll([["SET", "{t}a", "client"]]).then(() => text));
   await bench.restore({ match: ["*"] });
@@ -90,7 +93,7 @@ test("a key that a client creates just before the transaction is kept", async ()
   expect(bench.output).toMatch(/restored 3 keys.*kept 1 key .*"{t}a"/s);
 });
 
-test("a transaction that arrives after its retry has no effect", async () => {
+test("a delayed transaction of a partial restore has no effect if it arrives after its own retry", async () => {
   await start(SMALL);
   const late = Promise.withResolvers<void>();
   interceptOnce("{t}a\r\n$3\r\nold", async (text) => {
@@ -108,7 +111,7 @@ test("a transaction that arrives after its retry has no effect", async () => {
   expect([await bench.client.ask("GET", "{t}a"), await bench.client.ask("DBSIZE")]).toEqual(["client", 4]);
 });
 
-test("a large value appears whole and once, with its expiries", async () => {
+test("a partial restore creates a large value atomically and only once, with its expiries", async () => {
   await start(LARGE, ["app", "b"]);
   const seen = new Set<unknown>();
   bench.filter = async (text) => {
@@ -125,7 +128,7 @@ test("a large value appears whole and once, with its expiries", async () => {
   expect(await readKeys()).toEqual([]);
 });
 
-test("a large value starts again if its work key is lost, and Ctrl-C leaves none", async () => {
+test("a partial restore rewrites a large value if its work key is lost, and leaves no work key after Ctrl-C", async () => {
   await start(LARGE);
   interceptOnce("WATCH\r\n$6", async (text) => bench.client.askAll([["FLUSHALL"]]).then(() => text));
   await bench.restore({ match: ["app:large"] });
@@ -136,7 +139,7 @@ test("a large value starts again if its work key is lost, and Ctrl-C leaves none
   expect(await readKeys()).toEqual(["app:large"]);
 });
 
-test("a large value that does not fit into the quota stops no other key", async () => {
+test("if a large value exceeds the quota, a partial restore still restores the other keys", async () => {
   await start([...LARGE, ...SMALL]);
   const { calls, plane } = bench.target;
   const world = { calls, shards: plane.executors, engine: plane.engine, random: new Prng(1), fatal() {} };
@@ -152,7 +155,7 @@ test("a large value that does not fit into the quota stops no other key", async 
 });
 
 test.each([{ database: 0 }, {}])(
-  "an element for which the target closes the connection is named: %j",
+  "a restore reports a key whose oversized element makes the target close the connection: %j",
   async (options) => {
     await start([["RPUSH", "huge", "#".repeat(1_100_000)], ...SMALL]);
     bench.filter = (text) => (text.includes("####") ? undefined : text);
@@ -164,7 +167,7 @@ test.each([{ database: 0 }, {}])(
   },
 );
 
-test("a user with key patterns gets the keys that they allow, on several nodes", async () => {
+test("a partial restore by an ACL user restores only the keys that the user's key patterns allow", async () => {
   await start([
     ...LARGE,
     [

@@ -40,46 +40,49 @@ const SELECTIONS = [
   { database: 2, test: /^2 / },
 ];
 
-test.each(seeds({ first: 1, count: 2 }))("exactly the selected keys of a moment come back (seed %i)", async (seed) => {
-  const random = new Prng(seed);
-  bench = await RestoreBench.start(SHAPES[seed % SHAPES.length]);
-  const { source, client } = bench;
-  const anyKey = () => `k${random.nextBelow(30)}`;
-  for (const database of [2, 1, 0]) {
-    await source.client.askAll([
-      ["SELECT", database],
-      ...times(30, (i) => drawValue(random, `k${i}`, [1, 5, 140])).flat(),
-    ]);
-  }
-  await source.client.askAll([["FUNCTION", "LOAD", "#!lua name=f\nredis.register_function('f', function() end)"]]);
-  await source.copy();
-  const drawChange = () =>
-    [
-      ["SET", anyKey(), "new", "PXAT", FAR_MS],
-      ["DEL", anyKey()],
-      ["APPEND", anyKey(), "more"],
-      ["RENAME", anyKey(), anyKey()],
-      ["COPY", anyKey(), anyKey(), "DB", random.nextBelow(3), "REPLACE"],
-      ["MOVE", anyKey(), random.nextBelow(3)],
-      ["SELECT", random.nextBelow(3)],
-    ][random.nextBelow(7)] as Command;
-  for (const [round, { test, ...selection }] of SELECTIONS.entries()) {
-    await Promise.all(times(10, drawChange).map((command) => source.client.call(command)));
-    if (round === 3) await source.client.askAll([["SWAPDB", 0, 2]]);
-    const time = new Date(await markMoment()).toISOString();
-    const wanted = Object.entries(await readTable(source.client)).filter(([name]) => test.test(name));
-    await source.client.askAll([["SET", "k12", "after the moment"]]);
-    await source.seal();
-    await client.askAll([["FLUSHALL"], ["SET", "live", "1"]]);
-    const before = await readTable(client);
-    expect(await failureOf(bench.restore({ ...selection, time }))).toMatch(/^no failure|^2 NoMatchingKeys/);
-    expect(await readTable(client)).toEqual({ ...before, ...Object.fromEntries(wanted) });
-    expect(bench.output).toContain(`restored ${wanted.length} key`);
-  }
-  expect(readdirSync(bench.scratchDir)).toEqual([]);
-});
+test.each(seeds({ first: 1, count: 2 }))(
+  "a partial restore restores exactly the selected keys, as of the requested time (seed %i)",
+  async (seed) => {
+    const random = new Prng(seed);
+    bench = await RestoreBench.start(SHAPES[seed % SHAPES.length]);
+    const { source, client } = bench;
+    const anyKey = () => `k${random.nextBelow(30)}`;
+    for (const database of [2, 1, 0]) {
+      await source.client.askAll([
+        ["SELECT", database],
+        ...times(30, (i) => drawValue(random, `k${i}`, [1, 5, 140])).flat(),
+      ]);
+    }
+    await source.client.askAll([["FUNCTION", "LOAD", "#!lua name=f\nredis.register_function('f', function() end)"]]);
+    await source.copy();
+    const drawChange = () =>
+      [
+        ["SET", anyKey(), "new", "PXAT", FAR_MS],
+        ["DEL", anyKey()],
+        ["APPEND", anyKey(), "more"],
+        ["RENAME", anyKey(), anyKey()],
+        ["COPY", anyKey(), anyKey(), "DB", random.nextBelow(3), "REPLACE"],
+        ["MOVE", anyKey(), random.nextBelow(3)],
+        ["SELECT", random.nextBelow(3)],
+      ][random.nextBelow(7)] as Command;
+    for (const [round, { test, ...selection }] of SELECTIONS.entries()) {
+      await Promise.all(times(10, drawChange).map((command) => source.client.call(command)));
+      if (round === 3) await source.client.askAll([["SWAPDB", 0, 2]]);
+      const time = new Date(await markMoment()).toISOString();
+      const wanted = Object.entries(await readTable(source.client)).filter(([name]) => test.test(name));
+      await source.client.askAll([["SET", "k12", "after the moment"]]);
+      await source.seal();
+      await client.askAll([["FLUSHALL"], ["SET", "live", "1"]]);
+      const before = await readTable(client);
+      expect(await failureOf(bench.restore({ ...selection, time }))).toMatch(/^no failure|^2 NoMatchingKeys/);
+      expect(await readTable(client)).toEqual({ ...before, ...Object.fromEntries(wanted) });
+      expect(bench.output).toContain(`restored ${wanted.length} key`);
+    }
+    expect(readdirSync(bench.scratchDir)).toEqual([]);
+  },
+);
 
-test("existing keys are kept unless --replace is given, and a dry run says so", async () => {
+test("a partial restore keeps existing keys unless --replace is given, and a dry run predicts the result", async () => {
   bench = await RestoreBench.start({ sourceSlots: 1 });
   await archive([["MSET", "a1", "old", "a2", "old", "b", "old"]]);
   const { client } = bench.source;
@@ -111,7 +114,7 @@ test("existing keys are kept unless --replace is given, and a dry run says so", 
   expect([await bench.client.ask("PTTL", "a3"), await bench.client.ask("DBSIZE")]).toEqual([-1, 3]);
 });
 
-test("a selection without keys, and options that make no sense, are errors", async () => {
+test("a partial restore fails if its selection matches no key, or if its options conflict", async () => {
   bench = await RestoreBench.start();
   await archive([["MSET", "a", "1", "gone", "1"]], [["DEL", "gone"]]);
   for (const [options, error] of [
@@ -125,7 +128,7 @@ test("a selection without keys, and options that make no sense, are errors", asy
   expect(await bench.client.ask("KEYS", "*")).toEqual(["a"]);
 });
 
-test("a failed run names its time, because the latest or a relative one would be later in the next run", async () => {
+test("a failed partial restore prints the absolute --time to retry with, so that the retry restores the same moment", async () => {
   bench = await RestoreBench.start();
   await archive([["SET", "a", "1"]]);
   bench.filter = (text) => (text.includes("EXISTS") ? undefined : text);
@@ -134,7 +137,7 @@ test("a failed run names its time, because the latest or a relative one would be
   expect(bench.output).toContain(`not finished: run the command again with --time ${moment} to restore the other keys`);
 });
 
-test("a few keys need few parts and no replay", async () => {
+test("a restore of one key reads only a few base copy parts, and replays the log only if that key needs it", async () => {
   bench = await RestoreBench.start({ sourceSlots: 2 });
   await archive(
     [

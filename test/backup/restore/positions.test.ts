@@ -39,12 +39,12 @@ beforeEach(async () => {
 
 afterEach(() => bench.stop());
 
-test("--match takes the keys as of the positions, with and without a replay", async () => {
+test("--match restores keys as of a named backup's log positions, whether or not they need a log replay", async () => {
   await bench.restore({ backup: "nightly", match: ["{a}*", "{b}text"] });
   expect(await readTable(bench.client)).toEqual(expected);
 });
 
-test("the journal has a version that 0.3.0 refuses, since it would resume by the time", async () => {
+test("a restore of a named backup writes a version 2 journal, because 0.3.0 would resume by time instead of by positions", async () => {
   const stop = new AbortController();
   bench.filter = (text) => (text.includes("{a}list") ? new Promise(() => {}) : text);
   const first = failureOf(bench.restore({ backup: "nightly" }, stop.signal));

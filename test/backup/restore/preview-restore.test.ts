@@ -43,7 +43,7 @@ test.each<[string, Words[], Words[]]>([
   ["a sorted set", many((i) => ["ZADD", "k", i, `member:${i}`]), []],
   ["a list", many(() => ["RPUSH", "k", VALUE]), []],
   ["a stream", many(() => ["XADD", "k", "*", "f", VALUE]), []],
-])("the measured size covers a restore of %s, and is close to it", async (_, inBase, inLog) => {
+])("the previewed size of a restore is a close upper bound of the real size: %s", async (_, inBase, inLog) => {
   const bench = await archive(inBase, inLog);
   const neededBytes = await measure(bench);
   await bench.restore();
@@ -52,7 +52,7 @@ test.each<[string, Words[], Words[]]>([
   expect(neededBytes / usedBytes).toBeLessThan(MAX_SIZE_OVERESTIMATE);
 });
 
-test("keys that have expired since the moment count only if the restore brings them back", async () => {
+test("the previewed size of a restore includes expired keys with --expiries shift, but not with keep", async () => {
   const bench = await archive([["SET", "k", VALUE.repeat(1000), "EX", 3600]], []);
   expect(await measure(bench, "keep", 7_200_000)).toBeLessThan(2000);
   expect(await measure(bench, "shift", 7_200_000)).toBeGreaterThan(100_000);

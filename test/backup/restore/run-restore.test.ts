@@ -54,44 +54,47 @@ const SHAPES: readonly BenchShapes[] = [
   { sourceSplitKeys: ["k", "k3"], targetSlots: 2 },
 ];
 
-test.each(seeds({ first: 1, count: 4 }))("every moment comes back, into other slots (seed %i)", async (seed) => {
-  const random = new Prng(seed);
-  const shapes = SHAPES[seed % SHAPES.length];
-  bench = await RestoreBench.start(shapes);
-  const { source } = bench;
-  const change = (count: number, isRare = false) =>
-    Promise.all(
-      times(count, () => drawChange(random, isRare)).flatMap((all) => all.map((one) => source.client.call(one))),
-    );
-  for (const database of [2, 1, 0]) {
-    await source.client.askAll([
-      ["SELECT", database],
-      ...times(30, (i) => drawValue(random, `k${i}`, [1, 5, 140])).flat(),
-    ]);
-  }
-  await source.client.askAll([["FUNCTION", "LOAD", library("first")]]);
-  await change(20);
-  await change(2, true);
-  await source.copy();
-  const moments: [number, unknown][] = [];
-  for (let round = 0; round < 4; round++) {
-    await change(round === 0 ? 0 : 25);
-    if (round === 2) await source.client.askAll([["FUNCTION", "LOAD", library("second")]]);
-    if (round === 3) await change(2, true);
-    moments.push([await markMoment(), await readTable(source.client)]);
-    if (round % 2 === 1) await source.seal();
-  }
-  for (const [timeMs, expected] of moments) {
-    await bench.client.askAll([["FLUSHALL"], ["FUNCTION", "FLUSH"]]);
-    await bench.restore({ time: timeOf(timeMs) });
-    expect(await readTable(bench.client)).toEqual(expected);
-    expect(bench.output).toContain(`moment: ${timeOf(timeMs)}`);
-    const { engine, replicas } = bench.target.plane;
-    const areIndexed = [...replicas.all()].map(({ table, slot }) => engine.slot(table, slot)?.hasKeyIndex);
-    expect(new Set(areIndexed)).toEqual(new Set([shapes?.targetSplitKeys !== undefined]));
-  }
-  expect(readdirSync(bench.scratchDir)).toEqual([]);
-});
+test.each(seeds({ first: 1, count: 4 }))(
+  "a restore reproduces each moment in a table with a different slot layout (seed %i)",
+  async (seed) => {
+    const random = new Prng(seed);
+    const shapes = SHAPES[seed % SHAPES.length];
+    bench = await RestoreBench.start(shapes);
+    const { source } = bench;
+    const change = (count: number, isRare = false) =>
+      Promise.all(
+        times(count, () => drawChange(random, isRare)).flatMap((all) => all.map((one) => source.client.call(one))),
+      );
+    for (const database of [2, 1, 0]) {
+      await source.client.askAll([
+        ["SELECT", database],
+        ...times(30, (i) => drawValue(random, `k${i}`, [1, 5, 140])).flat(),
+      ]);
+    }
+    await source.client.askAll([["FUNCTION", "LOAD", library("first")]]);
+    await change(20);
+    await change(2, true);
+    await source.copy();
+    const moments: [number, unknown][] = [];
+    for (let round = 0; round < 4; round++) {
+      await change(round === 0 ? 0 : 25);
+      if (round === 2) await source.client.askAll([["FUNCTION", "LOAD", library("second")]]);
+      if (round === 3) await change(2, true);
+      moments.push([await markMoment(), await readTable(source.client)]);
+      if (round % 2 === 1) await source.seal();
+    }
+    for (const [timeMs, expected] of moments) {
+      await bench.client.askAll([["FLUSHALL"], ["FUNCTION", "FLUSH"]]);
+      await bench.restore({ time: timeOf(timeMs) });
+      expect(await readTable(bench.client)).toEqual(expected);
+      expect(bench.output).toContain(`moment: ${timeOf(timeMs)}`);
+      const { engine, replicas } = bench.target.plane;
+      const areIndexed = [...replicas.all()].map(({ table, slot }) => engine.slot(table, slot)?.hasKeyIndex);
+      expect(new Set(areIndexed)).toEqual(new Set([shapes?.targetSplitKeys !== undefined]));
+    }
+    expect(readdirSync(bench.scratchDir)).toEqual([]);
+  },
+);
 
 function drawOverwrite(random: Prng): Command[] {
   const [key, other] = [`k${random.nextBelow(30)}`, `k${random.nextBelow(30)}`];
@@ -113,38 +116,41 @@ function drawOverwrite(random: Prng): Command[] {
   return changes[random.nextBelow(changes.length)] as Command[];
 }
 
-test.each(seeds({ first: 1, count: 2 }))("a log that only overwrites keys is not replayed (seed %i)", async (seed) => {
-  const random = new Prng(seed);
-  bench = await RestoreBench.start(SHAPES[seed % SHAPES.length]);
-  const { source } = bench;
-  for (const database of [1, 0]) {
-    await source.client.askAll([
-      ["SELECT", database],
-      ...times(30, (i) => drawValue(random, `k${i}`, [1, 140])).flat(),
-    ]);
-  }
-  await source.copy();
-  const moments: [number, unknown][] = [];
-  for (let round = 0; round < 2; round++) {
-    const commands = times(50, () => drawOverwrite(random)).flat();
-    await Promise.all(commands.map((command) => source.client.call(command)));
-    moments.push([await markMoment(), await readTable(source.client)]);
-  }
-  await source.seal();
-  const replay = vi.spyOn(SlotReplica.prototype, "appendFromLeader");
-  onTestFinished(() => replay.mockRestore());
-  for (const [timeMs, expected] of moments) {
-    await bench.client.askAll([["FLUSHALL"]]);
-    await bench.restore({ time: timeOf(timeMs) });
-    expect(await readTable(bench.client)).toEqual(expected);
-    const keyspace = String(await bench.client.ask("INFO", "keyspace"));
-    const keyCount = [...keyspace.matchAll(/keys=(\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0);
-    expect(bench.output).toContain(`restored ${keyCount} keys as of ${timeOf(timeMs)}`);
-  }
-  expect(replay).not.toHaveBeenCalled();
-});
+test.each(seeds({ first: 1, count: 2 }))(
+  "a restore skips the replay if the log only overwrites keys (seed %i)",
+  async (seed) => {
+    const random = new Prng(seed);
+    bench = await RestoreBench.start(SHAPES[seed % SHAPES.length]);
+    const { source } = bench;
+    for (const database of [1, 0]) {
+      await source.client.askAll([
+        ["SELECT", database],
+        ...times(30, (i) => drawValue(random, `k${i}`, [1, 140])).flat(),
+      ]);
+    }
+    await source.copy();
+    const moments: [number, unknown][] = [];
+    for (let round = 0; round < 2; round++) {
+      const commands = times(50, () => drawOverwrite(random)).flat();
+      await Promise.all(commands.map((command) => source.client.call(command)));
+      moments.push([await markMoment(), await readTable(source.client)]);
+    }
+    await source.seal();
+    const replay = vi.spyOn(SlotReplica.prototype, "appendFromLeader");
+    onTestFinished(() => replay.mockRestore());
+    for (const [timeMs, expected] of moments) {
+      await bench.client.askAll([["FLUSHALL"]]);
+      await bench.restore({ time: timeOf(timeMs) });
+      expect(await readTable(bench.client)).toEqual(expected);
+      const keyspace = String(await bench.client.ask("INFO", "keyspace"));
+      const keyCount = [...keyspace.matchAll(/keys=(\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0);
+      expect(bench.output).toContain(`restored ${keyCount} keys as of ${timeOf(timeMs)}`);
+    }
+    expect(replay).not.toHaveBeenCalled();
+  },
+);
 
-test("the moment before a FLUSHALL has the keys, and the latest has what came after it", async () => {
+test("a restore to before a FLUSHALL recovers the flushed keys, and a restore to the latest moment has only later writes", async () => {
   bench = await RestoreBench.start();
   const { source } = bench;
   await source.client.askAll([...times(50, (i) => ["SET", `k${i}`, i]), ["FUNCTION", "LOAD", library("kept")]]);
@@ -161,7 +167,7 @@ test("the moment before a FLUSHALL has the keys, and the latest has what came af
   expect(await readTable(bench.client)).toEqual(before);
 });
 
-test("a transaction that the archive has only in part is left out", async () => {
+test("a restore omits a transaction that is only partly archived", async () => {
   bench = await RestoreBench.start();
   const { source } = bench;
   // The keys are in the slots 3 and 0.
@@ -176,7 +182,7 @@ test("a transaction that the archive has only in part is left out", async () => 
   expect(bench.output).toContain("leaving out 2 writes");
 });
 
-test("SORT reads keys of the base copy that no logged command names", async () => {
+test("a replayed SORT with a GET pattern finds keys of the base copy that no logged command names", async () => {
   bench = await RestoreBench.start({ sourceSlots: 1 });
   const { source } = bench;
   await source.client.askAll([
@@ -190,7 +196,7 @@ test("SORT reads keys of the base copy that no logged command names", async () =
   expect(await bench.client.ask("LRANGE", "names", 0, -1)).toEqual(["one", "two"]);
 });
 
-test("a dry run shows the ranges of both ends", async () => {
+test("a dry run shows the split keys of the source and of the target", async () => {
   bench = await RestoreBench.start({ sourceSplitKeys: ["g", "n"], targetSplitKeys: ["k\n", "\xe9"] });
   await bench.source.copy();
   await bench.source.seal();
@@ -199,7 +205,7 @@ test("a dry run shows the ranges of both ends", async () => {
   expect(bench.output).toContain('\ntarget: distribution Range, split keys "k\\n", "\xe9"\n');
 });
 
-test("the log runs at its own time, and keys that have expired since stay gone", async () => {
+test("a restore replays each command at its logged time, and omits keys that have expired since", async () => {
   bench = await RestoreBench.start();
   const { client } = bench.source;
   const endMs = Date.now() + 1500;
@@ -227,7 +233,7 @@ test("the log runs at its own time, and keys that have expired since stay gone",
   expect(await bench.client.ask("MGET", "counted", "copied", "gone")).toEqual([null, null, null]);
 });
 
-test("values above the size of one command come back, also where the target loses a piece", async () => {
+test("a restore writes values that are too large for one command, even if the target loses a piece", async () => {
   bench = await RestoreBench.start({ targetSplitKeys: ["hash", "list", "list\0", "string"] });
   const { source } = bench;
   const text = (i: number) => String(i).padEnd(1000, "\xfe");

@@ -4,7 +4,7 @@ import type { PlannedSlot } from "../../../backup/restore/archive-reader.ts";
 import { checkScratchSpace } from "../../../backup/restore/scratch-space.ts";
 import { RestoreBench } from "../../support/backup/restore-bench.ts";
 
-test("a restore without room for the log is refused before its first key, and one that may fit goes on", async () => {
+test("a restore fails up front if the log exceeds the scratch space, and only warns if the space might be too small", async () => {
   const bench = await RestoreBench.start();
   onTestFinished(() => bench.stop());
   await bench.source.copy();
@@ -23,7 +23,7 @@ test("a restore without room for the log is refused before its first key, and on
   expect(await bench.client.ask("DBSIZE")).toBe(100);
 });
 
-test("without a given size, the free space of the file system counts", () => {
+test("without a configured size, checkScratchSpace uses the free space of the file system", () => {
   const slotsOf = (logBytes: number) => [{ base: { sizeBytes: 0 }, logBytes } as PlannedSlot];
   expect(() => checkScratchSpace(tmpdir(), slotsOf(2 ** 52))).toThrow("has room for");
   expect(checkScratchSpace(tmpdir(), slotsOf(1))).toBeUndefined();

@@ -13,7 +13,7 @@ import { callOf, elements, TestRun } from "../../support/storage/test-run.ts";
 
 const REACH = { ...hashLayout(4), hasOrderedKeys: false, isTogether: true };
 
-test("a base copy and a moment may fall between two pieces", async () => {
+test("a restore is correct if its base copy or its time falls in the middle of a large cross-slot RENAME", async () => {
   const bench = await RestoreBench.start();
   onTestFinished(() => bench.stop());
   const { source, client } = bench;

@@ -3,7 +3,7 @@ import { ClusterFollower } from "../../../backup/standby/cluster-follower.ts";
 import type { StandbyReply } from "../../../node/meta/api/standby-api.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
 
-test("each new epoch brings its topology before the reply, also after a failed attempt", async () => {
+test("ClusterFollower fetches the topology once for each new epoch, and retries after a failed fetch", async () => {
   const manager = {
     epoch: 1,
     hasTopology: false,

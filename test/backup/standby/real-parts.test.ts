@@ -185,7 +185,7 @@ async function setUp() {
   return { world, site, standby, stop, hashSource, expectEqual };
 }
 
-test("a standby follows through failovers on both sides and a gap, and is promoted to a time", async () => {
+test("a standby follows its source through failovers on both sides and an archive gap, and can be promoted to a given time", async () => {
   const { world, site, standby, stop, hashSource, expectEqual } = await setUp();
   standby.failOverAt = world.machine(0).replica(0).last.index + 1;
   await writeMixture(world);
@@ -218,7 +218,7 @@ test("a standby follows through failovers on both sides and a gap, and is promot
   expect(await hashSlots(site.machine), EQUAL).toEqual(hashes);
 });
 
-test("a new replicator promotes a standby whose store hangs", async () => {
+test("a restarted replicator promotes the standby, with a shortfall, while the object store hangs", async () => {
   const { world, site, standby, stop, hashSource } = await setUp();
   const hashes = await hashSource();
   await stop();

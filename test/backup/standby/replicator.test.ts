@@ -35,8 +35,8 @@ async function fallBack(world: StandbyWorld): Promise<void> {
   expect(slot.possibleData).not.toContain(before);
 }
 
-describe("following", () => {
-  test("keeps up without a manager and with a follower that is stuck", async () => {
+describe("a replicator", () => {
+  test("keeps up with the source while the managers are down and a follower is stuck", async () => {
     const { world, process } = await follow();
     world.isManagerUp = false;
     world.slot(0).follower = "stuck";
@@ -46,7 +46,7 @@ describe("following", () => {
     }
   });
 
-  test("reports a source that has become read-only, until it takes writes again", async () => {
+  test("reports isSourceReadOnly for as long as the source is read-only", async () => {
     const { world } = await follow();
     world.source.isReadOnly = true;
     await world.until(65_000, () => world.report?.isSourceReadOnly);
@@ -55,7 +55,7 @@ describe("following", () => {
     expect(world.report?.isSourceReadOnly).toBeUndefined();
   });
 
-  test("checks a moment without promoting, and does not pass it meanwhile", async () => {
+  test("checks whether it can promote to a given moment, and applies no later writes during that check", async () => {
     const { world } = await follow();
     const ask = async (moment: object) => {
       world.check = moment;
@@ -74,7 +74,7 @@ describe("following", () => {
     expect(lagMs(world)).toBeLessThan(4000);
   });
 
-  test("keeps the delay", async () => {
+  test("stays behind the source by delaySeconds", async () => {
     const { world } = await follow();
     world.spec = { ...world.spec, delaySeconds: 10 };
     await world.pass(20_000);
@@ -82,7 +82,7 @@ describe("following", () => {
     expect(lagMs(world)).toBeLessThan(13_000);
   });
 
-  test("fills and promotes 1,024 slots, and a cut calls only the slots that change", async () => {
+  test("handles 1,024 slots, and sends each cut only to the slots that changed", async () => {
     const { world } = await follow(1024);
     const counts = { status: 0, other: 0 };
     world.onCall = ({ method }) => counts[method === "status" ? "status" : "other"]++;
@@ -93,7 +93,7 @@ describe("following", () => {
     await world.until(10_000, () => world.promoted);
   });
 
-  test("resumes a fill slot by slot, and is filled only at its first cut", async () => {
+  test("resumes the initial copy after a restart, and skips the slots that are done", async () => {
     const world = new StandbyWorld({ seed: 1, slotCount: 12 });
     world.source.batchMs = 2000;
     const first = world.start();
@@ -107,7 +107,7 @@ describe("following", () => {
   });
 
   test.each([0, 1, 2, 3, 4, 5])(
-    "stays promotable during a repair, and copies again only slot %i after its failover",
+    "can promote while it recopies slots after a gap, and repeats only the copy of a slot that fails over (slot %i)",
     async (lost) => {
       const { world } = await follow(6);
       const { source } = world;
@@ -127,7 +127,7 @@ describe("following", () => {
   );
 
   test.each(["discard", "stage", "stageCopy"])(
-    "a %s that meets a failover keeps the part that the new leader has yet to apply",
+    "does not erase staged entries that a new leader still has to apply, if a failover interrupts the call: %s",
     async (erasing) => {
       for (const seed of seeds({ first: 1, count: 15 })) {
         const { world } = await follow(2, seed);
@@ -160,7 +160,7 @@ describe("following", () => {
     },
   );
 
-  test("notices an empty slot while the store hangs, and fills it afterwards", async () => {
+  test("detects a slot that has lost its data while the object store hangs, and copies it once the store is back", async () => {
     const { world } = await follow();
     world.setStore("deaf");
     await world.pass(2000);
@@ -176,7 +176,7 @@ describe("following", () => {
     ["NoRoom", /more disk space/],
     ["EntryTooNew", /Upgrade the standby first/],
     ["BadEntries", /pika backup verify/],
-  ] as const)("reports the refusal %s with its remedy, until it ends", async (refusal, remedy) => {
+  ] as const)("reports a node's refusal, with a remedy, for as long as it lasts: %s", async (refusal, remedy) => {
     const { world } = await follow();
     world.slot(1).refusal = refusal;
     await world.until(10_000, () => reasonOf(world) === refusal);
@@ -185,7 +185,7 @@ describe("following", () => {
     await world.until(20_000, () => reasonOf(world) === undefined && lagMs(world) < 5000);
   });
 
-  test("ends at its signal, although the store ignores that", async () => {
+  test("stops when its signal aborts, even if a request to the store ignores the signal", async () => {
     const world = new StandbyWorld({ seed: 1, slotCount: 2 });
     const stop = new AbortController();
     const process = world.start(stop.signal);
@@ -197,8 +197,8 @@ describe("following", () => {
   });
 });
 
-describe("two processes", () => {
-  test("the newer one works, and the older one takes over only when that has died", async () => {
+describe("two replicators for one standby", () => {
+  test("the newer replicator does the work, and the older one takes over only after the newer one dies", async () => {
     const { world, process: older } = await follow();
     const newer = world.start();
     await world.until(7000, () => older.replicator.report.problem?.reason === "Superseded");
@@ -211,7 +211,7 @@ describe("two processes", () => {
     await world.until(20_000, () => world.report?.run === older.replicator.report.run && lagMs(world) < 5000);
   });
 
-  test("finish a long copy even without a manager", async () => {
+  test("one of them finishes a slow initial copy, even while the managers are down", async () => {
     const world = new StandbyWorld({ seed: 1, slotCount: 1 });
     world.source.batchMs = 50_000;
     const processes = [world.start(), world.start()];
@@ -222,7 +222,7 @@ describe("two processes", () => {
 });
 
 describe("a promotion", () => {
-  test("takes less than 5 s, and has all that is archived", async () => {
+  test("takes less than 5 s, and includes every archived write", async () => {
     const { world, process } = await follow();
     const { archivedMs } = world.source;
     world.promote({});
@@ -232,7 +232,7 @@ describe("a promotion", () => {
   });
 
   test.each(["failing", "hanging", "deaf", "damaged"] as const)(
-    "gives up a store that is %s after 15 s, and says so",
+    "stops waiting for the store after 15 s and reports a shortfall, if the store is %s",
     async (state) => {
       const { world } = await follow();
       world.source.write([0, 1, 2]);
@@ -247,7 +247,7 @@ describe("a promotion", () => {
     },
   );
 
-  test("takes less than 5 s if the store has been lost for long", async () => {
+  test("takes less than 5 s if the store has already been unreachable for a minute", async () => {
     const { world } = await follow();
     world.setStore("hanging");
     await world.pass(60_000);
@@ -255,7 +255,7 @@ describe("a promotion", () => {
     await world.until(5000, () => world.promoted);
   });
 
-  test("waits for a slow archive whose store answers", async () => {
+  test("waits for a slow slot copy as long as the store answers", async () => {
     const { world } = await follow();
     world.source.batchMs = 40_000;
     world.source.loseAfter(world.clock.wallMs() - 3000);
@@ -265,21 +265,24 @@ describe("a promotion", () => {
     expect(world.promoted?.shortfall).toBeUndefined();
   });
 
-  test.each([6000, 12_000])("of a delayed standby waits for a store that answers after %i ms", async (latencyMs) => {
-    const { world } = await follow();
-    world.spec = { ...world.spec, delaySeconds: 60 };
-    await world.pass(30_000);
-    world.source.latencyMs = latencyMs;
-    world.isSourceUp = false;
-    world.promote({});
-    await world.until(600_000, () => world.promoted);
-    expect(world.promoted).toEqual({ reachedMs: world.source.archivedMs });
-  });
+  test.each([6000, 12_000])(
+    "applies the whole archive to a delayed standby, even if each request to the store takes %i ms",
+    async (latencyMs) => {
+      const { world } = await follow();
+      world.spec = { ...world.spec, delaySeconds: 60 };
+      await world.pass(30_000);
+      world.source.latencyMs = latencyMs;
+      world.isSourceUp = false;
+      world.promote({});
+      await world.until(600_000, () => world.promoted);
+      expect(world.promoted).toEqual({ reachedMs: world.source.archivedMs });
+    },
+  );
 
   test.each([
     ["a backup that does not exist", { backup: "mistyped" }, "WaitingForArchive"],
-    ["a time that has passed", { timeMs: 1 }, "PromotionPassed"],
-  ])("to %s leaves the standby following", async (_, promotion, reason) => {
+    ["a time that the standby is already past", { timeMs: 1 }, "PromotionPassed"],
+  ])("does not happen, and the standby keeps following, if its target is %s", async (_, promotion, reason) => {
     const { world } = await follow();
     world.promote(promotion);
     await world.pass(300_000);
@@ -287,7 +290,7 @@ describe("a promotion", () => {
     expect(lagMs(world)).toBeLessThan(65_000);
   });
 
-  test("to a time never gives the store up, and cannot go back", async () => {
+  test("to a given time waits through an outage of the store, and is refused if the standby is already past that time", async () => {
     const { world } = await follow();
     world.promote({ timeMs: world.clock.wallMs() - 4000 });
     await world.until(3000, () => reasonOf(world) === "PromotionPassed");
@@ -311,7 +314,7 @@ describe("a promotion", () => {
     await world.until(5000, () => world.promoted);
   });
 
-  test("with acceptLoss does not wait long for a follower, and lacks nothing", async () => {
+  test("with acceptLoss stops waiting for a stuck follower, and reports no shortfall", async () => {
     const { world } = await follow();
     world.slot(2).follower = "stuck";
     world.promote({});
@@ -326,7 +329,7 @@ describe("a promotion", () => {
   });
 
   test.each(["NoRoom", "EntryTooNew", "BadEntries"] as const)(
-    "stops before %s only with acceptLoss",
+    "needs acceptLoss to leave out writes that a node refuses with %s",
     async (reason) => {
       const { world } = await follow();
       world.slot(1).refusal = reason;
@@ -341,7 +344,7 @@ describe("a promotion", () => {
     },
   );
 
-  test("with acceptLoss gives a repair 15 s", async () => {
+  test("with acceptLoss waits 15 s for a slot that is being recopied, and then reports WritesLeftOut", async () => {
     const { world } = await follow();
     world.source.batchMs = 3_600_000;
     world.source.loseAfter(world.clock.wallMs() - 3000);
@@ -353,7 +356,7 @@ describe("a promotion", () => {
     expect(world.promoted?.shortfall?.reason).toBe("WritesLeftOut");
   });
 
-  test("with acceptLoss lets a slow repair bring the slots to one moment", async () => {
+  test("with acceptLoss still waits for the slow copy of a slot that has lost all its data", async () => {
     const { world } = await follow();
     world.source.batchMs = 40_000;
     world.emptySlot(1);
@@ -362,7 +365,7 @@ describe("a promotion", () => {
     expect(world.promoted?.shortfall).toBeUndefined();
   });
 
-  test("has a shortfall if its last plan leaves writes out", async () => {
+  test("reports the shortfall WritesLeftOut if the final cut omits archived writes", async () => {
     const { world } = await follow();
     world.source.leftOut = "slot 1 had no leader";
     world.promote({});
@@ -373,7 +376,7 @@ describe("a promotion", () => {
     });
   });
 
-  test("of slots that are apart needs the archive or acceptLoss", async () => {
+  test("needs acceptLoss if the slots are at different moments and the archive is unreadable", async () => {
     const { world } = await follow();
     await fallBack(world);
     world.promote({});
@@ -385,7 +388,7 @@ describe("a promotion", () => {
     expect(world.promoted?.shortfall?.reason).toBe("SlotsApart");
   });
 
-  test("of a table that was never filled needs the archive", async () => {
+  test("waits for the archive if the initial copy is incomplete, even with acceptLoss", async () => {
     const world = new StandbyWorld({ seed: 1, slotCount: 6 });
     world.start();
     await world.until(10_000, () => world.slot(0).state.applied);
@@ -398,7 +401,7 @@ describe("a promotion", () => {
     expect(world.promoted?.shortfall).toBeUndefined();
   });
 
-  test("keeps its moment and its shortfall if a successor finishes it with the archive", async () => {
+  test("keeps its moment and its shortfall if the replicator restarts while sealing, although the store is back by then", async () => {
     const { world, process } = await follow();
     world.setStore("failing");
     world.promote({});
@@ -415,24 +418,27 @@ describe("a promotion", () => {
     expect(world.promoted).toMatchObject({ reachedMs, shortfall: { reason: "ArchiveUnreadable" } });
   });
 
-  test.each([false, true])("names the request that it began to seal for (by a successor: %s)", async (isKilled) => {
-    const { world, process } = await follow();
-    const first = { timeMs: world.clock.wallMs() + 2000 };
-    world.promote(first);
-    world.onCall = ({ method, slot }) => {
-      if (method !== "seal" || slot !== 0) return;
-      world.onCall = () => {};
-      world.promote({});
-      if (!isKilled) return;
-      process.kill();
-      world.start();
-    };
-    await world.until(30_000, () => world.promoted);
-    expect(world.promoted?.reachedMs).toBe(first.timeMs);
-    expect(world.report?.promotionTag).toBe(tagOfPromotion(first));
-  });
+  test.each([false, true])(
+    "completes the original request if the request changes after sealing has begun (replicator restarted: %s)",
+    async (isKilled) => {
+      const { world, process } = await follow();
+      const first = { timeMs: world.clock.wallMs() + 2000 };
+      world.promote(first);
+      world.onCall = ({ method, slot }) => {
+        if (method !== "seal" || slot !== 0) return;
+        world.onCall = () => {};
+        world.promote({});
+        if (!isKilled) return;
+        process.kill();
+        world.start();
+      };
+      await world.until(30_000, () => world.promoted);
+      expect(world.promoted?.reachedMs).toBe(first.timeMs);
+      expect(world.report?.promotionTag).toBe(tagOfPromotion(first));
+    },
+  );
 
-  test("succeeds without the store after a kill at each call of a cut, a repair and a promotion", async () => {
+  test("completes without the store after a restart, at whichever call to a node the replicator was killed", async () => {
     const methods = new Set<string>();
     for (let killAt = 0, isKilled = true; isKilled; killAt++) {
       const { world, process } = await follow(2);

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { openSourceStore } from "../../../backup/standby/source-store.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
-test("a directory that is gone opens, fails every read, and is never created", async () => {
+test("a standby can open a missing archive directory, never creates it, and fails every read until it exists", async () => {
   const parent = mkdtempSync(join(tmpdir(), "source-store-"));
   onTestFinished(() => rmSync(parent, { recursive: true }));
   const directory = join(parent, "archive");

@@ -19,7 +19,7 @@ const BYTES = Buffer.from("bytes");
 
 describeObjectStore("a directory", () => open(newPath()));
 
-test("makes its directory at the first put, closed to other users", async () => {
+test("the directory store creates its directory at the first put, with no permissions for other users", async () => {
   const path = newPath();
   const store = await open(path);
   await store.listFolders("");
@@ -28,7 +28,7 @@ test("makes its directory at the first put, closed to other users", async () => 
   expect([path, join(path, "a/b")].map((one) => statSync(one).mode & 0o007)).toEqual([0, 0]);
 });
 
-test("removes empty directories, also while another process writes into them", async () => {
+test("the directory store removes empty directories without breaking another store's concurrent puts", async () => {
   const path = newPath();
   const stores = [await open(path), await open(path)];
   await Promise.all(
@@ -42,7 +42,7 @@ test("removes empty directories, also while another process writes into them", a
   expect(await stores[0]?.listFolders("")).toEqual([]);
 });
 
-test("deletes the temporary file of a process that died, but not that of a running one", async () => {
+test("the directory store deletes stale temporary files, and keeps recent ones", async () => {
   const path = newPath();
   await (await open(path)).put("a", BYTES);
   for (const name of ["old", "new"]) writeFileSync(join(path, ".incoming", name), "half");
@@ -53,13 +53,16 @@ test("deletes the temporary file of a process that died, but not that of a runni
   expect(await Array.fromAsync(store.list(""))).toMatchObject([{ key: "a", sizeBytes: BYTES.length }]);
 });
 
-test.each(["../outside", "a/../../outside", "/a", "a//b", ".incoming/a"])("refuses the key %s", async (key) => {
-  const store = await open(newPath());
-  await expect(store.get(key)).rejects.toMatchObject({ code: "BadObjectKey" });
-  await expect(store.put(key, BYTES)).rejects.toMatchObject({ code: "BadObjectKey" });
-});
+test.each(["../outside", "a/../../outside", "/a", "a//b", ".incoming/a"])(
+  "the directory store refuses an unsafe key: %s",
+  async (key) => {
+    const store = await open(newPath());
+    await expect(store.get(key)).rejects.toMatchObject({ code: "BadObjectKey" });
+    await expect(store.put(key, BYTES)).rejects.toMatchObject({ code: "BadObjectKey" });
+  },
+);
 
-test("says so when the URL names a file", async () => {
+test("the directory store fails with BadStoreUrl if its URL points to a file", async () => {
   writeFileSync(join(root, "file"), "");
   const store = await open(join(root, "file"));
   const failure = { code: "BadStoreUrl", message: expect.stringContaining("give the URL of a directory") };
@@ -68,7 +71,7 @@ test("says so when the URL names a file", async () => {
 });
 
 describe.runIf(canMount())("on a small volume", () => {
-  test("a put that does not fit, or finds it read-only, says why and leaves nothing", async () => {
+  test("put fails with StoreFull or StoreReadOnly, and leaves no partial file", async () => {
     const disk = new SmallDisk(join(root, "disk"), 1);
     try {
       const store = await open(disk.path);

@@ -34,17 +34,20 @@ function describeObjects(store: () => ObjectStore, largeSize: number): void {
     await store().delete("a/b");
   });
 
-  test.each([0, 1, largeSize])("gives back an object of %i bytes, whole or its beginning", async (size) => {
-    const bytes = randomBytes(size);
-    await store().put("a/b", bytes);
-    expect(await store().get("a/b")).toEqual(bytes);
-    for (const maxBytes of [0, 1, 1000, size + 1]) {
-      expect(await store().get("a/b", { maxBytes })).toEqual(bytes.subarray(0, maxBytes));
-    }
-    expect(await Array.fromAsync(store().list(""))).toMatchObject([{ key: "a/b", sizeBytes: size }]);
-  });
+  test.each([0, 1, largeSize])(
+    "returns a stored object in full, or only its first maxBytes (%i bytes)",
+    async (size) => {
+      const bytes = randomBytes(size);
+      await store().put("a/b", bytes);
+      expect(await store().get("a/b")).toEqual(bytes);
+      for (const maxBytes of [0, 1, 1000, size + 1]) {
+        expect(await store().get("a/b", { maxBytes })).toEqual(bytes.subarray(0, maxBytes));
+      }
+      expect(await Array.fromAsync(store().list(""))).toMatchObject([{ key: "a/b", sizeBytes: size }]);
+    },
+  );
 
-  test("lists when it took an object", async () => {
+  test("lists each object with the time at which it was stored", async () => {
     const clock = new SystemClock();
     const beforeMs = clock.wallMs();
     await store().put("a/b", Buffer.alloc(1));
@@ -54,14 +57,14 @@ function describeObjects(store: () => ObjectStore, largeSize: number): void {
     expect(listed?.storedMs).toBeLessThan(clock.wallMs() + 2000);
   });
 
-  test("keeps one whole object of several that are put at once", async () => {
+  test("keeps one complete version after concurrent puts to the same key", async () => {
     const versions = [1, 2, 3, 4].map((fill) => Buffer.alloc(100_000 * fill, fill));
     await Promise.all(versions.map((bytes) => store().put("a/b", bytes)));
     const kept = await store().get("a/b");
     expect(versions.filter((bytes) => kept?.equals(bytes))).toHaveLength(1);
   });
 
-  test("deletes one object, also twice, and takes its key again", async () => {
+  test("deletes an object idempotently, and allows its key to be reused", async () => {
     await Promise.all(["a/b/c", "a/d"].map((key) => store().put(key, Buffer.from(key))));
     await store().delete("a/b/c");
     await store().delete("a/b/c");
@@ -91,7 +94,7 @@ function describeListings(store: () => ObjectStore, isBrief: boolean): void {
     }
   };
 
-  test("lists a folder with all below it, in order, after a key that need not exist", async () => {
+  test("lists a folder recursively in key order, optionally starting after a given key", async () => {
     const keys = ["t/base/0/1", "t/base/0/done.json", "t/base/1/1", "t/log/10-a", "t/log/20-a", "t/table.json"];
     await putAll([...keys.toReversed(), "t2/other", "u"]);
     expect(await keysOf("t/")).toEqual(keys);
@@ -107,7 +110,7 @@ function describeListings(store: () => ObjectStore, isBrief: boolean): void {
   });
 
   if (isBrief) return;
-  test("lists more objects and folders than a page of S3 holds", async () => {
+  test("lists more objects and folders than fit in one page of an S3 listing", async () => {
     const names = Array.from({ length: 1010 }, (_, at) => String(at).padStart(5, "0"));
     const keys = names.map((name) => `many/${name}/x`);
     await putAll(keys);

@@ -80,7 +80,7 @@ function describeImitations(): void {
     ["Cloudflare R2", { region: "eu-central-1" }, "BadStoreRegion", /set the region/],
     ["Cloudflare R2", { sseAlgorithm: "aws:kms" }, "EncryptionRefused", /aws:kms .*serverSideEncryption/],
     ["MinIO with Object Lock and without a KMS", { sseAlgorithm: "AES256" }, "EncryptionRefused", /KMS is not conf/],
-  ] as const)("%s with %j names the setting", async (name, changes, code, text) => {
+  ] as const)("the error names the setting to fix if %s is used with %j", async (name, changes, code, text) => {
     const { settings, createRule } = STORE_IMITATIONS[name];
     front.setRule(createRule());
     await expectFailure((await open({ ...settings, ...changes })).put("a/b", BYTES), code, text);
@@ -88,7 +88,7 @@ function describeImitations(): void {
 }
 
 function describeEncryption(): void {
-  test("asks for encryption in every put, also in the one repeated with a checksum, and in no other request", async () => {
+  test("sends encryption headers only with PUTs, including a PUT that is retried with a checksum", async () => {
     const seen: string[] = [];
     const needsMd5 = STORE_IMITATIONS["AWS S3 with Object Lock"].createRule();
     front.setRule((request: IncomingMessage) => {
@@ -117,7 +117,7 @@ function describeEncryption(): void {
     ["get", refusal(404, "kms:KeyNotFound"), "KmsKeyUnusable", /does not exist.*key that encrypted it/],
     ["put", refusal(400, "KMS.ThrottlingException"), "StoreUnavailable", /quota of KMS/],
     ["get", refusal(400, "ExpiredToken"), "StoreCredentialsRefused", /have expired.*AWS_SESSION_TOKEN/],
-  ])("a %s that gets %j fails with %s", async (method, reply, code, text) => {
+  ])("a %s that gets the response %j fails with %s", async (method, reply, code, text) => {
     front.setRule(() => reply);
     const store = await open();
     await expectFailure(method === "put" ? store.put("a/b", BYTES) : store.get("a/b"), code, text);
@@ -132,7 +132,7 @@ function describeSts(): void {
     expect([sts.actions, proxy.asked]).toEqual([["AssumeRoleWithWebIdentity"], [`${STS_HOST}:${sts.port}`]]);
   });
 
-  test("trusts the system's CAs for STS although the store has a private one, and not for the store", async () => {
+  test("with a private CA file, trusts the system's CAs for STS but not for the store", async () => {
     const system = tls.getCACertificates();
     tls.setDefaultCACertificates([authority.ca]);
     onTestFinished(() => tls.setDefaultCACertificates(system));
@@ -147,13 +147,13 @@ function describeSts(): void {
     [refusal(400, "ExpiredTokenException"), "StoreCredentialsRefused", /STS .*renew the token/],
     [refusal(400, "InvalidIdentityToken", "hidden-token"), "StoreCredentialsRefused", /STS .*OIDC provider/],
     [refusal(403, "RegionDisabledException"), "StoreCredentialsRefused", /activate STS/],
-  ])("a web identity that gets %j fails with %s", async (reply, code, text) => {
+  ])("a web identity login that STS answers with %j fails with %s", async (reply, code, text) => {
     useWebIdentity();
     sts.refusal = reply;
     await expectFailure((await open()).get("a/b"), code, text);
   });
 
-  test("names STS when a profile's role is refused", async () => {
+  test("the error mentions STS if the role of an AWS profile cannot be assumed", async () => {
     const source = "[profile source]\naws_access_key_id = id\naws_secret_access_key = hidden";
     const role = "[profile role]\nrole_arn = arn:aws:iam::111122223333:role/pika\nsource_profile = source";
     vi.stubEnv("AWS_CONFIG_FILE", write("config", `${source}\n${role}\n`));
@@ -164,7 +164,7 @@ function describeSts(): void {
     expect(sts.actions).toEqual(["AssumeRole"]);
   });
 
-  test("names a missing token, and an STS that cannot be reached", async () => {
+  test("reports a missing web identity token, an untrusted STS certificate and a proxy that blocks STS", async () => {
     const { proxy, url } = await startProxy();
     proxy.refusal = 403;
     useWebIdentity();
@@ -187,16 +187,19 @@ function describeProxies(): void {
   describe.each(ROUTES)("%s", (variable, settings) => {
     const openBehind = (url: string, more = {}) => open({ ...settings(), proxies: { [variable]: url }, ...more });
 
-    test.each(["http", "https"])("leads through an %s:// proxy with a login, except for NO_PROXY", async (scheme) => {
-      const { proxy, url } = await startProxy(scheme === "https" ? { tls: await authority.issue("proxy") } : {});
-      await expectRoundTrip(await open({ ...settings(), proxies: { [variable]: url, NO_PROXY: `x, ${S3_DOMAIN}` } }));
-      expect(proxy.asked).toEqual([]);
-      await expectRoundTrip(await openBehind(url));
-      const expected = variable === "HTTP_PROXY" ? [S3_DOMAIN, S3_DOMAIN, S3_DOMAIN] : [`archive.${S3_DOMAIN}`];
-      expect(proxy.asked.map((address) => address.split(":")[0])).toEqual(expected);
-    });
+    test.each(["http", "https"])(
+      "requests go through an authenticated %s:// proxy, except to hosts in NO_PROXY",
+      async (scheme) => {
+        const { proxy, url } = await startProxy(scheme === "https" ? { tls: await authority.issue("proxy") } : {});
+        await expectRoundTrip(await open({ ...settings(), proxies: { [variable]: url, NO_PROXY: `x, ${S3_DOMAIN}` } }));
+        expect(proxy.asked).toEqual([]);
+        await expectRoundTrip(await openBehind(url));
+        const expected = variable === "HTTP_PROXY" ? [S3_DOMAIN, S3_DOMAIN, S3_DOMAIN] : [`archive.${S3_DOMAIN}`];
+        expect(proxy.asked.map((address) => address.split(":")[0])).toEqual(expected);
+      },
+    );
 
-    test("blames the proxy for its failures, without its password", async () => {
+    test("errors caused by the proxy name the proxy, and omit its password", async () => {
       const { proxy, url } = await startProxy();
       const get = async (proxyUrl: string, more = {}) => (await openBehind(proxyUrl, more)).get("a/b");
       await expectFailure(get(url.replace("me:", "you:")), "ProxyRefused", /refuses the login.*http:\/\/127/);
@@ -218,7 +221,7 @@ function describeProxies(): void {
 }
 
 export function describeOtherStores(getServer: () => S3Server, openOnServer: Open): void {
-  describe("behind a front with a host name", () => {
+  describe("behind a TLS proxy with a host name", () => {
     beforeAll(async () => {
       server = getServer();
       authority = await TestAuthority.create("test CA");

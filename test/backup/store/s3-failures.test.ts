@@ -16,8 +16,11 @@ test.each([
   ["InternalError", 500, "StoreUnavailable", true],
   ["RequestTimeout", 400, "StoreUnavailable", true],
   ["Unknown", 429, "StoreUnavailable", true],
-])("%s with status %i is %s, without the server's text", (name, httpStatusCode, code, isTransient) => {
-  const failure = explainS3Failure(Object.assign(new Error("about SECRET"), { name, $metadata: { httpStatusCode } }));
-  expect([failure.code, failure.isTransient]).toEqual([code, isTransient]);
-  expect(failure.cause).not.toContain("SECRET");
-});
+])(
+  "the S3 error %s with status %i maps to %s, and the server's message is omitted",
+  (name, httpStatusCode, code, isTransient) => {
+    const failure = explainS3Failure(Object.assign(new Error("about SECRET"), { name, $metadata: { httpStatusCode } }));
+    expect([failure.code, failure.isTransient]).toEqual([code, isTransient]);
+    expect(failure.cause).not.toContain("SECRET");
+  },
+);

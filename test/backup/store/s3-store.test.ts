@@ -53,18 +53,25 @@ function describeSettings(): void {
   test.each([
     { status: 403, code: "RetentionPolicyNotMet" },
     { status: 409, code: "ObjectLockedByBucketPolicy" },
-  ])("a lock that answers $code lets the archiver repeat a PUT whose reply was lost", async (refusal) => {
-    const store = createArchiverStore(await open({ endpoint: proxy.endpoint }), () => {});
-    await store.put("a/b", BYTES);
-    // The first attempt below stands for the one whose reply was lost.
-    proxy.setFault("down", { count: 1 });
-    proxy.setRule(({ method }) => (method === "GET" ? undefined : { ...refusal, message: "locked" }));
-    onTestFinished(() => proxy.setRule(undefined));
-    await store.put("a/b", BYTES);
-    await expectFailure([() => store.put("a/b", BYTES.subarray(1)), () => store.delete("a/b")], "ObjectLocked", "lock");
-  });
+  ])(
+    "the archiver can repeat a PUT whose reply was lost, although the object lock refuses it with $code",
+    async (refusal) => {
+      const store = createArchiverStore(await open({ endpoint: proxy.endpoint }), () => {});
+      await store.put("a/b", BYTES);
+      // The first attempt below stands for the one whose reply was lost.
+      proxy.setFault("down", { count: 1 });
+      proxy.setRule(({ method }) => (method === "GET" ? undefined : { ...refusal, message: "locked" }));
+      onTestFinished(() => proxy.setRule(undefined));
+      await store.put("a/b", BYTES);
+      await expectFailure(
+        [() => store.put("a/b", BYTES.subarray(1)), () => store.delete("a/b")],
+        "ObjectLocked",
+        "lock",
+      );
+    },
+  );
 
-  test("keeps archives with different prefixes apart, whatever characters these have", async () => {
+  test("keeps two archives separate if one prefix starts with the other and has special characters", async () => {
     const [first, second] = [await open({ url: "s3://archive/a b+ü" }), await open({ url: "s3://archive/a b+ü2" })];
     await second.put("a/b", BYTES);
     expect(await Array.fromAsync(first.list(""))).toEqual([]);
@@ -72,7 +79,7 @@ function describeSettings(): void {
   });
 
   test.each([" a  b ", "100% %20", "a&b<c>'\"", "a+c=d;e", "备份/é"])(
-    "stores the prefix %j as it is written",
+    "stores a prefix with special characters unchanged: %j",
     async (name) => {
       const parent = `s3://archive/${randomUUID()}`;
       const store = await open({ url: `${parent}/${name}` });
@@ -98,7 +105,7 @@ function describeSettings(): void {
     expect(await store.get("a")).toEqual(BYTES);
   });
 
-  test("needs no region for another server", async () => {
+  test("needs no region for a custom endpoint", async () => {
     for (const name of ["AWS_REGION", "AWS_DEFAULT_REGION"]) vi.stubEnv(name, undefined);
     expect(await (await open({ region: "" })).get("a")).toBeUndefined();
   });
@@ -108,19 +115,19 @@ function describeSettings(): void {
     ["AWS_ACCESS_KEY_ID", "wrong-key", "StoreCredentialsRefused"],
     ["AWS_ACCESS_KEY_ID", "wrong-key\n", "StoreCredentialsRefused"],
     ["AWS_ACCESS_KEY_ID", "", "StoreCredentialsMissing"],
-  ])("names the remedy when %s is %j", async (name, value, code) => {
+  ])("the error names the credential variables when %s is %j", async (name, value, code) => {
     vi.stubEnv(name, value);
     await expectFailure(callsOf(await open()), code, "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
   });
 
-  test("never takes a missing bucket for an empty one", async () => {
+  test("fails on a missing bucket instead of treating it as empty", async () => {
     const calls = callsOf(await open({ url: "s3://absent/a" }));
     await expectFailure(calls.slice(1), "BucketNotFound", "s3://absent/a");
     // This server takes a put as a request to create the bucket.
     await expectFailure(calls.slice(0, 1), "StoreAccessDenied", "check that the bucket exists");
   });
 
-  test("trusts a server's certificate only with its CA", async () => {
+  test("trusts a certificate from a private CA only if --ca-file has that CA", async () => {
     const authority = await TestAuthority.create("test CA");
     const secure = await startS3Proxy(server.port, await authority.issue("s3"));
     const directory = mkdtempSync(join(tmpdir(), "pika-ca-"));
@@ -136,7 +143,7 @@ function describeSettings(): void {
     expect(await store.get("a/b")).toEqual(BYTES);
   });
 
-  test("says what is wrong with an endpoint", async () => {
+  test("reports an endpoint that is unreachable, does not speak TLS, or is not an S3 server", async () => {
     const closed = `http://127.0.0.1:${await freePort()}`;
     await expectFailure(callsOf(await open({ endpoint: closed })), "StoreUnreachable", closed);
     const plain = await open({ endpoint: proxy.endpoint.replace("http:", "https:") });
@@ -147,20 +154,23 @@ function describeSettings(): void {
 }
 
 function describeFaults(): void {
-  test.each(["down", "unavailable", "broken-body", "slow"] as const)("outlasts a short fault: %s", async (fault) => {
-    const store = await open({ endpoint: proxy.endpoint });
-    const results = [];
-    for (const call of callsOf(store)) {
-      proxy.setFault(fault, { count: MAX_ATTEMPTS - 1, delayMs: 20 });
-      results.push(await call());
-    }
-    expect(results).toMatchObject([undefined, BYTES, [{ key: "a/b", sizeBytes: BYTES.length }], ["a"], undefined]);
-  });
+  test.each(["down", "unavailable", "broken-body", "slow"] as const)(
+    "retries through a short fault: %s",
+    async (fault) => {
+      const store = await open({ endpoint: proxy.endpoint });
+      const results = [];
+      for (const call of callsOf(store)) {
+        proxy.setFault(fault, { count: MAX_ATTEMPTS - 1, delayMs: 20 });
+        results.push(await call());
+      }
+      expect(results).toMatchObject([undefined, BYTES, [{ key: "a/b", sizeBytes: BYTES.length }], ["a"], undefined]);
+    },
+  );
 
   test.each([
     ["down", "StoreUnreachable", "check the endpoint"],
     ["unavailable", "StoreUnavailable", "503 SlowDown"],
-  ] as const)("gives up on a lasting fault, and works after it: %s", async (fault, code, text) => {
+  ] as const)("gives up on a persistent fault, and works again once it ends: %s", async (fault, code, text) => {
     const store = await open({ endpoint: proxy.endpoint });
     const before = proxy.requestCount();
     proxy.setFault(fault);
@@ -182,7 +192,7 @@ function describeFaults(): void {
     await expectFailure(callsOf(store), "StoreTimeout", "does not answer in time");
   });
 
-  test("ends a request that is in flight when its signal aborts", async () => {
+  test("cancels a request in flight when its signal aborts", async () => {
     const store = await open({ endpoint: proxy.endpoint });
     const before = proxy.requestCount();
     const stop = new AbortController();
@@ -194,7 +204,7 @@ function describeFaults(): void {
   });
 }
 
-describe.runIf(hasS3Server())("a bucket", () => {
+describe.runIf(hasS3Server())("the S3 store", () => {
   beforeAll(async () => {
     server = await startS3Server();
     proxy = await startS3Proxy(server.port);

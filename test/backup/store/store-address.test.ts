@@ -12,7 +12,7 @@ test.each([
   ["s3://bucket/a%20b%", { kind: "s3", bucket: "bucket", prefix: "a%20b%/" }],
   ["file:///var/a b/ü%23%3F%25", { kind: "file", directory: "/var/a b/ü#?%" }],
   ["file:///var/a%20b/", { kind: "file", directory: "/var/a b" }],
-])("takes %s apart", (url, address) => {
+])("parseStoreAddress parses %s", (url, address) => {
   expect(parseStoreAddress({ ...UNSET, url })).toEqual(address);
 });
 
@@ -38,13 +38,13 @@ test.each([
   [{ addressingStyle: "VirtualHost", endpoint: "http://[::1]:9000" }, "BadStoreEndpoint", "not an IP address"],
   [{ addressingStyle: "VirtualHost", url: "s3://my.bucket" }, "BadStoreEndpoint", "a bucket name of"],
   [{ region: "eu central" }, "BadStoreRegion", "eu-central-1"],
-])("refuses %j without repeating a secret", (given, code, text) => {
+])("parseStoreAddress refuses invalid settings without echoing a secret: %j", (given, code, text) => {
   const parse = () => parseStoreAddress({ ...UNSET, ...given });
   expect(parse).toThrow(expect.objectContaining({ code, message: expect.stringContaining(text) }));
   expect(parse).not.toThrow("hidden");
 });
 
-test("gives an address or an operating error for any text", () => {
+test("parseStoreAddress returns an address or throws an OperatingError for any input", () => {
   const anyText = fc.string({ unit: fc.constantFrom(..."ab/.:@%2f[] \\\0ü") });
   fc.assert(
     fc.property(fc.constantFrom("s3://", "file://", "file:///", ""), anyText, anyText, (scheme, rest, host) => {

@@ -26,11 +26,11 @@ test.each([
   [{ table: "carts" }, "b"],
   [{ node: "n2", q: "DOWN" }, "c"],
   [{ level: "problems" }, "bc"],
-])("%j keeps %s", (params, ids) => {
+])("the event filter %j keeps the events %s", (params, ids) => {
   expect(filterEvents(EVENTS, params).map(({ id }) => id)).toEqual([...ids]);
 });
 
-test("a mark shows the most severe of its events", () => {
+test("a marker that groups several events on the time line shows the most severe one", () => {
   const marks = markEvents(EVENTS, { fromMs: 0, untilMs: 100, steps: 10 });
   expect(marks.map(({ position, count, event }) => [position, count, event.id])).toEqual([
     [1, 2, "b"],

@@ -16,11 +16,11 @@ test.each([
   ["#/nodes", "missing"],
   ["#/nodes/tables", "node"],
   ["#/nodes/%E0%A4%A", "missing"],
-])("%j is the view %s", (fragment, view) => {
+])("the URL fragment %j opens the view %s", (fragment, view) => {
   expect(parseRoute(fragment).view).toBe(view);
 });
 
-test("a link reopens its node, or its table with its parameters, whatever their characters", () => {
+test("links to nodes and tables round-trip through parseRoute, whatever characters they contain", () => {
   const text = fc.string({ minLength: 1, unit: "grapheme" });
   const property = fc.property(text, text, (table, q) => {
     expect(parseRoute(tableLink(table, { q, empty: "" }))).toEqual({ view: "table", table, params: { q } });
@@ -29,7 +29,7 @@ test("a link reopens its node, or its table with its parameters, whatever their 
   fc.assert(property, { numRuns: budget(300) });
 });
 
-test("any fragment is some view", () => {
+test("parseRoute returns a view for any URL fragment", () => {
   const fragment = fc.string({ unit: fc.constantFrom("#", "/", "?", "%", "=", "&", "tables", "\n", "\ud800", "E0") });
   fc.assert(
     fc.property(fragment, (text) => typeof parseRoute(text).view === "string"),
@@ -37,7 +37,7 @@ test("any fragment is some view", () => {
   );
 });
 
-test("a slot in the address counts only if the table has it", () => {
+test("a slot number in the URL is ignored unless the table has that slot", () => {
   const texts = ["0", "63", "64", "-1", "1.5", "1e1", "", undefined];
   expect(texts.map((text) => indexParam(text, 64))).toEqual([0, 63, null, null, null, null, null, null]);
 });

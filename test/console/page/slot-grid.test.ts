@@ -36,7 +36,7 @@ function mapOf(slots: readonly { leader: number; followers: number[]; state: Slo
   };
 }
 
-test("each cell has the highest figure, and each column the worst state, of exactly its slots", () => {
+test("where the slot grid groups slots, a cell shows their highest value and a column shows their worst state", () => {
   const property = fc.property(
     fc.array(slotArbitrary, { minLength: 1, maxLength: 200, size: "max" }),
     fc.nat(),
@@ -66,7 +66,7 @@ test("each cell has the highest figure, and each column the worst state, of exac
   fc.assert(property, { numRuns: budget(100) });
 });
 
-test("one large or offline slot of 16,384 stands out, and one zoom reaches it", () => {
+test("one large or offline slot among 16,384 is visible in the grid, and one zoom step shows it by itself", () => {
   const slots = Array.from({ length: 16_384 }, (_, slot) => ({
     leader: slot % 3,
     followers: [],
@@ -95,6 +95,6 @@ test.each([
   ["Home", 100, 0],
   ["End", 100, 16_383],
   ["Tab", 100, null],
-])("%s leads from slot %i to %s", (key, slot, next) => {
+])("the key %s moves the selection from slot %i to %s", (key, slot, next) => {
   expect(stepSlot(key, slot, { slotCount: 16_384, slotsPerColumn: 128 })).toBe(next);
 });

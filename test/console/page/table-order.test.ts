@@ -18,11 +18,11 @@ test.each([
   ["-name", "t10 t4 t3 t2"],
   ["p99", "t3 t10 t4 t2"],
   ["-p99", "t4 t10 t3 t2"],
-])("sort=%s gives %s", (sort, names) => {
+])("sort=%s orders the tables as %s", (sort, names) => {
   expect(sortTables(ROWS, parseOrder(sort)).map(({ name }) => name)).toEqual(names.split(" "));
 });
 
-test("a filter needs each of its words", () => {
+test("the table filter keeps only the tables that match all of its words", () => {
   expect(filterTables(ROWS, " Consistent  ready").map(({ name }) => name)).toEqual(["t10"]);
   expect(filterTables(ROWS, "")).toEqual(ROWS);
 });

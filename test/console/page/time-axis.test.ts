@@ -11,12 +11,12 @@ test.each([
   [60, ["09:59:30"]],
   [200, ["09:58", "09:59"]],
   [6 * 3600, ["06:00", "08:00"]],
-])("an axis of %i seconds and 160 px has round times", (seconds, texts) => {
+])("a 160 px time axis is labelled with round times (span of %i seconds)", (seconds, texts) => {
   const labels = listTimeLabels({ fromMs: UNTIL_MS - 1000 * seconds, untilMs: UNTIL_MS, widthPixels: 160 });
   expect(labels.map(({ text }) => text)).toEqual(texts);
 });
 
-test("labels stay within the axis and apart, at any span and width", () => {
+test("time labels stay within the axis and do not overlap, at any span and width", () => {
   const span = fc.double({ min: 0, max: 11, noNaN: true }).map((power) => Math.round(10 ** power));
   const property = fc.property(span, fc.nat(3000), fc.nat(40), (spanMs, widthPixels, endPixels) => {
     const labels = listTimeLabels({ fromMs: UNTIL_MS - spanMs, untilMs: UNTIL_MS, widthPixels, endPixels });

@@ -35,7 +35,7 @@ async function start(options: Partial<ConsoleOptions> = {}, spec: Partial<Cluste
   return { ...served, manager, store, managers, nodes, loads, join };
 }
 
-test("the views show a healthy cluster, and no secret", async () => {
+test("the console's views describe a healthy cluster, and contain no secret", async () => {
   const { client } = await start();
   const overview = await client.ask<Overview>("/api/overview");
   expect(overview).toMatchObject({
@@ -56,7 +56,7 @@ test("the views show a healthy cluster, and no secret", async () => {
   for (const secret of [PASSWORD_HASH, SECRET, "secretIds", "hashSeed"]) expect(all).not.toContain(secret);
 });
 
-test("a table's share of the thread is that on its busiest node, and unknown where an old node may have it", async () => {
+test("a table's share of the command thread comes from its busiest node, and is partial or unknown if old nodes report none", async () => {
   const { client, managers, loads } = await start();
   const { id } = await managers.table("orders");
   const report = (name: string, ...percents: number[]) =>
@@ -115,7 +115,7 @@ test("a node's view has its slots, memory, events and findings, until it is reti
   expect(retired.events).not.toEqual([]);
 });
 
-test("tabs share one poll, and nothing is asked before a tab asks", async () => {
+test("all browser tabs share one poll of the managers, which starts only when a tab requests data", async () => {
   const { client, managers } = await start();
   const asked = [vi.spyOn(managers, "tables"), vi.spyOn(managers, "live")];
   await client.call("/");
@@ -131,7 +131,7 @@ test("tabs share one poll, and nothing is asked before a tab asks", async () => 
   await client.until(({ outage }) => outage === null);
 });
 
-test("a wrong clock names its node, and slots that are ahead their table", async () => {
+test("the overview attributes a wrong clock to its node, and a slot whose time is ahead to its table", async () => {
   const { client, loads } = await start({ target: ON_KUBERNETES });
   const slotsAhead = [{ table: "orders", count: 1, slots: [3], aheadMs: 60_000 }];
   loads.set("n1", { clock: { offsetMs: -7000, machines: 3, isWrong: true }, slotsAhead });
@@ -142,7 +142,7 @@ test("a wrong clock names its node, and slots that are ahead their table", async
   ]);
 });
 
-test("a full disk names its node and largest table, and a silent node the slots that it leads", async () => {
+test("the overview names the largest table on a full disk, and the slots that a down node leads", async () => {
   const { client, managers, loads, nodes } = await start({ target: ON_KUBERNETES });
   const { id } = await managers.table("orders");
   await managers.putTable("carts", putTableRequest({ slots: 4, replicas: 2 }));
@@ -162,7 +162,7 @@ test("a full disk names its node and largest table, and a silent node the slots 
   expect([blockers, confirmation]).toEqual([[expect.stringContaining("`kubectl pika failover n2 -n shop`")], null]);
 });
 
-test("managers that are down are a state of every view, which ends when they are back", async () => {
+test("every view reports an outage while the managers are down", async () => {
   const { client, manager, store, managers } = await start();
   await client.until(({ outage }) => outage === null);
   const { url } = manager;
@@ -181,7 +181,7 @@ test("managers that are down are a state of every view, which ends when they are
   await client.until(({ outage, health }) => outage === null && health.level === "ok");
 });
 
-test("a wrong cluster secret does not end the page's session", async () => {
+test("a wrong cluster secret is shown as an outage, and does not end the browser's session", async () => {
   const { manager } = await start();
   const { client, stop } = await serveConsole(playground.client([manager], { secret: "an old secret" }));
   playground.defer(stop);
@@ -189,7 +189,7 @@ test("a wrong cluster secret does not end the page's session", async () => {
   await expect(client.preview({ kind: "rebalance" })).rejects.toThrow(/^409.*Refused/);
 });
 
-test("a drain changes nothing until it is confirmed, once, by the session that saw it", async () => {
+test("a drain starts only when the session that previewed it confirms it, and the confirmation works only once", async () => {
   const { client, managers, newToken, printed } = await start();
   const action = { kind: "drain", node: "n0" } as const;
   const preview = await client.preview(action);
@@ -218,7 +218,7 @@ test("a drain changes nothing until it is confirmed, once, by the session that s
   expect((await managers.node("n0")).state).toBe("active");
 });
 
-test("a confirmation is refused once the action would do what its preview did not show", async () => {
+test("a confirmation fails with PreviewOutdated if the action's effects have changed since the preview", async () => {
   const { client, managers, join } = await start();
   const drain = await client.preview({ kind: "drain", node: "n0" });
   await join("n3");
@@ -231,7 +231,7 @@ test("a confirmation is refused once the action would do what its preview did no
   await expect(client.confirm(handOver)).rejects.toThrow("PreviewOutdated");
 });
 
-test("a rebalance starts the moves of its preview, and a cancellation ends them", async () => {
+test("confirming a rebalance starts the previewed moves, and cancelMoves stops them", async () => {
   const { client, managers, join } = await start();
   for (const kind of ["rebalance", "cancelMoves"] as const)
     expect(await client.preview({ kind })).toMatchObject({ confirmation: null, blockers: [expect.any(String)] });
@@ -248,7 +248,7 @@ test("a rebalance starts the moves of its preview, and a cancellation ends them"
   await client.until(({ problems }) => problems.some(({ title }) => title === "Moves are cancelled"));
 });
 
-test("a backup is requested under a free name, and offered as a PikaBackup", async () => {
+test("the backup action requests a backup, shows the equivalent PikaBackup, and refuses a name that is taken", async () => {
   const { client, managers } = await start({ target: ON_KUBERNETES }, { backup: {} });
   await client.until(({ backup }) => backup);
   const action = { kind: "backUp", name: "before-upgrade", tables: ["orders"] } as const;
@@ -264,7 +264,7 @@ test("a backup is requested under a free name, and offered as a PikaBackup", asy
   ]);
 });
 
-test("a read-only console previews and writes YAML, and confirms nothing", async () => {
+test("a read-only console previews actions and generates YAML, but refuses every confirmation", async () => {
   const findResource = async (table: string) => ({ name: `${table}-v2`, namespace: "team" });
   const { client } = await start({ isReadOnly: true, target: { ...ON_KUBERNETES, findResource } });
   const preview = await client.preview({ kind: "drain", node: "n0" });

@@ -33,8 +33,8 @@ const ROUTES = [
   ["/api/manifest", { kind: "nodes", count: 3 }],
 ] as const;
 
-describe("a link", () => {
-  test("buys one session, which lasts when it is used again or replaced", async () => {
+describe("a login link", () => {
+  test("opens only one session, which stays valid if the link is reused or a new link is printed", async () => {
     const { client, printed, newToken } = await serve();
     const again = await client.call("/api/session", { body: { token: findLinks(printed())[0]?.token } });
     expect(again).toMatchObject({ status: 401, body: { code: "BadToken", error: expect.stringContaining("Enter") } });
@@ -47,14 +47,14 @@ describe("a link", () => {
     expect(printed()).not.toContain(client.session);
   });
 
-  test("is won by one of two browsers that race for it", async () => {
+  test("logs in exactly one of two browsers that use it at the same time", async () => {
     const { client, newToken } = await serve();
     const body = { token: await newToken() };
     const replies = await Promise.all([1, 2].map(() => client.call("/api/session", { body })));
     expect(replies.map(({ status }) => status).sort()).toEqual([200, 401]);
   });
 
-  test("is followed by a new one when there is no terminal to ask at", async () => {
+  test("is replaced automatically after each use if stdin is closed", async () => {
     const { client, input, printed, newToken } = await serve();
     const token = await newToken();
     input.end();
@@ -65,7 +65,7 @@ describe("a link", () => {
   });
 });
 
-test("every route needs a session, which neither a token, a cookie nor another console gives", async () => {
+test("every API route requires a session, and rejects a login token, a cookie or another console's session", async () => {
   const [{ client, newToken }, other] = [await serve(), await serve()];
   const attempts = [
     { authorization: "" },
@@ -82,7 +82,7 @@ test("every route needs a session, which neither a token, a cookie nor another c
   }
 });
 
-test("another host name or origin is refused even with a session, and uses up no link", async () => {
+test("a request with a foreign Host or Origin is refused even with a session, and does not consume a login link", async () => {
   const { client, newToken } = await serve();
   const { port } = client;
   const token = await newToken();
@@ -117,7 +117,7 @@ test("another host name or origin is refused even with a session, and uses up no
   await client.logIn(token);
 });
 
-test("its own origin passes, also through a tunnel, and the link may be clicked on another site", async () => {
+test("same-origin requests are accepted, even through a tunnel, and a link on another site can open only the page", async () => {
   const { client } = await serve();
   for (const host of [`127.0.0.1:${client.port}`, "localhost:8080"]) {
     const headers = { host, origin: `http://${host}`, "sec-fetch-site": "same-origin" };
@@ -154,7 +154,7 @@ test("every reply has the security headers, and none sets a cookie", async () =>
   }
 });
 
-test("bad input is refused with its place", async () => {
+test("the console refuses an invalid request body with 400, and names the faulty field", async () => {
   const { client, printed } = await serve();
   for (const [body, fault] of [
     ["{", "the body: is not JSON"],
@@ -175,14 +175,17 @@ test("bad input is refused with its place", async () => {
   expect(printed()).not.toContain("error");
 });
 
-test.each([{}, { "transfer-encoding": "chunked" }])("a body is bounded, with %j", async (headers) => {
-  const { client } = await serve();
-  const padded = (size: number) => JSON.stringify({ kind: "nodes", count: 3 }).padEnd(size);
-  expect((await client.call("/api/manifest", { body: padded(MAX_BODY_BYTES), headers })).status).toBe(200);
-  expect((await client.call("/api/session", { body: padded(MAX_BODY_BYTES + 1), headers })).status).toBe(413);
-});
+test.each([{}, { "transfer-encoding": "chunked" }])(
+  "a request body above MAX_BODY_BYTES gets 413 (headers: %j)",
+  async (headers) => {
+    const { client } = await serve();
+    const padded = (size: number) => JSON.stringify({ kind: "nodes", count: 3 }).padEnd(size);
+    expect((await client.call("/api/manifest", { body: padded(MAX_BODY_BYTES), headers })).status).toBe(200);
+    expect((await client.call("/api/session", { body: padded(MAX_BODY_BYTES + 1), headers })).status).toBe(413);
+  },
+);
 
-test("a port that is in use is named with the remedy", async () => {
+test("if its port is in use, the console fails and suggests another --port", async () => {
   const { port } = (await serve()).client;
   await expect(serveConsole(managers, { port })).rejects.toThrow(`port ${port} (it is in use): choose another --port`);
 });

@@ -24,7 +24,7 @@ function setUp() {
   return { clock, managers, shared, readWithin };
 }
 
-test("any number of readers cause one question for each interval, and none once they have gone", async () => {
+test("a shared read queries the managers once per interval for any number of readers, and never without readers", async () => {
   const { clock, managers, readWithin } = setUp();
   for (let i = 0; i < 100; i++) await readWithin(20);
   expect(managers.askedCount).toBe(4);
@@ -33,7 +33,7 @@ test("any number of readers cause one question for each interval, and none once 
   expect(managers.askedCount).toBe(4);
 });
 
-test("a failure keeps the last answer beside it, and ends with the next answer", async () => {
+test("after a failed query, a shared read returns both the error and the last value, until a query succeeds", async () => {
   const { managers, readWithin } = setUp();
   await readWithin(500);
   managers.isDown = true;
@@ -44,7 +44,7 @@ test("a failure keeps the last answer beside it, and ends with the next answer",
   expect(presentValueOf(await readWithin(500))).toBe(3);
 });
 
-test("managers that hang delay a reader once, and an old answer does not pass for a present one", async () => {
+test("if the managers hang, a shared read waits only once, and later marks its cached value as stale", async () => {
   const { clock, managers, shared, readWithin } = setUp();
   await readWithin(500);
   managers.delayMs = 60_000;
@@ -54,7 +54,7 @@ test("managers that hang delay a reader once, and an old answer does not pass fo
   expect(managers.askedCount).toBe(2);
 });
 
-test("slow managers get a pause after each answer, unless an action has changed the cluster", async () => {
+test("a shared read pauses between queries to slow managers, unless expire() is called", async () => {
   const { managers, shared, readWithin } = setUp();
   managers.delayMs = 800;
   await readWithin(1500);

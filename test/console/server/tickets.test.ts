@@ -5,7 +5,7 @@ import { PREVIEW_LIFE_MS } from "../../../console/server/actions.ts";
 import { Tickets } from "../../../console/server/tickets.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
-test("a ticket ends with its time, whatever the wall clock does", () => {
+test("a ticket expires after its lifetime, even if the wall clock is set back", () => {
   const clock = new VirtualClock();
   const tickets = new Tickets<string>({ limit: 2, lifeMs: PREVIEW_LIFE_MS }, clock);
   const secret = tickets.issue("a");
@@ -16,7 +16,7 @@ test("a ticket ends with its time, whatever the wall clock does", () => {
   expect(tickets.redeem(secret)).toBeUndefined();
 });
 
-test("over the limit, the one that was not used for longest goes", () => {
+test("above the limit, the least recently used ticket is dropped", () => {
   const tickets = new Tickets<string>({ limit: 2 }, new VirtualClock());
   const [a, b] = [tickets.issue("a"), tickets.issue("b")];
   tickets.find(a);

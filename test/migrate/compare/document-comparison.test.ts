@@ -9,7 +9,7 @@ test.each([
   ["[1.0,1e2,-0,0.10,1e30]", "[1, 100.0, 0, 0.1, 1000000000000000000000000000000]"],
   ['{"é":"\\/"}', '{"\\u00e9":"/"}'],
   ['{"b":{"y":[],"x":{}},"a":1}', '{"a":1,"b":{"x":{},"y":[]}}'],
-])("%s equals %s", (source, target) => {
+])("the JSON documents %s and %s compare as equal", (source, target) => {
   expect([compare(source, target), compare(target, source)]).toEqual([undefined, undefined]);
 });
 
@@ -24,12 +24,12 @@ test.each([
   ["{}", '{"a":1}', "$.a"],
   ['{"c":1,"a":1}', '{"a":1,"b":1,"c":1}', "$.b"],
   ['{"a b":{"c":"x"}}', '{"a b":{"c":"y"}}', '$["a b"].c'],
-])("%s differs from %s at %s", (source, target, path) => {
+])("the JSON documents %s and %s differ at the path %s", (source, target, path) => {
   const found = [compare(source, target), compare(target, source)];
   expect(found.map((difference) => String(difference?.element?.head))).toEqual([path, path]);
 });
 
-test("names a missing member, another order if both sides keep it, and an invalid text", () => {
+test("a JSON comparison describes a missing member, a different type, a different member order and invalid JSON", () => {
   expect(compare('{"a":1}', "{}")?.text).toBe('path "$.a" is 1 in the source, missing in the target');
   expect(compare('"1"', "[]")?.text).toBe('path "$" is "1" in the source, an array in the target');
   expect(compare('[{"a":1,"b":2}]', '[{"b":2,"a":1}]', true)?.text).toBe(

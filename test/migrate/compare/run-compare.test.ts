@@ -66,44 +66,47 @@ function listChanges(count: number, at: number): Record<string, readonly [Comman
   };
 }
 
-test.each([1, 2])("names one small change of every kind, and nothing else (seed %i)", async (seed) => {
-  const random = new Prng(seed);
-  const [redis, table] = await Promise.all([startRedis(), startTable()]);
-  await write(
-    [redis],
-    range(40).flatMap((index) => drawValue(random, `random:${index}`, [1, 2, 5, 20, 140])),
-  );
-  expect((await importBetween(redis.url, table.url)).result).toBe(true);
-  const [source, target] = seed % 2 === 1 ? [redis, table] : [table, redis];
-  const cases = Object.keys(listChanges(2, 0)).map((key, index) => {
-    // Each kind is read whole with one seed, and in pieces with the other.
-    const count = (index + seed) % 2 === 0 ? 2 + random.nextBelow(50) : 1060 + random.nextBelow(100);
-    const [made, change, aspect, element] = listChanges(count, random.nextBelow(count))[key] ?? [];
-    const named = (commands: Commands = []) =>
-      commands.map((words) => words.map((word) => (word === "K" ? key : word)));
-    const changed = random.nextBelow(2) === 0 ? source : target;
-    const status = aspect !== "gone" ? "different" : changed === target ? "missing" : "extra";
-    const finding = { key, status, aspect: aspect === "gone" ? status : aspect, element };
-    return { made: named(made), change: named(change), changed, finding };
-  });
-  await write(
-    [source, target],
-    cases.flatMap(({ made }) => made),
-  );
-  const before = await compare(source.url, target.url);
-  expect(before).toMatchObject({ findings: [], isEqual: true, databases: [{ keys: { equal: 40 + cases.length } }] });
+test.each([1, 2])(
+  "compare detects every kind of small difference, and reports no equal key (seed %i)",
+  async (seed) => {
+    const random = new Prng(seed);
+    const [redis, table] = await Promise.all([startRedis(), startTable()]);
+    await write(
+      [redis],
+      range(40).flatMap((index) => drawValue(random, `random:${index}`, [1, 2, 5, 20, 140])),
+    );
+    expect((await importBetween(redis.url, table.url)).result).toBe(true);
+    const [source, target] = seed % 2 === 1 ? [redis, table] : [table, redis];
+    const cases = Object.keys(listChanges(2, 0)).map((key, index) => {
+      // Each kind is read whole with one seed, and in pieces with the other.
+      const count = (index + seed) % 2 === 0 ? 2 + random.nextBelow(50) : 1060 + random.nextBelow(100);
+      const [made, change, aspect, element] = listChanges(count, random.nextBelow(count))[key] ?? [];
+      const named = (commands: Commands = []) =>
+        commands.map((words) => words.map((word) => (word === "K" ? key : word)));
+      const changed = random.nextBelow(2) === 0 ? source : target;
+      const status = aspect !== "gone" ? "different" : changed === target ? "missing" : "extra";
+      const finding = { key, status, aspect: aspect === "gone" ? status : aspect, element };
+      return { made: named(made), change: named(change), changed, finding };
+    });
+    await write(
+      [source, target],
+      cases.flatMap(({ made }) => made),
+    );
+    const before = await compare(source.url, target.url);
+    expect(before).toMatchObject({ findings: [], isEqual: true, databases: [{ keys: { equal: 40 + cases.length } }] });
 
-  for (const { changed, change } of cases) await write([changed], change);
-  const after = await compare(source.url, target.url);
-  const byKey = (one: { key?: string | undefined }, other: { key?: string | undefined }) =>
-    String(one.key).localeCompare(String(other.key));
-  expect(
-    after.findings.map(({ key, status, aspect, element }) => ({ key, status, aspect, element })).sort(byKey),
-  ).toEqual(cases.map(({ finding }) => finding).sort(byKey));
-  expect(after).toMatchObject({ isEqual: false, databases: [{ keys: { equal: 40 } }] });
-});
+    for (const { changed, change } of cases) await write([changed], change);
+    const after = await compare(source.url, target.url);
+    const byKey = (one: { key?: string | undefined }, other: { key?: string | undefined }) =>
+      String(one.key).localeCompare(String(other.key));
+    expect(
+      after.findings.map(({ key, status, aspect, element }) => ({ key, status, aspect, element })).sort(byKey),
+    ).toEqual(cases.map(({ finding }) => finding).sort(byKey));
+    expect(after).toMatchObject({ isEqual: false, databases: [{ keys: { equal: 40 } }] });
+  },
+);
 
-test("ignores encodings, orders, small gaps between expiries and work keys, and sends only reads", async () => {
+test("compare needs only read permissions, and ignores encodings, element order, small TTL differences and work keys", async () => {
   const plain = [
     "hash-max-listpack-entries",
     "zset-max-listpack-entries",
@@ -131,7 +134,7 @@ test("ignores encodings, orders, small gaps between expiries and work keys, and 
   expect((await compare(one, other, { expiryToleranceMs: 2000 })).findings).toMatchObject([{ key: "session" }]);
 });
 
-test("compares the read counters of groups between two Redis servers", async () => {
+test("compare checks the entries-read counter of consumer groups between two Redis servers", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const fill = (readCount: string) => [
     ["XADD", "s", "1-1", "f", "v"],
@@ -143,7 +146,7 @@ test("compares the read counters of groups between two Redis servers", async () 
   expect((await compare(source.url, target.url)).findings).toMatchObject([{ key: "s", text }]);
 });
 
-test("compares the expiries of fields, and values that are far larger on one side", async () => {
+test("compare checks the expiries of hash fields, and handles a value that is far larger on one side", async () => {
   const [source, target] = await Promise.all([startTable(), startTable()]);
   // Test nodes share one id, so the same database would count as the same place.
   await target.ask("SELECT", "1");
@@ -172,7 +175,7 @@ test("compares the expiries of fields, and values that are far larger on one sid
   ]);
 });
 
-test("waits for a key that lags, and reports one that keeps changing or cannot be read", async () => {
+test("compare rechecks a key whose copy lags, and reports keys that keep changing or cannot be read", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   await write([source, target], [["MSET", "lagging", "1", "hot", "0", "secret", "1", "module", "1", "cut", "1"]]);
   let reads = 0;
@@ -196,7 +199,7 @@ test("waits for a key that lags, and reports one that keeps changing or cannot b
   expect(report.databases).toMatchObject([{ keys: { equal: 2, unsettled: 1, unreadable: 2 } }]);
 });
 
-test("compares all databases and the function libraries, unless the URLs name a database", async () => {
+test("compare covers all databases and the function libraries, unless the URLs name a database", async () => {
   const [source, target] = await Promise.all([startRedis("--databases", "20"), startTable()]);
   const inDatabase = (number: number, key: string) => [
     ["SELECT", String(number)],
@@ -223,7 +226,7 @@ test("compares all databases and the function libraries, unless the URLs name a 
   await expect(compare(target.url, `${target.url}/0`)).rejects.toThrow("the source and the target are the same");
 });
 
-test("finds the databases of a table whose INFO keyspace is empty because a leader is slow", async () => {
+test("compare and import find a table's databases even if INFO keyspace is empty because a leader is slow", async () => {
   const [table, redis] = await Promise.all([startTable(), startRedis()]);
   await write(
     [table],
@@ -245,7 +248,7 @@ test("finds the databases of a table whose INFO keyspace is empty because a lead
   expect(await compare(url, redis.url)).toMatchObject({ isEqual: true, databases: [{}, { keys: { equal: 1 } }] });
 });
 
-test("keeps only the beginning of a long member that differs", async () => {
+test("compare reports only the first 1,024 bytes of a long member that differs", async () => {
   const member = Buffer.alloc(1_000_000, "m");
   expect(differ("value", "", { element: member }).element?.head).toHaveLength(1024);
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
@@ -255,7 +258,7 @@ test("keeps only the beginning of a long member that differs", async () => {
   expect((await compare(source.url, target.url)).findings).toMatchObject([{ key: "s", element }]);
 });
 
-test("draws a sample from all keys of both sides, and limits and quotes what it names", async () => {
+test("a sampled compare draws keys evenly from both sides, and escapes and limits the keys that it prints", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const fill = (prefix: string) => [["MSET", ...range(3000).flatMap((index) => [`${prefix}${index}`, "v"])]];
   await write([source], fill("s\x1b\xff\n"));
@@ -273,7 +276,7 @@ test("draws a sample from all keys of both sides, and limits and quotes what it 
   expect(text).toMatch(/\nmissing: "s\\x1b\\xff\\x0a\d+": the string is only in the source\n.*\nnot shown: 9 more/);
 });
 
-test("reads all masters of a Redis Cluster, and does not trust a scan while a slot migrates", async () => {
+test("compare reads all masters of a Redis Cluster, and does not trust a scan while a slot migrates", async () => {
   const [bus, otherBus] = [String(await freePort()), String(await freePort())];
   const start = (port: string) => startRedis("--cluster-enabled", "yes", "--cluster-port", port);
   const [one, other, table] = await Promise.all([start(bus), start(otherBus), startTable()]);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ByteBudget } from "../../../migrate/import/byte-budget.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
 
-test("work begins in its order as room comes free, also after a failure", async () => {
+test("ByteBudget starts queued tasks in order as bytes are released, including by a failed task", async () => {
   const budget = new ByteBudget(10);
   const begun: number[] = [];
   const ends = [6, 3, 8, 1].map((sizeBytes) => {

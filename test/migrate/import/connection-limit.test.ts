@@ -22,14 +22,14 @@ async function fill(end: TestEnd): Promise<TestEnd> {
   return end;
 }
 
-test("an import copies 16 databases into a table with 8 connections", async () => {
+test("an import copies 16 databases into a table that allows only 8 connections", async () => {
   const [source, target] = [await fill(await startRedis()), await startLimited()];
   const { result, text } = await importBetween(source.url, target.url, { patienceSeconds: 2 });
   expect(result, text).toBe(true);
   expect(String(await target.ask("INFO", "keyspace")).match(/keys=1,/g)).toHaveLength(DATABASES.length);
 });
 
-test("an export reads 16 databases of a table with 8 connections", async () => {
+test("an export reads 16 databases from a table that allows only 8 connections", async () => {
   const { url } = await fill(await startLimited());
   const run = await exportFile(url, join(makeFolder(), "all.rdb"), { patienceSeconds: 2 });
   expect(run).toEqual({ result: true, text: expect.stringContaining("wrote 16 keys") });

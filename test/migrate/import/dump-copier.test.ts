@@ -29,7 +29,7 @@ async function openCopier(sourceUrl: string, targetUrl: string) {
   return { source, copier, copy, streams, sizes };
 }
 
-test("the source dumps at most 1 MiB at once, and never a huge value", async () => {
+test("the DUMP copier has at most 1 MiB of DUMPs in flight, and never runs DUMP on a huge value", async () => {
   const [redis, target] = await Promise.all([startRedis(), startRedis()]);
   const names = Array.from({ length: 30 }, (_, index) => `key ${index}`);
   await redis.send([...names.map((name) => ["SETRANGE", name, "200000", "x"]), ["SETRANGE", "huge", "4500000", "x"]]);
@@ -51,7 +51,7 @@ test("the source dumps at most 1 MiB at once, and never a huge value", async () 
   expect(sizes.get("huge")).toBe(4_500_001);
 });
 
-test("each key of a batch has its own outcome, and streams are reported", async () => {
+test("the DUMP copier returns a separate outcome for each key of a batch, and reports which keys are streams", async () => {
   const [redis, target] = await Promise.all([startRedis(), startRedis()]);
   await redis.send([
     ["MSET", "first", "v", "failing", "v", "last", "v"],
@@ -67,7 +67,7 @@ test("each key of a batch has its own outcome, and streams are reported", async 
   expect([streams, [...sizes.keys()]]).toEqual([["stream"], ["first", "stream", "last"]]);
 });
 
-test("a key is removed together with its unfinished pieces", async () => {
+test("removing a key from the target also removes the work key of its unfinished copy", async () => {
   const [redis, target] = await Promise.all([startRedis(), startRedis()]);
   const key = Buffer.from("key");
   await target.ask("MSET", "key", "old", String(workKeyOf(key, undefined).name), "half", "other", "v");
@@ -76,7 +76,7 @@ test("a key is removed together with its unfinished pieces", async () => {
   expect(await target.ask("KEYS", "*")).toEqual(["other"]);
 });
 
-test("no listpack with an entry that versions of Redis disagree about is sent to a Redis", async () => {
+test("an import sends Redis no listpack with a 16,378-byte entry, on whose encoding Redis versions disagree", async () => {
   const limits = ["--hash-max-listpack-value", "20000", "--zset-max-listpack-value", "20000"];
   const [redis, target] = await Promise.all([startRedis(...limits), startRedis()]);
   // What precedes the entry lets the compression hide its head.

@@ -53,34 +53,44 @@ function read(end: TestEnd): Promise<unknown[]> {
   ]);
 }
 
-describe.runIf(hasNewerServers)("with newer servers", () => {
-  test.each(Object.entries(NEWER_SERVERS))("%s gives them to a table and takes them back", async (_name, server) => {
-    const [source, back, table] = await Promise.all([startNewer(server).then(fill), startNewer(server), startTable()]);
-    const wanted = await read(source);
-    for (const rewrite of [(command: readonly string[]) => command, inPieces]) {
-      for (const end of [table, back]) await end.ask("FLUSHALL");
-      expect((await importBetween(await startProxy(source, rewrite), table.url)).result).toBe(true);
-      expect((await importBetween(await startProxy(table, rewrite), back.url)).result).toBe(true);
-      expect([await read(table), await read(back)]).toEqual([wanted, wanted]);
-    }
-    await back.ask("FLUSHALL");
-    expect((await importFile(await saveFrom(source), back.url)).result).toBe(true);
-    expect(await read(back)).toEqual(wanted);
-  });
+describe.runIf(hasNewerServers)("hash field expiries with servers that support them", () => {
+  test.each(Object.entries(NEWER_SERVERS))(
+    "an import preserves them into a table and back: %s",
+    async (_name, server) => {
+      const [source, back, table] = await Promise.all([
+        startNewer(server).then(fill),
+        startNewer(server),
+        startTable(),
+      ]);
+      const wanted = await read(source);
+      for (const rewrite of [(command: readonly string[]) => command, inPieces]) {
+        for (const end of [table, back]) await end.ask("FLUSHALL");
+        expect((await importBetween(await startProxy(source, rewrite), table.url)).result).toBe(true);
+        expect((await importBetween(await startProxy(table, rewrite), back.url)).result).toBe(true);
+        expect([await read(table), await read(back)]).toEqual([wanted, wanted]);
+      }
+      await back.ask("FLUSHALL");
+      expect((await importFile(await saveFrom(source), back.url)).result).toBe(true);
+      expect(await read(back)).toEqual(wanted);
+    },
+  );
 
-  test.each([false, true])("an export is loaded by Redis 7.4 and 8; in pieces: %s", async (isInPieces) => {
-    const [table, other] = await Promise.all([startTable().then(fill), startTable()]);
-    const path = join(makeFolder(), "dump.rdb");
-    const run = await exportFile(isInPieces ? await startProxy(table, inPieces) : table.url, path);
-    expect([run.result, run.text]).toEqual([true, expect.stringContaining("needs Redis 7.4 or later")]);
-    expect((await importFile(path, other.url)).text).toContain("RDB version 12");
-    const loaded = await Promise.all(
-      [NEWER_SERVERS.redis74, NEWER_SERVERS.redis8].map((one) => startFrom(path, programOf(one))),
-    );
-    for (const end of [other, ...loaded]) expect(await read(end)).toEqual(await read(table));
-  });
+  test.each([false, true])(
+    "Redis 7.4 and 8 load them from an exported RDB file (hash read in pieces: %s)",
+    async (isInPieces) => {
+      const [table, other] = await Promise.all([startTable().then(fill), startTable()]);
+      const path = join(makeFolder(), "dump.rdb");
+      const run = await exportFile(isInPieces ? await startProxy(table, inPieces) : table.url, path);
+      expect([run.result, run.text]).toEqual([true, expect.stringContaining("needs Redis 7.4 or later")]);
+      expect((await importFile(path, other.url)).text).toContain("RDB version 12");
+      const loaded = await Promise.all(
+        [NEWER_SERVERS.redis74, NEWER_SERVERS.redis8].map((one) => startFrom(path, programOf(one))),
+      );
+      for (const end of [other, ...loaded]) expect(await read(end)).toEqual(await read(table));
+    },
+  );
 
-  test("expiries that the target has acknowledged and lost are noticed", async () => {
+  test("an import sets them again if the target acknowledges and then loses them", async () => {
     const [source, target] = await Promise.all([startNewer(NEWER_SERVERS.redis8).then(fill), startTable()]);
     let leftCount = 7;
     const lose: Rewrite = (command) => (command[0] === "HPEXPIREAT" && leftCount-- > 0 ? ["PING"] : command);
@@ -91,7 +101,7 @@ describe.runIf(hasNewerServers)("with newer servers", () => {
   test.each([
     ["some", (field: string) => field.endsWith("2"), 2],
     ["all", () => true, 1],
-  ])("%s fields may expire while their hash is copied", async (_name, isSoon, keyCount) => {
+  ])("an import succeeds if %s fields of a hash expire during its copy", async (_name, isSoon, keyCount) => {
     const [source, target] = await Promise.all([startNewer(NEWER_SERVERS.redis8).then(fill), startTable()]);
     const soon = fieldsOf(SIZES.large).filter(isSoon);
     await source.ask("HEXPIRE", "large", "9", "FIELDS", String(soon.length), ...soon);
@@ -104,14 +114,14 @@ describe.runIf(hasNewerServers)("with newer servers", () => {
   });
 });
 
-test("a target without field expiries gets nothing of such a hash, and the reason is named", async () => {
+test("an import skips and reports a hash with field expiries if the target does not support them", async () => {
   const [table, redis] = await Promise.all([startTable().then(fill), startRedis()]);
   const run = await importBetween(table.url, redis.url);
   expect(run.text).toContain('not copied: "large": its fields have expiries, which need Redis 7.4');
   expect([run.result, await redis.ask("DBSIZE")]).toEqual([false, 0]);
 });
 
-test("a file's expired fields are left out, and a release candidate of Redis 7.4 has absolute times", async () => {
+test("an RDB import omits expired hash fields, and reads the expiry format of Redis 7.4's release candidates", async () => {
   const [table, redis] = await Promise.all([startTable(), startRedis()]);
   const field = (expiry: string, name: string) => [expiry, text(name), text("v")];
   const path = saveFile(

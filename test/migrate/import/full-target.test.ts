@@ -35,7 +35,7 @@ test("a full table ends the import with an error that names the quota", async ()
   expect(result).toMatch(/^the target is full: it uses .* raise its quota\.maxBytes/);
 });
 
-test("keys that a cache evicts make the import incomplete", async () => {
+test("an import fails as incomplete if the target evicts keys", async () => {
   const { result, text } = await importInto(CACHE);
   expect(text).toMatch(/not copied: the target has evicted \d{3} keys to stay within its limit/);
   expect(result).toBe(false);
@@ -45,12 +45,15 @@ test.each([
   ["memory", /not copied: the target has evicted \d{3} keys/],
   ["memory stats", /not copied: the target has evicted keys/],
   ["memory stats LOGS", /not checked: whether the target has evicted keys/],
-])("a cache that refuses to show %s still makes the import incomplete", async (hidden, line) => {
-  const hide: Rewrite = (command) => (hidden.split(" ").includes(command[1] ?? "") ? ["NOSUCHCOMMAND"] : command);
-  expect(await importInto(CACHE, hide)).toEqual({ result: false, text: expect.stringMatching(line) });
-});
+])(
+  "an import into an evicting table fails as incomplete even if the table hides these statistics: %s",
+  async (hidden, line) => {
+    const hide: Rewrite = (command) => (hidden.split(" ").includes(command[1] ?? "") ? ["NOSUCHCOMMAND"] : command);
+    expect(await importInto(CACHE, hide)).toEqual({ result: false, text: expect.stringMatching(line) });
+  },
+);
 
-test("evictions also make the import of a file incomplete", async () => {
+test("an RDB import fails as incomplete if the target evicts keys", async () => {
   const { source, folder, target } = await startEnds(CACHE);
   await source.ask("SAVE");
   const { lines, deps } = createDeps();
@@ -65,6 +68,6 @@ test("evictions also make the import of a file incomplete", async () => {
   expect(lines).toContainEqual(expect.stringMatching(/^not copied: the target has evicted/));
 });
 
-test("a cache with room takes all keys", async () => {
+test("an import into a table with an eviction policy succeeds if all keys fit", async () => {
   expect((await importInto({ maxBytes: 1_000_000, evictionPolicy: "allkeys-lru" })).result).toBe(true);
 });

@@ -6,7 +6,7 @@ const load = (name: string, result: number) => [
   `#!lua name=${name}\nredis.register_function('${name}', function() return ${result} end)`,
 ];
 
-test("libraries arrive in both directions, and one with other code is named unless it is replaced", async () => {
+test("an import copies function libraries in both directions, and overwrites a differing library only with --replace", async () => {
   const [redis, table, back] = await Promise.all([startRedis(), startTable(), startRedis()]);
   await redis.send([load("fresh", 1), load("same", 2), load("changed", 3)]);
   await table.send([load("same", 2), load("changed", 0)]);
@@ -18,7 +18,7 @@ test("libraries arrive in both directions, and one with other code is named unle
   expect([(await importBetween(table.url, back.url)).result, await back.send(calls)]).toEqual([true, [1, 2, 3]]);
 });
 
-test("libraries that cannot be listed or loaded are named, unless they are not wanted", async () => {
+test("an import reports function libraries that it cannot list or load, unless it was asked to skip functions", async () => {
   const [redis, old, table] = await Promise.all([
     startRedis(..."--user reader on >pw ~* +@all -function".split(" ")),
     startRedis("--rename-command", "FUNCTION", ""),

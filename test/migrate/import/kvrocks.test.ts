@@ -74,18 +74,21 @@ async function expectSame(table: TestEnd, model: TestEnd): Promise<void> {
 describe.runIf(hasKvrocks)("Kvrocks", () => {
   beforeAll(() => void installCondaProgram(KVROCKS, "kvrocks"), INSTALL_LIMIT_MS);
 
-  test.each(["yes", "no"])("all types of Redis arrive, with redis-cursor-compatible %s", async (isCompatible) => {
-    const kvrocks = await startKvrocks("--redis-cursor-compatible", isCompatible);
-    const [table, model] = await Promise.all([startTable(), startModel(), kvrocks.send(DATA)]);
-    const { result, text } = await importBetween(kvrocks.url, table.url);
-    expect(text).toMatch(/^source: \S+, Kvrocks 2.14.0, keys not counted\n/);
-    expect(text).toContain("the source has 1,116 keys; the target has 1,116 of them");
-    expect(result).toBe(true);
-    if (isCompatible === "no") expect((await compare(kvrocks.url, table.url)).findings).toEqual([]);
-    await expectSame(table, model);
-  });
+  test.each(["yes", "no"])(
+    "an import from Kvrocks copies all Redis data types (redis-cursor-compatible %s)",
+    async (isCompatible) => {
+      const kvrocks = await startKvrocks("--redis-cursor-compatible", isCompatible);
+      const [table, model] = await Promise.all([startTable(), startModel(), kvrocks.send(DATA)]);
+      const { result, text } = await importBetween(kvrocks.url, table.url);
+      expect(text).toMatch(/^source: \S+, Kvrocks 2.14.0, keys not counted\n/);
+      expect(text).toContain("the source has 1,116 keys; the target has 1,116 of them");
+      expect(result).toBe(true);
+      if (isCompatible === "no") expect((await compare(kvrocks.url, table.url)).findings).toEqual([]);
+      await expectSame(table, model);
+    },
+  );
 
-  test("a table goes into Kvrocks, without its other databases, and comes back the same", async () => {
+  test("database 0 round-trips through Kvrocks, and other databases are reported as not copied", async () => {
     const [kvrocks, table, model] = await Promise.all([startKvrocks(), startTable(), startModel()]);
     await model.send([
       ["SELECT", "1"],
@@ -101,7 +104,7 @@ describe.runIf(hasKvrocks)("Kvrocks", () => {
     expect((await importBetween(`${kvrocks.url}/1`, table.url)).result).toMatch(/^the source has no database 1/);
   });
 
-  test("types that only Kvrocks has, and other namespaces, are named", async () => {
+  test("an import reports Kvrocks-only types and other namespaces as not copied", async () => {
     const [kvrocks, table] = await Promise.all([
       startKvrocks("--requirepass", "secret", "--repl-namespace-enabled", "yes"),
       startTable(),
@@ -117,7 +120,7 @@ describe.runIf(hasKvrocks)("Kvrocks", () => {
     expect(await table.ask("MGET", "k", "own")).toEqual(["v", "v"]);
   });
 
-  test("JSON documents arrive with their expiries, go back, and compare equal by value", async () => {
+  test("JSON documents are imported in both directions with their expiries, and compare as equal", async () => {
     const [kvrocks, table] = await Promise.all([startKvrocks(), startTable()]);
     const large = `["${"x".repeat(300_000)}"]`;
     await kvrocks.send([
@@ -145,7 +148,7 @@ describe.runIf(hasKvrocks)("Kvrocks", () => {
     ]);
   });
 
-  test("both masters of a cluster are read, and a scan whose cursor was forgotten copies nothing twice", async () => {
+  test("an import reads both masters of a cluster, and copies nothing twice if a master forgets its SCAN cursor", async () => {
     const start = () => startKvrocks("--cluster-enabled", "yes");
     const [one, other, table] = await Promise.all([start(), start(), startTable()]);
     const [first, second] = ["1".repeat(40), "2".repeat(40)];

@@ -14,7 +14,7 @@ import { importBetween, makeFolder, startProxy, startRedis, startTable } from ".
 import { freePort } from "../../support/free-port.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-test("a password file is read again at each login, and a late token is waited for", async () => {
+test("an import rereads its password file at each login, and retries until the file has the rotated password", async () => {
   const [redis, target, folder] = [await startRedis("--requirepass", "first"), await startRedis(), makeFolder()];
   const [passwordFile, stateFile] = [join(folder, "token"), join(folder, "state.json")];
   writeFileSync(passwordFile, "first\n");
@@ -31,7 +31,7 @@ test("a password file is read again at each login, and a late token is waited fo
   expect([(await finish(stateFile)).result, await target.ask("GET", "k")]).toEqual([true, "v"]);
 });
 
-test("a server that cannot redirect announcements is followed in RESP3", async () => {
+test("the change feed uses RESP3 if the source refuses CLIENT TRACKING with REDIRECT", async () => {
   const redis = await startRedis();
   const url = await startProxy(redis, (command) => (command.includes("REDIRECT") ? ["NOSUCHCOMMAND"] : command));
   const { feed, take } = await startFeed(url);
@@ -41,7 +41,7 @@ test("a server that cannot redirect announcements is followed in RESP3", async (
   expect((await take()).resets).not.toEqual([]);
 });
 
-test("a server with cluster_enabled:1 is a cluster, whatever its mode", async () => {
+test("a server with cluster_enabled:1 is treated as a cluster, even if it reports redis_mode:standalone", async () => {
   const redis = await startRedis("--cluster-enabled", "yes", "--cluster-port", `${await freePort()}`);
   const url = await startProxy(redis, (command) =>
     command[1] === "server" ? ["ECHO", "redis_mode:standalone"] : command,
@@ -50,7 +50,7 @@ test("a server with cluster_enabled:1 is a cluster, whatever its mode", async ()
   expect((await identify(server).finally(() => server.close(new Error("done")))).isSharded).toBe(true);
 });
 
-test("libraries behind a renamed FUNCTION are not taken for none", async () => {
+test("compare and import fail if the source has function libraries but its FUNCTION command is renamed", async () => {
   const [redis, target] = await Promise.all([startRedis("--rename-command", "FUNCTION", "HIDDEN"), startRedis()]);
   expect((await compare(redis.url, target.url)).isEqual).toBe(true);
   await redis.ask("HIDDEN", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)");
@@ -62,7 +62,7 @@ test("libraries behind a renamed FUNCTION are not taken for none", async () => {
   expect((await finish(stateFile)).result).toBe(false);
 });
 
-test("an expiry is kept exactly, and the latest possible one is no difference", async () => {
+test("an import preserves expiry times exactly, and compare accepts a key with the maximum expiry time", async () => {
   const [redis, table] = await Promise.all([startRedis(), startTable()]);
   await redis.send([
     ["SET", "small", "v", "EX", "1000"],
@@ -76,7 +76,7 @@ test("an expiry is kept exactly, and the latest possible one is no difference", 
   expect((await compare(redis.url, table.url)).findings).toEqual([]);
 });
 
-test("a key keeps its time to live if the target's clock is an hour ahead", async () => {
+test("an imported key keeps its TTL if the target's clock is an hour ahead", async () => {
   const [redis, target] = await Promise.all([startRedis(), startRedis()]);
   await redis.ask("SET", "k", "v", "EX", "1000");
   const ahead = () => ["ECHO", `redis_version:7.0.0\r\nserver_time_usec:${1000 * (Date.now() + 3_600_000)}`];

@@ -36,7 +36,7 @@ async function startListPair(...targetOptions: readonly string[]) {
   return { source, target };
 }
 
-test("broken connections at both ends are waited out, and each key is counted once", async () => {
+test("an import retries after broken connections to the source and the target, and counts each key once", async () => {
   const { source, target } = await startPair(300);
   const from = await startProxy(
     source,
@@ -53,7 +53,7 @@ test("broken connections at both ends are waited out, and each key is counted on
   expect([result, await target.ask("DBSIZE")]).toEqual([true, 300]);
 });
 
-test("the check copies what the target has acknowledged and lost", async () => {
+test("an import's final check copies a key again that the target acknowledged and then lost", async () => {
   const { source, target } = await startPair(20);
   const { result, text } = await importBetween(
     source.url,
@@ -66,7 +66,7 @@ test("the check copies what the target has acknowledged and lost", async () => {
   expect([result, await readAll(target)]).toEqual([true, await readAll(source)]);
 });
 
-test("replacements from just before an interruption are made again", async () => {
+test("with --replace, an import repeats the writes from just before a broken connection, since they may be lost", async () => {
   const { source, target } = await startPair(1100);
   await target.ask("MSET", ...numbered(1100).flatMap((name) => [name, "old"]));
   const [lose, cut] = [at("RESTORE", 10, () => ["PING"]), at("RESTORE", 1090, () => "cut")];
@@ -76,22 +76,22 @@ test("replacements from just before an interruption are made again", async () =>
 });
 
 test.each<[string, Rewrite]>([
-  ["whose reply is lost is not added twice", () => "cut"],
-  ["that a failover drops leaves no hole", () => ["EXISTS", "nothing"]],
-])("a piece %s", async (_name, act) => {
+  ["the reply to a piece is lost", () => "cut"],
+  ["a failover drops a piece", () => ["EXISTS", "nothing"]],
+])("a list that is imported in pieces has no duplicates or gaps if %s", async (_name, act) => {
   const { source, target } = await startListPair();
   expect((await importBetween(source.url, await startProxy(target, at("RPUSH", 2, act)))).result).toBe(true);
   expect(await readAll(target)).toEqual(await readAll(source));
 });
 
-test("pieces that are lost at the last moment do not stay lost", async () => {
+test("an import copies a large list again if the target loses pieces just before the copy completes", async () => {
   const { source, target } = await startListPair();
   const trim = at("PERSIST", 1, ([, key = ""]) => ["LTRIM", key, "0", "9"]);
   expect((await importBetween(source.url, await startProxy(target, trim))).result).toBe(true);
   expect(await readAll(target)).toEqual(await readAll(source));
 });
 
-test("a check that was interrupted is made again", async () => {
+test("an import repeats its final check if that check is interrupted", async () => {
   const { source, target } = await startPair(20);
   // The first key is seen and lost at once, as DEL answers 1 too.
   const lose = at("EXISTS", 1, ([, key = ""]) => ["DEL", key]);
@@ -100,7 +100,7 @@ test("a check that was interrupted is made again", async () => {
   expect([(await importBetween(source.url, url)).result, await target.ask("DBSIZE")]).toEqual([true, 20]);
 });
 
-test("a list that keeps changing is named, and nothing of it stays", async () => {
+test("an import reports a large list that changes faster than it can be copied, and leaves no partial copy", async () => {
   const { source, target } = await startListPair();
   const busy = await startProxy(source, (command) => (command[0] === "LLEN" ? ["RPUSH", "list", "more"] : command));
   const { result, text } = await importBetween(busy, target.url);
@@ -108,7 +108,7 @@ test("a list that keeps changing is named, and nothing of it stays", async () =>
   expect([result, await target.ask("DBSIZE")]).toEqual([false, 0]);
 });
 
-test("a stopped import goes on behind its last whole page", async () => {
+test("a stopped import resumes after its last completed page of keys", async () => {
   const { source, target } = await startPair(1500);
   const stateFile = join(makeFolder(), "state.json");
   const stopping = new AbortController();
@@ -142,8 +142,8 @@ test("a stopped import goes on behind its last whole page", async () => {
 
 test.each([
   ["under a work key that expires", []],
-  ["in place, where the target cannot rename", ["--rename-command", "RENAMENX", ""]],
-])("half a value %s is finished by the next run", async (_name, options) => {
+  ["under its own name, because the target has no RENAMENX", ["--rename-command", "RENAMENX", ""]],
+])("the next run of an import completes a value that was half copied %s", async (_name, options) => {
   const { source, target } = await startListPair(...options);
   const url = await startProxy(
     target,

@@ -11,32 +11,35 @@ import { identify } from "../../../operator/redis/survey.ts";
 import { importBetween, makeFolder, readAll, startProxy, startRedis } from "../../support/backup/import-bench.ts";
 import { asPika } from "../../support/redis/pika-stand-in.ts";
 
-test.each(["one run", "a new run for each page"])("each key of a Pika is listed once, by %s", async (runs) => {
-  const pika = await startRedis();
-  const names = Array.from({ length: 1001 }, (_, i) => `\xff${i}`);
-  await pika.send([
-    ["MSET", ...names.flatMap((name) => [`s${name}`, "v"])],
-    ...names.map((name) => ["XADD", `x${name}`, "*", "f", "v"]),
-    ["SADD", "_internal:slotkey:4migrate:7", "of Codis"],
-  ]);
-  const url = await startProxy(pika, asPika("3.5.5"));
-  const source = new Server(readAddress("source", { url }), new SystemClock());
-  onTestFinished(() => source.close(new Error("done")));
-  const facts = await identify(source);
-  const journal = new Journal("job", join(makeFolder(), "state.json"));
-  const pages = new KeyPages(source, facts);
-  const listed: string[] = [];
-  for (let position: Position = START; ; position = journal.read() as Position) {
-    const page = await (runs === "one run" ? pages : new KeyPages(source, facts)).read(position);
-    if (page === undefined) break;
-    expect(page.keys.length).toBeLessThanOrEqual(1000);
-    listed.push(...page.keys.map((key) => key.toString("latin1")));
-    journal.write({ ...position, ...page.next });
-  }
-  expect(listed.sort()).toEqual(names.flatMap((name) => [`s${name}`, `x${name}`]).sort());
-});
+test.each(["one run", "a new run for each page"])(
+  "KeyPages lists each key of a Pika server exactly once, in %s",
+  async (runs) => {
+    const pika = await startRedis();
+    const names = Array.from({ length: 1001 }, (_, i) => `\xff${i}`);
+    await pika.send([
+      ["MSET", ...names.flatMap((name) => [`s${name}`, "v"])],
+      ...names.map((name) => ["XADD", `x${name}`, "*", "f", "v"]),
+      ["SADD", "_internal:slotkey:4migrate:7", "of Codis"],
+    ]);
+    const url = await startProxy(pika, asPika("3.5.5"));
+    const source = new Server(readAddress("source", { url }), new SystemClock());
+    onTestFinished(() => source.close(new Error("done")));
+    const facts = await identify(source);
+    const journal = new Journal("job", join(makeFolder(), "state.json"));
+    const pages = new KeyPages(source, facts);
+    const listed: string[] = [];
+    for (let position: Position = START; ; position = journal.read() as Position) {
+      const page = await (runs === "one run" ? pages : new KeyPages(source, facts)).read(position);
+      if (page === undefined) break;
+      expect(page.keys.length).toBeLessThanOrEqual(1000);
+      listed.push(...page.keys.map((key) => key.toString("latin1")));
+      journal.write({ ...position, ...page.next });
+    }
+    expect(listed.sort()).toEqual(names.flatMap((name) => [`s${name}`, `x${name}`]).sort());
+  },
+);
 
-test("a Pika that refuses KEYS is not copied without its streams, unless it is too old to have any", async () => {
+test("an import fails if Pika refuses KEYS, which alone lists streams, unless that version has no streams", async () => {
   const [pika, target] = await Promise.all([startRedis(), startRedis()]);
   await pika.ask("SET", "k", "v");
   const refusing = async (version: string, error: string) => {
@@ -50,7 +53,7 @@ test("a Pika that refuses KEYS is not copied without its streams, unless it is t
   expect(await refusing("3.3.6", "NOPERM no")).toEqual([true, 1]);
 });
 
-test("a key that has two types in Pika 3 is named once, and not copied by halves", async () => {
+test("an import skips a Pika 3 key that has two types at once, and reports it once", async () => {
   const [pika, target] = await Promise.all([startRedis(), startRedis()]);
   await pika.send([
     ["MSET", "empty", "", "plain", "v"],
@@ -67,7 +70,7 @@ test("a key that has two types in Pika 3 is named once, and not copied by halves
   expect([result, await target.ask("KEYS", "*")]).toEqual([false, ["plain"]]);
 });
 
-test.each(["3.5.5", "4.0.0"])("streams and scores of -inf of Pika %s are copied", async (version) => {
+test.each(["3.5.5", "4.0.0"])("an import copies streams and -inf scores from Pika %s", async (version) => {
   const [pika, target] = await Promise.all([startRedis(), startRedis()]);
   await pika.ask("XADD", "stream", "1-1", "f", "v");
   await pika.ask("ZADD", "zset", "-inf", "lowest", "1", "other");
@@ -75,7 +78,7 @@ test.each(["3.5.5", "4.0.0"])("streams and scores of -inf of Pika %s are copied"
   expect(await readAll(target)).toEqual(await readAll(pika));
 });
 
-test("what Pika 3 cannot hold is named, and a stream that it has is kept", async () => {
+test("an import into Pika 3 reports values that Pika cannot store, and keeps an existing stream", async () => {
   const [source, pika] = await Promise.all([startRedis(), startRedis()]);
   await source.send([
     ["SET", "far", "v", "EXAT", String(2 ** 32)],
@@ -96,7 +99,7 @@ test("what Pika 3 cannot hold is named, and a stream that it has is kept", async
   expect([result, await readAll(pika)]).toEqual([false, before]);
 });
 
-test("a key that Pika 4.0 cuts at a zero byte is named, in both directions", async () => {
+test("an import to or from Pika 4.0 reports a key whose name Pika truncates at a zero byte", async () => {
   const [source, pika, target] = await Promise.all([startRedis(), startRedis(), startRedis()]);
   const url = await startProxy(pika, asPika("4.0.0"));
   await source.send([

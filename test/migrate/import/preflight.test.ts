@@ -7,7 +7,7 @@ import { importBetween, makeFolder, startProxy, startRedis, startTable } from ".
 import { freePort } from "../../support/free-port.ts";
 import { TestAuthority } from "../../support/network/certificates.ts";
 
-test("an end that is unfit is refused by name, and nothing is copied", async () => {
+test("an import refuses an unsuitable source or target with the reason, and copies nothing", async () => {
   const [redis, other, halfUpgraded] = await Promise.all([startRedis(), startRedis(), startTable({ level: () => 1 })]);
   await redis.ask("SET", "k", "v");
   const refusal = async (source: string, target: string) => (await importBetween(source, target)).result;
@@ -34,14 +34,14 @@ test("an end that is unfit is refused by name, and nothing is copied", async () 
   expect([await other.ask("DBSIZE"), await halfUpgraded.ask("DBSIZE")]).toEqual([0, 0]);
 });
 
-test("a table at level 1 can be left, by type", async () => {
+test("an import from a table at feature level 1 uses type-specific commands, since its DUMP format is not Redis's", async () => {
   const [table, redis] = await Promise.all([startTable({ level: () => 1 }), startRedis()]);
   await table.ask("SET", "k", "v");
   expect((await importBetween(table.url, redis.url)).text).toContain("the source's DUMP is not in the format of Redis");
   expect(await redis.ask("GET", "k")).toBe("v");
 });
 
-test("TLS and passwords, which are never shown", async () => {
+test("an import connects with TLS and a password, and never prints the password", async () => {
   const folder = makeFolder();
   const write = (name: string, text: string) => {
     writeFileSync(join(folder, name), text);

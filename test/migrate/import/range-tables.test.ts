@@ -40,7 +40,7 @@ function cutOnce(): Rewrite {
   return (command) => (command[0] === "RPUSH" && ++count === 2 ? "cut" : command);
 }
 
-test("values in pieces arrive at the edges of ranges, and appear whole where their range has room", async () => {
+test("an import copies large values at range boundaries, and builds them in place only if no work key fits in the range", async () => {
   const [source, target] = await Promise.all([startLists(EDGE_KEYS), startTable({ splitKeys })]);
   const grownInPlace = new Set<string | undefined>();
   const url = await startProxy(target, (command) => {
@@ -54,7 +54,7 @@ test("values in pieces arrive at the edges of ranges, and appear whole where the
 });
 
 test.each(["g", "n"])(
-  "half a value of the key %s is finished by the next run, and its work key is never copied",
+  "the next import into a Range table completes a half-copied value, and no import copies its work key (key %s)",
   async (key) => {
     const [source, target, back] = await Promise.all([startLists([key]), startTable({ splitKeys }), startRedis()]);
     const url = await startProxy(target, cutOnce());
@@ -70,7 +70,7 @@ test.each(["g", "n"])(
   },
 );
 
-test("a user who may not ask for the ranges gets values in pieces too", async () => {
+test("an import copies large values into a Range table even if its user may not run PKCLUSTER", async () => {
   const [source, target] = await Promise.all([startLists(["a", "z"]), startTable({ splitKeys })]);
   const refused = ["EVAL", "return redis.error_reply('NOPERM no')", "0"];
   const url = await startProxy(target, (command) => (command[0] === "PKCLUSTER" ? refused : command));
@@ -78,7 +78,7 @@ test("a user who may not ask for the ranges gets values in pieces too", async ()
   expect(await readAll(target)).toEqual(await readAll(source));
 });
 
-test(`a Range table is exported, and the file is imported into other ranges, seed ${SEED}`, async () => {
+test(`an RDB export of a Range table can be imported into a table with different ranges (seed ${SEED})`, async () => {
   const [table, other] = await Promise.all([startTable({ splitKeys }), startTable({ splitKeys: ["key 1", "s"] })]);
   await fillSmall(table, SEED);
   const path = join(makeFolder(), "dump.rdb");
@@ -87,7 +87,7 @@ test(`a Range table is exported, and the file is imported into other ranges, see
   expect(await readEverything(other)).toEqual(await readEverything(table));
 });
 
-test("a restore sends each key to its range's leader, and an import knows all nodes", async () => {
+test("in a Range table, a restore sends each key to its range's leader, and an import discovers all nodes", async () => {
   const cluster = new Harness({ nodeCount: 3, tables: [{ name: "default", slots: 4 }] });
   // The nodes 0, 1, 2 and 0 lead the slots, whose numbers do not ascend with their keys.
   const [first = "", g = "", n = "", t = ""] = firstKeysOf(["g", "n", "t"]);

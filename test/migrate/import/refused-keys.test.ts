@@ -26,21 +26,24 @@ function exportTo(path: string, url: string) {
   return run((deps) => runExport({ source: { url }, path, patienceSeconds: 5, skipsFunctions: true }, deps));
 }
 
-test.each(["server", "file"])("the target's user may not write every key of a %s", async (kind) => {
-  const [source, target] = await Promise.all([startRedis(), startWithUser("+@all ~app:*")]);
-  await source.ask("MSET", "app:1", "1", "other", "2", "app:2", "3");
-  await target.ask("SET", "app:2", "live");
-  const [path, stateFile] = [join(makeFolder(), "dump.rdb"), join(makeFolder(), "state.json")];
-  await exportTo(path, source.url);
-  const options = { path, stateFile, isReplacing: false, isSalvaging: false, patienceSeconds: 5 };
-  const outcome = await (kind === "server"
-    ? importBetween(source.url, asUser(target.url))
-    : run((deps) => runFileImport({ ...options, database: undefined, target: { url: asUser(target.url) } }, deps)));
-  expect(outcome).toEqual({ result: false, text: expect.stringMatching(/not copied: "other": .*NOPERM[^\n]*\n$/) });
-  expect(await target.ask("MGET", "app:1", "other", "app:2")).toEqual(["1", null, "live"]);
-});
+test.each(["server", "file"])(
+  "an import from a %s reports the keys that the target's user may not write, and copies the rest",
+  async (kind) => {
+    const [source, target] = await Promise.all([startRedis(), startWithUser("+@all ~app:*")]);
+    await source.ask("MSET", "app:1", "1", "other", "2", "app:2", "3");
+    await target.ask("SET", "app:2", "live");
+    const [path, stateFile] = [join(makeFolder(), "dump.rdb"), join(makeFolder(), "state.json")];
+    await exportTo(path, source.url);
+    const options = { path, stateFile, isReplacing: false, isSalvaging: false, patienceSeconds: 5 };
+    const outcome = await (kind === "server"
+      ? importBetween(source.url, asUser(target.url))
+      : run((deps) => runFileImport({ ...options, database: undefined, target: { url: asUser(target.url) } }, deps)));
+    expect(outcome).toEqual({ result: false, text: expect.stringMatching(/not copied: "other": .*NOPERM[^\n]*\n$/) });
+    expect(await target.ask("MGET", "app:1", "other", "app:2")).toEqual(["1", null, "live"]);
+  },
+);
 
-test("a name that is too long for a table, and names like those of the import's own keys", async () => {
+test("an import reports a key whose name is too long, and treats user keys with the prefix pika-import: as normal keys", async () => {
   const [source, target] = await Promise.all([startRedis(), startTable()]);
   await source.ask("MSET", "k".repeat(70_000), "1", "pika-import:{1}mine", "2", "pika-import:probe", "3");
   await target.ask("SET", "pika-import:probe", "live");
@@ -51,7 +54,7 @@ test("a name that is too long for a table, and names like those of the import's 
   expect(await target.ask("MGET", "pika-import:{1}mine", "pika-import:probe")).toEqual(["2", "live"]);
 });
 
-test("an element for which the target closes the connection", async () => {
+test("an import reports a key whose oversized element makes the target close the connection, and copies the rest", async () => {
   const [source, target] = await Promise.all([
     startRedis("--rdbcompression", "no"),
     startRedis("--proto-max-bulk-len", "2mb"),
@@ -68,7 +71,7 @@ test("an element for which the target closes the connection", async () => {
   expect(await target.ask("LLEN", "large")).toBe(2);
 });
 
-test("an export goes on without the keys and the databases that its user may not read", async () => {
+test("an export skips and reports the keys and databases that its user may not read", async () => {
   const source = await startWithUser("+@all -select +select|0 +select|2 ~app:*");
   for (const database of ["0", "1", "2"])
     await source.send([

@@ -40,7 +40,7 @@ async function fill(end: TestEnd): Promise<void> {
   ]);
 }
 
-test(`from Redis into a table and back, seed ${SEED}`, async () => {
+test(`an import from Redis into a table and back preserves all keys (seed ${SEED})`, async () => {
   const [redis, table, back] = await Promise.all([startRedis(), startTable(), startRedis()]);
   await fill(redis);
   const run = await importBetween(redis.url, table.url);
@@ -52,7 +52,7 @@ test(`from Redis into a table and back, seed ${SEED}`, async () => {
   expect(await back.ask("TTL", "long zset")).toBeCloseTo(1000, -3);
 });
 
-test(`from Pika into a table and back, by type, seed ${SEED}`, async () => {
+test(`an import from Pika into a table and back uses type-specific commands, since Pika has no DUMP (seed ${SEED})`, async () => {
   const [pika, table, back] = await Promise.all([startRedis(), startTable(), startRedis()]);
   await fill(pika);
   // Pika's streams have no groups, and no counters that could be set.
@@ -77,7 +77,7 @@ test(`from Pika into a table and back, by type, seed ${SEED}`, async () => {
   expect(await back.ask("TTL", "long zset")).toBeCloseTo(1000, -3);
 });
 
-test("large values go in pieces, also where the source's estimate is far too low", async () => {
+test("an import copies large values in pieces, even if MEMORY USAGE underestimates their size", async () => {
   const [redis, target] = await Promise.all([startRedis("--rdbcompression", "no"), startRedis()]);
   await redis.send([
     ["SETRANGE", "string", "4500000", "end"],
@@ -97,14 +97,14 @@ test("large values go in pieces, also where the source's estimate is far too low
   expect(await readAll(target)).toEqual(await readAll(redis));
 });
 
-test("a stream whose payload versions of Redis disagree about goes back by type", async () => {
+test("an import into Redis uses XADD for a stream whose DUMP payload some Redis versions would misread", async () => {
   const [table, redis] = await Promise.all([startTable(), startRedis()]);
   await table.ask("XADD", "stream", "1-1", "f", "x".repeat(16_378));
   expect((await importBetween(table.url, redis.url)).result).toBe(true);
   expect(await redis.ask("INFO", "commandstats")).toContain("cmdstat_xadd:calls=1,");
 });
 
-test("keys that the target has are kept, unless they are to be replaced", async () => {
+test("an import keeps the target's existing keys unless --replace is given", async () => {
   const [redis, table] = await Promise.all([startRedis("--rename-command", "DUMP", ""), startTable()]);
   await redis.send([
     ["SET", "small", "new"],
@@ -125,7 +125,7 @@ test("keys that the target has are kept, unless they are to be replaced", async 
   expect(await readAll(table)).toEqual(await readAll(redis));
 });
 
-test("each database goes to the one of its number, unless a URL names one or the target lacks it", async () => {
+test("an import copies each database to the same number, unless a URL names a database or the target lacks it", async () => {
   const [redis, table] = await Promise.all([startRedis("--databases", "32"), startTable()]);
   const keysOf = async (database: number) =>
     (
@@ -156,7 +156,7 @@ test("each database goes to the one of its number, unless a URL names one or the
   });
 });
 
-test("an import of several databases goes on in the one where it was stopped, and checks the earlier ones again", async () => {
+test("a stopped import of several databases resumes in the interrupted one, and rechecks the earlier ones", async () => {
   const [redis, table] = await Promise.all([startRedis(), startTable()]);
   await redis.send(
     [0, 3, 7].flatMap((database) => [
@@ -181,7 +181,7 @@ test("an import of several databases goes on in the one where it was stopped, an
   expect(await table.ask("INFO", "keyspace")).toMatch(/db0:keys=1,.*\r\ndb3:keys=1,.*\r\ndb7:keys=1,/);
 });
 
-test("into a Redis Cluster, and out of all its masters", async () => {
+test("an import writes into a Redis Cluster, and reads from all of its masters", async () => {
   const busPorts = [String(await freePort()), String(await freePort())] as const;
   const start = (bus: string) => startRedis("--cluster-enabled", "yes", "--cluster-port", bus);
   const [redis, one, other, table] = await Promise.all([
@@ -205,7 +205,7 @@ test("into a Redis Cluster, and out of all its masters", async () => {
   expect([await readAll(one, other), await readAll(table)]).toEqual([expected, expected]);
 });
 
-test("a pending entry that could not be rebuilt is named, also by the run that resumes the import", async () => {
+test("an import reports a stream's pending entry that it could not rebuild, even after a stop and a resume", async () => {
   const [redis, table] = await Promise.all([startRedis("--rename-command", "DUMP", ""), startTable()]);
   const lines = ["XADD s 1 f v", "XADD s 2 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >", "XDEL s 1"];
   await redis.send(lines.map((line) => line.split(" ")));

@@ -18,16 +18,19 @@ function startScan(keysPerSecond: number) {
   return { clock, stopping, scan, readUpTo };
 }
 
-test.each([1, 70, 50_000])("a scan keeps to %i keys a second, also after a long pause", async (keysPerSecond) => {
-  const { clock, scan, readUpTo } = startScan(keysPerSecond);
-  clock.advance(60_000);
-  void readUpTo(1e6);
-  await clock.advanceAsync(10_000);
-  expect(scan.keyCount).toBeGreaterThanOrEqual(10 * keysPerSecond);
-  expect(scan.keyCount).toBeLessThanOrEqual(10.2 * keysPerSecond + 1);
-});
+test.each([1, 70, 50_000])(
+  "a scan stays within %i keys per second, with no burst after a long pause",
+  async (keysPerSecond) => {
+    const { clock, scan, readUpTo } = startScan(keysPerSecond);
+    clock.advance(60_000);
+    void readUpTo(1e6);
+    await clock.advanceAsync(10_000);
+    expect(scan.keyCount).toBeGreaterThanOrEqual(10 * keysPerSecond);
+    expect(scan.keyCount).toBeLessThanOrEqual(10.2 * keysPerSecond + 1);
+  },
+);
 
-test("a lifted limit leaves no debt, and a wait ends with the import", async () => {
+test("keys scanned while the rate limit is lifted do not delay later ones, and stopping the import ends a throttling pause", async () => {
   const { clock, stopping, scan, readUpTo } = startScan(1);
   void readUpTo(5002);
   await clock.advanceAsync(1100);

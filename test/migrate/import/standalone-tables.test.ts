@@ -27,7 +27,7 @@ async function startSpread() {
   return { ports, address: readAddress("target", { url: `redis://127.0.0.1:${ports[0]}` }) };
 }
 
-test("keys are imported into a Standalone table and out of it, but not into the same", async () => {
+test("a Standalone table can be an import's source or target, but not both at once", async () => {
   const [source, target, back] = await Promise.all([startRedis(), startTable({ table }), startRedis()]);
   await source.send([
     ["SET", "a", "1"],
@@ -39,7 +39,7 @@ test("keys are imported into a Standalone table and out of it, but not into the 
   expect((await importBetween(target.url, target.url)).result).toBe("the source and the target are the same");
 });
 
-test("an import learns the other nodes, and recognizes each", async () => {
+test("an import discovers and reaches all nodes of a Standalone table", async () => {
   const { ports, address } = await startSpread();
   const server = new Server(address, new SystemClock());
   onTestFinished(() => server.close(new Error("the test is over")));
@@ -48,7 +48,7 @@ test("an import learns the other nodes, and recognizes each", async () => {
   for (const node of server.otherNodes) expect(String(await server.callAt(node, ["PING"]))).toBe("PONG");
 });
 
-test("an import goes on watching a target that has become Standalone since its start", async () => {
+test("an import still reads the target's leaders if the table becomes Standalone during the import", async () => {
   const target = await startTable({ table });
   const server = new Server(readAddress("target", { url: target.url }), new SystemClock());
   onTestFinished(() => server.close(new Error("the test is over")));
@@ -58,7 +58,7 @@ test("an import goes on watching a target that has become Standalone since its s
   expect(await new TableReplicas(server, earlier).read([], true)).toMatchObject({ history, leaders });
 });
 
-test("a read-only user, who may not list the nodes, can be a source", async () => {
+test("a Standalone table can be a source even if its read-only user may not list the nodes", async () => {
   const cluster = await startThreeNodes();
   onTestFinished(() => cluster.stop());
   cluster.changeTable("orders", { clientRouting: "Standalone" });
@@ -69,7 +69,7 @@ test("a read-only user, who may not list the nodes, can be a source", async () =
   expect((await identify(server)).product).toBe("Pika cluster");
 });
 
-test("a restore sends each key to its leader, and waits for followers", async () => {
+test("a restore into a Standalone table sends each key to its leader, and waits for followers", async () => {
   const { ports, address } = await startSpread();
   const target = new RoutedServer(address, new SystemClock());
   onTestFinished(() => target.close(new Error("the test is over")));

@@ -23,20 +23,24 @@ async function startAppending(name: string, ...options: readonly string[]) {
   return { redis, folder, pathOf: (ending: string) => join(folder, `${name}.${ending}`) };
 }
 
-test.each(["appendonly.aof", 'my "füle".aof'])("%s is complete only while no write follows its base", async (name) => {
-  const [{ redis, folder, pathOf }, table] = await Promise.all([startAppending(name), startTable()]);
-  const sources = [folder, pathOf("manifest"), pathOf("2.base.rdb")];
-  for (const source of sources) expect((await importFile(source, table.url, { isReplacing: true })).result).toBe(true);
-  expect(await table.ask("DBSIZE")).toBe(100);
-  await write(redis, 100, 1000);
-  for (const source of sources) {
-    const { result, text } = await importFile(source, table.url, { isReplacing: true });
-    expect([result, text]).toEqual([false, expect.stringMatching(REMEDY)]);
-    expect(text).toContain(`not copied: the writes in ${name}.2.incr.aof (`);
-  }
-});
+test.each(["appendonly.aof", 'my "füle".aof'])(
+  "an AOF import fails as incomplete if the incremental file has writes: %s",
+  async (name) => {
+    const [{ redis, folder, pathOf }, table] = await Promise.all([startAppending(name), startTable()]);
+    const sources = [folder, pathOf("manifest"), pathOf("2.base.rdb")];
+    for (const source of sources)
+      expect((await importFile(source, table.url, { isReplacing: true })).result).toBe(true);
+    expect(await table.ask("DBSIZE")).toBe(100);
+    await write(redis, 100, 1000);
+    for (const source of sources) {
+      const { result, text } = await importFile(source, table.url, { isReplacing: true });
+      expect([result, text]).toEqual([false, expect.stringMatching(REMEDY)]);
+      expect(text).toContain(`not copied: the writes in ${name}.2.incr.aof (`);
+    }
+  },
+);
 
-test("a base with a tail, without its manifest, or without an incremental file is incomplete", async () => {
+test("an AOF import fails as incomplete if commands follow the RDB data, or the manifest or an incremental file is missing", async () => {
   const [{ redis, folder, pathOf }, table] = await Promise.all([startAppending("a"), startTable()]);
   await write(redis, 100, 1000);
   const alone = join(makeFolder(), "dump.rdb");
@@ -53,7 +57,7 @@ test("a base with a tail, without its manifest, or without an incremental file i
   }
 });
 
-test("an append-only file of commands is refused with the remedy", async () => {
+test("an import refuses an AOF without an RDB preamble, and says what to do instead", async () => {
   const [{ folder }, table] = await Promise.all([startAppending("a", "--aof-use-rdb-preamble", "no"), startTable()]);
   expect((await importFile(folder, table.url)).result).toMatch(REMEDY);
   expect(await table.ask("DBSIZE")).toBe(0);

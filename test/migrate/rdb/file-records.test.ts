@@ -61,14 +61,14 @@ async function decodeAll(file: ByteSource): Promise<number> {
   return count;
 }
 
-test("the file that the other tests damage is read whole", async () => {
+test("the undamaged sample RDB file is read completely", async () => {
   const { damage, databases, hasChecksum } = await survey(WHOLE);
   const keyCount = databases.values().reduce((sum, span) => sum + span.keyCount, 0);
   expect([damage, hasChecksum, keyCount]).toEqual([undefined, true, VALUES.length + STREAMS.length + 6]);
   expect(await decodeAll(inMemory(WHOLE))).toBe(keyCount);
 });
 
-test("a file that ends anywhere too early names that offset", async () => {
+test("wherever an RDB file is truncated, the error gives that offset", async () => {
   for (let size = 0; size < WHOLE.length; size++) {
     const damage = await survey(WHOLE.subarray(0, size)).then(
       (found) => found.damage,
@@ -78,7 +78,7 @@ test("a file that ends anywhere too early names that offset", async () => {
   }
 });
 
-test(`a changed byte is always noticed, seed ${SEED}`, async () => {
+test(`a changed byte in an RDB file is always detected (seed ${SEED})`, async () => {
   const random = new Prng(SEED);
   for (let run = 0; run < budget(300); run++) {
     const changed = Buffer.from(WHOLE);
@@ -90,7 +90,7 @@ test(`a changed byte is always noticed, seed ${SEED}`, async () => {
   }
 });
 
-test(`damaged records throw only the parser's own errors, seed ${SEED}`, async () => {
+test(`corrupt RDB records cause only the parser's own errors (seed ${SEED})`, async () => {
   const random = new Prng(SEED);
   const pick = <Item>(items: readonly Item[]) => items[random.nextBelow(items.length)] as Item;
   const telling = [
@@ -125,7 +125,7 @@ test(`damaged records throw only the parser's own errors, seed ${SEED}`, async (
   expect([...outcomes].sort()).toEqual(["damaged", "read"]);
 });
 
-test("a huge collection is read in small parts", () => {
+test("a huge collection in an RDB file is read in small pieces", () => {
   const count = 300_000;
   const file = inMemory(rdbFile(9, key("k", ["01", length(count), Buffer.alloc(8 * count, "\x07element")])));
   let largestRead = 0;
@@ -144,7 +144,7 @@ test("a huge collection is read in small parts", () => {
   expect(largestRead).toBeLessThan(256 * 1024);
 });
 
-test(`a long compressed string unpacks in pieces to what it unpacks to at once, seed ${SEED}`, () => {
+test(`a long LZF string decompresses to the same bytes in pieces as in one step (seed ${SEED})`, () => {
   const random = new Prng(SEED);
   const tokens: number[] = [];
   for (let size = 0; size < 2.5 * STRING_PIECE_BYTES; ) {

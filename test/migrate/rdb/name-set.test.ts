@@ -8,7 +8,7 @@ import { seedOr } from "../../support/random-budget.ts";
 
 const SEED = seedOr(1);
 
-test(`it answers as a Set does, in memory and then in a file that has no name, seed ${SEED}`, () => {
+test(`NameSet behaves like a Set before and after it spills to an unlinked file (seed ${SEED})`, () => {
   const folder = makeFolder();
   const names = new NameSet(join(folder, "dump.rdb"), 16 * 1024);
   const model = new Set<string>();
@@ -23,7 +23,7 @@ test(`it answers as a Set does, in memory and then in a file that has no name, s
   names.close();
 });
 
-test("a set that outgrows its memory needs the directory", () => {
+test("NameSet throws if it must spill to disk and its directory is missing", () => {
   const names = new NameSet(join(makeFolder(), "missing/dump.rdb"), 2048);
   expect(() => {
     for (let i = 0; i < 200; i++) names.add(Buffer.from(String(i)));

@@ -30,7 +30,7 @@ function at(name: string, nth: number, act: Rewrite): Rewrite {
   return (command) => (command[0] === name && ++count === nth ? act(command) : inPieces(command));
 }
 
-test(`a table's export is loaded by redis-server and imported again, seed ${SEED}`, async () => {
+test(`both redis-server and pika import can load a table's RDB export (seed ${SEED})`, async () => {
   const [table, other] = await Promise.all([startTable(), startTable()]);
   await fillSmall(table, SEED);
   const path = newPath();
@@ -44,7 +44,7 @@ test(`a table's export is loaded by redis-server and imported again, seed ${SEED
   expect([await readEverything(await startFrom(path)), await readEverything(other)]).toEqual([expected, expected]);
 });
 
-test(`values in pieces equal those that are read whole, seed ${SEED}`, async () => {
+test(`an export that reads values in pieces preserves all data (seed ${SEED})`, async () => {
   const table = await startTable();
   await fillSmall(table, SEED);
   const path = newPath();
@@ -52,7 +52,7 @@ test(`values in pieces equal those that are read whole, seed ${SEED}`, async () 
   expect(await readEverything(await startFrom(path))).toEqual(await readEverything(table));
 });
 
-test("large values are never asked for whole, and keep pending entries that were deleted", async () => {
+test("an export never reads a large value with one command, and keeps a stream's deleted pending entries", async () => {
   const table = await startTable();
   await fillLarge(table);
   await table.ask("XDEL", "large stream", "7-1");
@@ -69,7 +69,7 @@ test("large values are never asked for whole, and keep pending entries that were
   expect(await loaded.ask("PEXPIRETIME", "large string")).toBe(FAR_MS);
 });
 
-test("a URL with a database writes that one, and functions can be left out", async () => {
+test("an export writes only the database that its URL names, and can skip the functions", async () => {
   const table = await startTable();
   await fillSmall(table, SEED);
   const path = newPath();
@@ -83,7 +83,7 @@ test.each([
   ["HSCAN", [["HSET", "k", ...numbered(5000)]], ["HLEN", "k"]],
   ["SSCAN", [["SADD", "k", ...numbered(2500)]], ["SCARD", "k"]],
   ["ZSCAN", [["ZADD", "k", ...numbered(5000)]], ["ZCARD", "k"]],
-])("a %s that begins again writes nothing twice", async (name, commands, count) => {
+])("an export writes no duplicates if a %s restarts from cursor 0", async (name, commands, count) => {
   const table = await startTable();
   await table.send(commands);
   let calls = 0;
@@ -96,7 +96,7 @@ test.each([
   expect(await (await startFrom(path)).ask(...count)).toBe(2500);
 });
 
-test("a value whose reading is cut starts again, and one that is deleted meanwhile leaves no trace", async () => {
+test("an export rereads a value after a broken connection, and omits a value that is deleted while it is read", async () => {
   const table = await startTable();
   await table.send([
     ["HSET", "hash", ...numbered(3000)],
@@ -124,7 +124,7 @@ test("a value whose reading is cut starts again, and one that is deleted meanwhi
   expect(await readAll(await startFrom(deletedPath))).toEqual(await readAll(table));
 });
 
-test("a list that keeps changing is read in one step if it fits, and is named otherwise", async () => {
+test("an export reads a list that keeps changing with one command, or reports the list if it is too large for that", async () => {
   const table = await startTable();
   await table.send([
     ["RPUSH", "queue", ...numbered(2000)],
@@ -143,7 +143,7 @@ test("a list that keeps changing is read in one step if it fits, and is named ot
   expect([run.result, await (await startFrom(path)).ask("KEYS", "*")]).toEqual([false, ["other"]]);
 });
 
-test("a stream that is read and acknowledged during its export stays loadable", async () => {
+test("an exported stream can be loaded even if consumers read and acknowledged it during the export", async () => {
   const table = await startTable();
   await table.send([
     ...numbered(700).map((name) => ["XADD", "s", `1-${name}`, "f", name]),
@@ -169,7 +169,7 @@ test("a stream that is read and acknowledged during its export stays loadable", 
   expect(await (await startFrom(path)).ask("XPENDING", "s", "g")).toEqual([699, "1-0", "1-699", owners]);
 });
 
-test("a stream that newer servers would misread is written and named", async () => {
+test("an export writes a stream that Redis 8.8 and Valkey 9.1 would misread, and warns about it", async () => {
   const table = await startTable();
   await table.ask("XADD", "s", "1-1", "f", "x".repeat(16_378));
   for (const url of [table.url, await startProxy(table, inPieces)]) {
@@ -183,7 +183,7 @@ test("a stream that newer servers would misread is written and named", async () 
   }
 });
 
-test("a list that newer servers would misread is written without listpacks", async () => {
+test("an export avoids listpacks for a list that newer servers would otherwise misread", async () => {
   const redis = await startRedis("--rdbcompression", "no");
   await redis.ask("CONFIG", "SET", "list-max-listpack-size", "-5");
   await redis.ask("RPUSH", "l", "a", "x".repeat(16_378));
@@ -193,7 +193,7 @@ test("a list that newer servers would misread is written without listpacks", asy
   expect(await readEverything(await startFrom(path))).toEqual(await readEverything(redis));
 });
 
-test("a source without DUMP is read by type", async () => {
+test("an export uses type-specific commands if the source has no DUMP", async () => {
   const redis = await startRedis("--rename-command", "DUMP", "");
   await fillSmall(redis, SEED);
   const path = newPath();
@@ -201,7 +201,7 @@ test("a source without DUMP is read by type", async () => {
   expect(await readEverything(await startFrom(path))).toEqual(await readEverything(redis));
 });
 
-test("an export that is stopped or fails leaves the old file and nothing else", async () => {
+test("a stopped or failed export keeps the existing file, and leaves no temporary file", async () => {
   const table = await startTable();
   await table.ask("SET", "k", "v");
   const path = newPath();
@@ -217,7 +217,7 @@ test("an export that is stopped or fails leaves the old file and nothing else", 
   expect([readdirSync(dirname(path)), readFileSync(path, "utf8")]).toEqual([["dump.rdb"], "old"]);
 });
 
-test("an old file is named before it is replaced, and stays if no key can be read", async () => {
+test("an export announces that it replaces an existing file, and keeps that file if no key can be read", async () => {
   const redis = await startRedis();
   await redis.ask("SET", "k", "v");
   await redis.ask("ACL", "SETUSER", "other", "on", ">secret", "~other:*", "+@all");
@@ -230,7 +230,7 @@ test("an old file is named before it is replaced, and stays if no key can be rea
   expect([replaced.result, replaced.text]).toEqual([true, expect.stringContaining(`replacing ${path}, 3 B, of 20`)]);
 });
 
-test("a path that cannot become the file is refused", async () => {
+test("an export refuses a directory, '-', a path in a missing directory, and swapped arguments", async () => {
   const table = await startTable();
   const folder = makeFolder();
   for (const path of [folder, "-"]) expect((await exportFile(table.url, path)).result).toMatch(/is not a regular file/);
@@ -242,7 +242,7 @@ test("a path that cannot become the file is refused", async () => {
   );
 });
 
-test("the error that redis-cli --rdb gets names pika export", async () => {
+test("redis-cli --rdb and PSYNC get an error that suggests pika export", async () => {
   const table = await startTable();
   const run = promisify(execFile)("redis-cli", ["-h", "127.0.0.1", "-p", String(table.port), "--rdb", newPath()]);
   await expect(run).rejects.toThrow(/SYNC with master failed: -ERR .*'pika export URL dump.rdb'/);

@@ -50,7 +50,7 @@ const string = (name: string, value = "v") => key(name, ["00", text(value)]);
 const strings = (count: number) => numbered(count).map((name) => string(name, "new"));
 const notCopied = (output: string) => output.match(/(?<=^not copied: ).*/gm)?.sort();
 
-test(`a file of Redis 7.0 arrives whole in a table and in a Redis, seed ${SEED}`, async () => {
+test(`an RDB file of Redis 7.0 is imported completely into a table and into a Redis (seed ${SEED})`, async () => {
   const [redis, table, other] = await Promise.all([
     startRedis("--maxmemory-policy", "allkeys-lfu"),
     startTable(),
@@ -67,24 +67,27 @@ test(`a file of Redis 7.0 arrives whole in a table and in a Redis, seed ${SEED}`
   expect([await readEverything(table), await readEverything(other)]).toEqual([expected, expected]);
 });
 
-test.each(["yes", "no"])("large values go in bounded pieces, with rdbcompression %s", async (isCompressed) => {
-  const [redis, table] = await Promise.all([startRedis("--rdbcompression", isCompressed), startTable()]);
-  await fillLarge(redis);
-  let largestBytes = 0;
-  const url = await startProxy(table, (command) => {
-    largestBytes = Math.max(largestBytes, command.join("").length);
-    return command;
-  });
-  expect((await importFile(await saveFrom(redis), url)).result).toBe(true);
-  expect(largestBytes).toBeLessThan(1.1 * 1024 * 1024);
-  expect(await readAll(table)).toEqual(await readAll(redis));
-  expect(await table.ask("PEXPIRETIME", "large zset")).toBe(FAR_MS);
-  const timesOf = async (end: typeof redis) =>
-    JSON.stringify(await end.ask("XINFO", "STREAM", "large stream", "FULL")).match(/"3-1","c1",\d+,9/)?.[0];
-  expect(await timesOf(table)).toBe((await timesOf(redis)) ?? "a delivery");
-});
+test.each(["yes", "no"])(
+  "an RDB import sends large values in pieces of about 1 MiB at most (rdbcompression %s)",
+  async (isCompressed) => {
+    const [redis, table] = await Promise.all([startRedis("--rdbcompression", isCompressed), startTable()]);
+    await fillLarge(redis);
+    let largestBytes = 0;
+    const url = await startProxy(table, (command) => {
+      largestBytes = Math.max(largestBytes, command.join("").length);
+      return command;
+    });
+    expect((await importFile(await saveFrom(redis), url)).result).toBe(true);
+    expect(largestBytes).toBeLessThan(1.1 * 1024 * 1024);
+    expect(await readAll(table)).toEqual(await readAll(redis));
+    expect(await table.ask("PEXPIRETIME", "large zset")).toBe(FAR_MS);
+    const timesOf = async (end: typeof redis) =>
+      JSON.stringify(await end.ask("XINFO", "STREAM", "large stream", "FULL")).match(/"3-1","c1",\d+,9/)?.[0];
+    expect(await timesOf(table)).toBe((await timesOf(redis)) ?? "a delivery");
+  },
+);
 
-describe.runIf(hasNewerServers)("newer servers", () => {
+describe.runIf(hasNewerServers)("RDB files of newer servers", () => {
   beforeAll(() => {
     for (const pinned of [REDIS_8, VALKEY_9]) installCondaProgram(pinned, pinned.name);
   }, INSTALL_LIMIT_MS);
@@ -93,43 +96,46 @@ describe.runIf(hasNewerServers)("newer servers", () => {
   test.each([
     [REDIS_8, "14 of Redis 8.8.0"],
     [VALKEY_9, "80 of Valkey 9.1.0"],
-  ])(`%o saves a file that is imported, and loads the export of that, seed ${SEED}`, async (pinned, origin) => {
-    const options = ["--save", "", "--maxmemory-policy", "allkeys-lru"];
-    const [newer, reference, table] = await Promise.all([
-      startProgram(programOf(pinned), options),
-      startTable(),
-      startTable(),
-    ]);
-    await fillSmall(newer, SEED);
-    await newer.send([
-      ["HSET", "expiring", "a", "1", "b", "2"],
-      ["HEXPIRE", "expiring", "1000", "FIELDS", "1", "b"],
-      ["HSET", "long expiring", ...numbered(1200)],
-      ["HEXPIRE", "long expiring", "1000", "FIELDS", "1", "2"],
-    ]);
-    const run = await importFile(await saveFrom(newer), table.url);
-    expect(run.text).toContain(`RDB version ${origin}`);
-    expect(run.result).toBe(true);
-    for (const name of ["expiring", "long expiring"]) {
-      const command = ["HPEXPIRETIME", name, "FIELDS", "3", "a", "b", "2"];
-      expect(await table.ask(...command)).toEqual(await newer.ask(...command));
-      for (const end of [newer, table]) await end.ask("DEL", name);
-    }
-    // Newer servers spell scores and streams differently in replies, so the comparison is between tables.
-    const exported = join(makeFolder(), "dump.rdb");
-    expect((await exportFile(newer.url, exported)).result).toBe(true);
-    expect((await importFile(exported, reference.url)).result).toBe(true);
-    expect(await readEverything(table)).toEqual(await readEverything(reference));
-    expect((await exportFile(table.url, exported)).result).toBe(true);
-    const loaded = await startFrom(exported, programOf(pinned));
-    expect(await loaded.send([["DBSIZE"], ["FCALL", "hello", "0"], ["GET", "compressed"]])).toEqual([
-      38,
-      "hi",
-      "abc".repeat(1000),
-    ]);
-  });
+  ])(
+    `a server's file can be imported, exported again and loaded by that server: %o (seed ${SEED})`,
+    async (pinned, origin) => {
+      const options = ["--save", "", "--maxmemory-policy", "allkeys-lru"];
+      const [newer, reference, table] = await Promise.all([
+        startProgram(programOf(pinned), options),
+        startTable(),
+        startTable(),
+      ]);
+      await fillSmall(newer, SEED);
+      await newer.send([
+        ["HSET", "expiring", "a", "1", "b", "2"],
+        ["HEXPIRE", "expiring", "1000", "FIELDS", "1", "b"],
+        ["HSET", "long expiring", ...numbered(1200)],
+        ["HEXPIRE", "long expiring", "1000", "FIELDS", "1", "2"],
+      ]);
+      const run = await importFile(await saveFrom(newer), table.url);
+      expect(run.text).toContain(`RDB version ${origin}`);
+      expect(run.result).toBe(true);
+      for (const name of ["expiring", "long expiring"]) {
+        const command = ["HPEXPIRETIME", name, "FIELDS", "3", "a", "b", "2"];
+        expect(await table.ask(...command)).toEqual(await newer.ask(...command));
+        for (const end of [newer, table]) await end.ask("DEL", name);
+      }
+      // Newer servers spell scores and streams differently in replies, so the comparison is between tables.
+      const exported = join(makeFolder(), "dump.rdb");
+      expect((await exportFile(newer.url, exported)).result).toBe(true);
+      expect((await importFile(exported, reference.url)).result).toBe(true);
+      expect(await readEverything(table)).toEqual(await readEverything(reference));
+      expect((await exportFile(table.url, exported)).result).toBe(true);
+      const loaded = await startFrom(exported, programOf(pinned));
+      expect(await loaded.send([["DBSIZE"], ["FCALL", "hello", "0"], ["GET", "compressed"]])).toEqual([
+        38,
+        "hi",
+        "abc".repeat(1000),
+      ]);
+    },
+  );
 
-  test("what Redis 8 has and a table lacks is named, and the keys behind it arrive", async () => {
+  test("an import reports Redis 8 values that a table does not support, and copies the remaining keys", async () => {
     const [newer, table] = await Promise.all([startProgram(programOf(REDIS_8), ["--save", ""]), startTable()]);
     await newer.send([
       ["ARSET", "array", "0", "hello", "1", "3.5", "a string that is longer than the small ones"],
@@ -151,7 +157,7 @@ describe.runIf(hasNewerServers)("newer servers", () => {
     expect([run.result, await table.ask("DBSIZE")]).toEqual([false, 52]);
   });
 
-  test("a node of a Redis Cluster saves slot sizes, which are passed", async () => {
+  test("an import skips the slot size records in the file of a Redis Cluster node", async () => {
     const options = ["--save", "", "--cluster-enabled", "yes", "--cluster-port", String(await freePort())];
     const [node, table] = await Promise.all([startProgram(programOf(REDIS_8), options), startTable()]);
     await node.ask("CLUSTER", "ADDSLOTSRANGE", "0", "16383");
@@ -162,38 +168,41 @@ describe.runIf(hasNewerServers)("newer servers", () => {
   });
 });
 
-describe("built files", () => {
+describe("synthetic RDB files", () => {
   const examples = EXAMPLES.filter(([name]) => name !== "bytes behind the value");
   const encodings = [
     ...examples.map(([name, version, body]) => ({ name, version, body })),
     ...STREAMS.map(([version, body]) => ({ name: `stream ${version}`, version, body })),
   ];
 
-  test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])("version %i reads as redis-server loads it", async (version) => {
-    const known = encodings.filter((encoding) => encoding.version <= version);
-    const path = saveFile(
-      rdbFile(version, [
-        ["fe00", "fd 0000007f", string("until 2037"), "fd 01000000", string("expired")],
-        version >= 3 ? ["fc", time(FAR_MS), string("in milliseconds")] : [],
-        version >= 7 ? ["fa", text("unknown"), "c07b", "fb 0101"] : [],
-        version >= 9 ? ["f8 4100", string("idle"), "f9 05", string("frequent")] : [],
-        known.map(({ name, body }) => key(name, body)),
-      ]),
-    );
-    const [loaded, table, redis] = await Promise.all([startFrom(path), startTable(), startRedis()]);
-    expect([(await importFile(path, table.url)).result, (await importFile(path, redis.url)).result]).toEqual([
-      true,
-      true,
-    ]);
-    const expected = await readAll(loaded);
-    expect(Object.keys(expected)).toEqual(expect.arrayContaining(known.map(({ name }) => name)));
-    expect(await readAll(table)).toEqual(expected);
-    // Commands cannot rebuild the counters that Redis estimates for a stream of the first version.
-    expect({ ...(await readAll(redis)), "stream 9": expected["stream 9"] }).toEqual(expected);
-    expect(await table.ask("PEXPIRETIME", "until 2037")).toBe(await loaded.ask("PEXPIRETIME", "until 2037"));
-  });
+  test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
+    "an import of RDB version %i gives the same data as redis-server loads",
+    async (version) => {
+      const known = encodings.filter((encoding) => encoding.version <= version);
+      const path = saveFile(
+        rdbFile(version, [
+          ["fe00", "fd 0000007f", string("until 2037"), "fd 01000000", string("expired")],
+          version >= 3 ? ["fc", time(FAR_MS), string("in milliseconds")] : [],
+          version >= 7 ? ["fa", text("unknown"), "c07b", "fb 0101"] : [],
+          version >= 9 ? ["f8 4100", string("idle"), "f9 05", string("frequent")] : [],
+          known.map(({ name, body }) => key(name, body)),
+        ]),
+      );
+      const [loaded, table, redis] = await Promise.all([startFrom(path), startTable(), startRedis()]);
+      expect([(await importFile(path, table.url)).result, (await importFile(path, redis.url)).result]).toEqual([
+        true,
+        true,
+      ]);
+      const expected = await readAll(loaded);
+      expect(Object.keys(expected)).toEqual(expect.arrayContaining(known.map(({ name }) => name)));
+      expect(await readAll(table)).toEqual(expected);
+      // Commands cannot rebuild the counters that Redis estimates for a stream of the first version.
+      expect({ ...(await readAll(redis)), "stream 9": expected["stream 9"] }).toEqual(expected);
+      expect(await table.ask("PEXPIRETIME", "until 2037")).toBe(await loaded.ask("PEXPIRETIME", "until 2037"));
+    },
+  );
 
-  test("every later encoding is decoded", async () => {
+  test("an import decodes every encoding of the RDB versions after 10", async () => {
     const redis = await startRedis();
     for (const [name, version, body, type, contents] of examples.filter(([, version]) => version > 10)) {
       expect((await importFile(saveFile(rdbFile(version, key(name, body))), redis.url)).result, name).toBe(true);
@@ -201,7 +210,7 @@ describe("built files", () => {
     }
   });
 
-  test("hashes of templates, and those of the release candidates of Redis 7.4, become plain hashes", async () => {
+  test("template hashes and the hash encodings of Redis 7.4's release candidates are imported as plain hashes", async () => {
     const table = await startTable();
     const names = "0d 0d000000 0200 816102 816202 ff";
     const values = "0e 0e000000 0300 0701 0101 817802 ff";
@@ -221,7 +230,7 @@ describe("built files", () => {
     }
   });
 
-  test("what cannot be held is named, and the keys behind it arrive", async () => {
+  test("an import reports unsupported or damaged records, and copies the keys that follow them", async () => {
     const table = await startTable();
     const module = "81 45e25238df912c03";
     const fields = ["01 05 02 06 03 00000000 04", time(0), "05", text("{}"), "00"];
@@ -254,7 +263,7 @@ describe("built files", () => {
     expect([run.result, Object.keys(await readAll(table)).sort()]).toEqual([false, ["annotated", "last"]]);
   });
 
-  test("Valkey's numbers mean Valkey's records", async () => {
+  test("in a Valkey file, record type numbers are read with Valkey's meanings", async () => {
     const table = await startTable();
     const records = [
       ["f3", text("job"), "01 0a 13"],
@@ -270,7 +279,7 @@ describe("built files", () => {
   });
 });
 
-describe("options", () => {
+describe("options of an RDB import", () => {
   const mixed = rdbFile(9, [
     string("a"),
     "fe02",
@@ -294,7 +303,7 @@ describe("options", () => {
       .sort()
       .join("");
 
-  test("databases keep their numbers, and one that the target lacks is named", async () => {
+  test("by default databases keep their numbers, and a database that the target lacks is reported", async () => {
     const table = await startTable();
     const run = await importFile(saveFile(mixed), table.url);
     expect(run.text).toContain(
@@ -303,14 +312,14 @@ describe("options", () => {
     expect([run.result, await keysIn(table, "0"), await keysIn(table, "2")]).toEqual([false, "ac", "be"]);
   });
 
-  test("one database can be chosen at each end", async () => {
+  test("one database of the file can be imported into a chosen database of the target", async () => {
     const table = await startTable();
     expect((await importFile(saveFile(mixed), `${table.url}/5`, { database: 32 })).result).toBe(true);
     expect((await importFile(saveFile(mixed), `${table.url}/6`)).result).toBe(false);
     expect([await keysIn(table, "0"), await keysIn(table, "5"), await keysIn(table, "6")]).toEqual(["", "d", "ac"]);
   });
 
-  test("keys and libraries of the target are kept unless they are to be replaced", async () => {
+  test("the target's existing keys and function libraries are kept unless --replace is given", async () => {
     const table = await startTable();
     await table.send([
       ["SET", "k", "old"],
@@ -336,10 +345,10 @@ describe("options", () => {
   });
 });
 
-describe("failures", () => {
+describe("failures of an RDB import", () => {
   const whole = rdbFile(9, [strings(10), key("list", ["01", length(100), numbered(100).map((name) => text(name))])]);
 
-  test("a truncated file names its end and the key, writes nothing, and can be salvaged", async () => {
+  test("a truncated file is refused with its offset and key, and --salvage imports the readable keys", async () => {
     const table = await startTable();
     const path = saveFile(whole.subarray(0, 120));
     expect((await importFile(path, table.url)).result).toBe(
@@ -352,7 +361,7 @@ describe("failures", () => {
     expect([salvaged.result, await table.ask("DBSIZE")]).toEqual([false, 10]);
   });
 
-  test("a wrong checksum names its offset and writes nothing, and a checksum of 0 is none", async () => {
+  test("a file with a wrong checksum is refused, but a checksum of 0 counts as no checksum", async () => {
     const table = await startTable();
     const changed = Buffer.from(whole.toString("latin1").replace("new", "now"), "latin1");
     const { result } = await importFile(saveFile(changed), table.url);
@@ -364,7 +373,7 @@ describe("failures", () => {
     expect([unchecked.result, unchecked.text]).toEqual([true, expect.stringContaining("11 keys, no checksum\n")]);
   });
 
-  test("what is no RDB file is refused with the reason", async () => {
+  test("a file that cannot be read as RDB is refused with the reason", async () => {
     const table = await startTable();
     const cases: [string, RegExp][] = [
       [saveFile(zstdCompressSync(whole)), /is not an RDB file: it is compressed with Zstandard, .* zstd -d/],
@@ -381,7 +390,7 @@ describe("failures", () => {
     for (const [path, message] of cases) expect((await importFile(path, table.url)).result).toMatch(message);
   });
 
-  test("broken connections are waited out, and a write that the target has lost is made again", async () => {
+  test("the import retries after a broken connection, and repeats a write that the target has lost", async () => {
     const table = await startTable();
     let count = 0;
     const url = await startProxy(table, (command) => {
@@ -394,7 +403,7 @@ describe("failures", () => {
     expect([run.result, await table.ask("DBSIZE")]).toEqual([true, 2500]);
   });
 
-  test("a stopped import resumes behind its last page, but not in another file", async () => {
+  test("a stopped import resumes after its last completed page of keys, unless the file has changed", async () => {
     const table = await startTable();
     const stop = new AbortController();
     const restored: string[] = [];
@@ -421,7 +430,7 @@ describe("failures", () => {
     ]).toEqual([1, 2500, false]);
   });
 
-  test("an import that was stopped in its check misses no key of a target that was emptied since", async () => {
+  test("an import that was stopped during its final check copies all keys again if the target has since been flushed", async () => {
     const table = await startTable();
     const stop = new AbortController();
     const url = await startProxy(table, (command) => {
@@ -435,7 +444,7 @@ describe("failures", () => {
     expect([(await importFile(path, url, { stateFile })).result, await table.ask("DBSIZE")]).toEqual([true, 1200]);
   });
 
-  test("a file that changes during the import stops it, and the output says how far it got", async () => {
+  test("the import stops if the file changes, and reports how many keys it has copied", async () => {
     const table = await startTable();
     const path = saveFile(rdbFile(9, strings(1500)));
     const url = await startProxy(table, (command) => {

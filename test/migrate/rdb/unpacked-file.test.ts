@@ -15,7 +15,7 @@ const PLAIN = rdbFile(
 );
 const PACKED = gzipSync(PLAIN);
 
-test("a file of several gzip members is imported, and resumes after a stop", async () => {
+test("an RDB file made of several gzip members can be imported, and the import resumes after a stop", async () => {
   const table = await startTable();
   const stop = new AbortController();
   const url = await startProxy(table, (command) => {
@@ -30,7 +30,7 @@ test("a file of several gzip members is imported, and resumes after a stop", asy
   expect([await table.ask("DBSIZE"), await table.ask("GET", "1499")]).toEqual([1500, digestOf("1499")]);
 });
 
-test("a damaged file writes nothing, unless it is salvaged", async () => {
+test("an import of a damaged gzip file writes nothing unless --salvage is given", async () => {
   const table = await startTable();
   const half = PACKED.subarray(0, PACKED.length / 2);
   const tar = Buffer.concat([Buffer.alloc(257, "a"), Buffer.from("ustar"), PLAIN]);
@@ -55,7 +55,7 @@ test("a damaged file writes nothing, unless it is salvaged", async () => {
   expect(await table.ask("DBSIZE")).toBeGreaterThan(500);
 });
 
-test("a temporary directory that cannot be written is named with the remedy", async () => {
+test("if a gzip file cannot be unpacked into the temporary directory, the error suggests setting TMPDIR", async () => {
   const table = await startTable();
   const missing = join(makeFolder(), "missing");
   const running = importFile(saveFile(PACKED), table.url);

@@ -7,7 +7,7 @@ import { runStory } from "./story.ts";
 const LATE_ANSWER_SEED = 70_020;
 
 test.each([...seeds({ first: 1, count: 30 }), LATE_ANSWER_SEED])(
-  "a standby under faults is promoted at a true moment, seed %i",
+  "a standby under random faults is promoted to a state that its source really had (seed %i)",
   async (seed) => {
     const world = await runStory(seed);
     expect(world.promoted).toBeDefined();
@@ -15,6 +15,6 @@ test.each([...seeds({ first: 1, count: 30 }), LATE_ANSWER_SEED])(
   },
 );
 
-test.each(Object.keys(MUTANTS))("the planted bug %s still applies to the source", (name) => {
+test.each(Object.keys(MUTANTS))("the mutant's patch still applies to the source code: %s", (name) => {
   expect(mutate(name).size).toBeGreaterThan(0);
 });

@@ -7,7 +7,7 @@ test.each([
   ["LSET w:0 1 1", "1 appends are doubled"],
   ["LMOVE w:0 w:0 LEFT RIGHT", "1 comes behind"],
   ["HDEL {w:0}fields f1", "its shadows do not match it"],
-])("%s is found", async (damage, fault) => {
+])("ListWriter.faults detects the damage done by: %s", async (damage, fault) => {
   const node = await openNode();
   const writer = new ListWriter({ name: "w", port: node.port, listCount: 1, hasShadows: true });
   onTestFinished(() => writer.close());

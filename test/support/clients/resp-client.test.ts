@@ -16,7 +16,7 @@ async function answeredWith(answer: string, options: ClientOptions = {}): Promis
   return client;
 }
 
-test("replies are the same wherever the chunks end", () => {
+test("ReplySplitter returns the same replies wherever its input is split into chunks", () => {
   const replies = ["+OK\r\n", "$0\r\n\r\n", "*2\r\n$4\r\na\r\nb\r\n*0\r\n", "%1\r\n:1\r\n_\r\n", "*-1\r\n"];
   const bytes = Buffer.from(replies.join(""));
   for (let at = 0; at <= bytes.length; at++) {
@@ -27,7 +27,7 @@ test("replies are the same wherever the chunks end", () => {
 });
 
 test.each(["+OK\r\n+OK\r\n", "$1\r\nab\r\n", ":x\r\n", "+OK\n", "_\r\n"])(
-  "%j fails a call in RESP2",
+  "RespClient fails the call and disconnects on an invalid RESP2 reply: %j",
   async (answer) => {
     const client = await answeredWith(answer, { protocol: 2 });
     await expect(client.call("PING")).rejects.toThrow(WrongReply);
@@ -35,18 +35,18 @@ test.each(["+OK\r\n+OK\r\n", "$1\r\nab\r\n", ":x\r\n", "+OK\n", "_\r\n"])(
   },
 );
 
-test("an error is a value of `call`, and is thrown by `ask`", async () => {
+test("RespClient.call returns an error reply as a value, and RespClient.ask throws it", async () => {
   const client = await answeredWith("-ERR no\r\n");
   expect(await client.call("PING")).toEqual({ error: "ERR no" });
   await expect(client.ask("PING")).rejects.toThrow(ReplyError);
 });
 
-test("a push is no reply, and a list that looks like a message is one", async () => {
+test("RespClient separates RESP3 pushes from replies, and treats an array that starts with 'message' as a reply", async () => {
   const client = await answeredWith(">2\r\n$10\r\ninvalidate\r\n_\r\n*1\r\n$7\r\nmessage\r\n");
   expect([await client.call("LRANGE l 0 0"), client.pushes]).toEqual([["message"], [["invalidate", null]]]);
 });
 
-test("a call fails at its deadline, and `expect` at other bytes", async () => {
+test("RespClient.call fails on a timeout, and RespClient.expect fails on unexpected bytes", async () => {
   await expect((await answeredWith("$1\r\n", { timeoutMs: 1 })).call("GET a")).rejects.toThrow('["GET","a"]');
   await expect((await answeredWith("abc")).send("x").expect("ax")).rejects.toThrow('got "abc"');
 });

@@ -6,7 +6,7 @@ import { findWrongSwings, swingCommand } from "./swinging-values.ts";
 
 const KEYS = ["hash", "set", "zset", "list", "string"];
 
-test("the values cross each limit in both directions, and match only their list's length", async () => {
+test("swingCommand grows and shrinks values across each size limit, and findWrongSwings detects values from the wrong step", async () => {
   const node = await LiveNode.start({ slots: 1 });
   onTestFinished(() => node.stop());
   const { ask, send } = await openEnd(node.port);

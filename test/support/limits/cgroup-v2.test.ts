@@ -71,7 +71,7 @@ class FakeTree implements CgroupFiles {
   }
 }
 
-test("in a container, the processes move to a child, and a nested group gets its controllers", () => {
+test("in a container, createV2Group moves the root's processes to a child cgroup, and enables controllers for nested groups", () => {
   const tree = new FakeTree("container");
   const limited = createV2Group("limited", MEMORY, tree);
   tree.write(`${limited}/cgroup.procs`, "8");
@@ -81,13 +81,13 @@ test("in a container, the processes move to a child, and a nested group gets its
   expect([...tree.groupOf.values()]).toEqual(["/sys/fs/cgroup/init", "/sys/fs/cgroup/init", limited]);
 });
 
-test("on a machine, no process is moved", () => {
+test("outside a container, createV2Group moves no process", () => {
   const tree = new FakeTree("machine");
   expect(tree.controllersOf(createV2Group("limited", MEMORY, tree))).toEqual(["memory"]);
   expect(new Set(tree.groupOf.values())).toEqual(new Set([CGROUP_MOUNT]));
 });
 
-test("processes may start and end while the others are moved", () => {
+test("createV2Group tolerates processes that start or exit while it moves the others", () => {
   const tree = new FakeTree("container");
   tree.onListed = () => {
     if (tree.groupOf.delete(7)) tree.groupOf.set(9, CGROUP_MOUNT);
@@ -96,13 +96,13 @@ test("processes may start and end while the others are moved", () => {
   expect(tree.groupOf.get(9)).toBe("/sys/fs/cgroup/init");
 });
 
-test("a missing controller is named before anything changes", () => {
+test("createV2Group reports a missing controller before it changes anything", () => {
   const tree = new FakeTree("container", ["cpu"]);
   expect(() => createV2Group("limited", MEMORY, tree)).toThrow("lacks these cgroup controllers: memory");
   expect(new Set(tree.groupOf.values())).toEqual(new Set([CGROUP_MOUNT]));
 });
 
-test("a process that cannot be moved is an error", () => {
+test("createV2Group throws if a process cannot be moved out of the root cgroup", () => {
   const tree = new FakeTree("container");
   tree.groupOf.set(0, CGROUP_MOUNT);
   expect(() => createV2Group("limited", MEMORY, tree)).toThrow("processes remain in it");

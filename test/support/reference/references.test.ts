@@ -7,13 +7,13 @@ import { references, surfaceReference } from "./references.ts";
 const ROOT = join(import.meta.dirname, "../../..");
 
 test.each([...references(), await surfaceReference()])(
-  "%s is what the program has; `make docs` writes it",
+  "the generated file is up to date (`make docs` regenerates it): %s",
   (path, text) => {
     expect(readFileSync(join(ROOT, path), "utf8")).toBe(text);
   },
 );
 
-test("the list of the surface has the verbs that `pika --help` has", async () => {
+test("surface.txt lists the same commands as `pika --help`", async () => {
   const { stdout } = await run(PIKA, ["--help"]);
   const verbs = [...stdout.matchAll(/^ {2}([a-z-]+) /gm)].map(([, verb]) => `verb ${verb}`);
   const listed = readFileSync(join(ROOT, "docs/reference/surface.txt"), "utf8").match(/^verb [a-z-]+/gm);

@@ -9,6 +9,6 @@ test.each([
   ['new Map([["NoLeader", "ManagerUnavailable"]])', "reason ManagerUnavailable"],
   ['a === "Away"; find(status, "Ready"); new Set(["Lost"]); ["Ready"].includes(a); type A = "Wait"', ""],
   ['const a = { kind: "Wait", type: "Normal", action: "Scale" }; f("True", "text")', ""],
-])("%s", (source, lines) => {
+])("conditionLinesOf extracts condition types and reasons from source code: %s", (source, lines) => {
   expect(conditionLinesOf(source).join(", ")).toBe(lines);
 });

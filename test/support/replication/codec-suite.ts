@@ -64,19 +64,19 @@ export const anyWatchMark = fc.record({
 export function describeCodec<T>(suite: CodecCase<T>): void {
   const { name, codec, golden, arbitrary, normalize = (message: T) => message } = suite;
   describe(name, () => {
-    it("has the documented bytes", () => {
+    it("the sample message encodes to the documented bytes, and decodes from them", () => {
       const hex = golden.hex.replaceAll(" ", "");
       expect(encodeMessage(codec, golden.message).toString("hex")).toBe(hex);
       expect(normalize(decodeMessage(codec, Buffer.from(hex, "hex")))).toEqual(normalize(golden.message));
     });
-    it("reads what it wrote", () => {
+    it("random messages round-trip through the codec", () => {
       fc.assert(
         fc.property(arbitrary, (message) => {
           expect(normalize(decodeMessage(codec, encodeMessage(codec, message)))).toEqual(normalize(message));
         }),
       );
     });
-    it("refuses every truncation and whatever has bytes too many", () => {
+    it("a truncated message is refused, unless it is itself a valid message", () => {
       fc.assert(
         fc.property(arbitrary, fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }), (message, part) => {
           const whole = encodeMessage(codec, message);
@@ -86,7 +86,7 @@ export function describeCodec<T>(suite: CodecCase<T>): void {
         }),
       );
     });
-    it("never fails on garbage with another error than PeerProtocolError", () => {
+    it("decoding random bytes throws no error other than PeerProtocolError", () => {
       fc.assert(fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => void tryDecode(codec, Buffer.from(bytes))));
     });
   });

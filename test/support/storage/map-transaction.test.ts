@@ -20,7 +20,7 @@ function get(tx: MapTransaction, key: string): string | undefined {
   return tx.readRecord(buf, start, end, out) ? out.buf.toString("latin1", out.start + 1, out.end) : undefined;
 }
 
-test("the overlay is seen by its own reads, and gone after a rollback", () => {
+test("MapTransaction reads its own uncommitted writes, and discards them on rollback", () => {
   const tx = new MapTransaction();
   tx.runToEnd(() => put(tx, "a", "1"));
   tx.begin();
@@ -31,7 +31,7 @@ test("the overlay is seen by its own reads, and gone after a rollback", () => {
   expect(tx.runToEnd(() => get(tx, "a"))).toBe("1");
 });
 
-test("every first read misses once when everything misses", () => {
+test("with missEverything, MapTransaction simulates one cache miss for the first read of each key", () => {
   const tx = new MapTransaction({ missEverything: true });
   tx.runToEnd(() => put(tx, "a", "1"));
   tx.begin();
@@ -41,7 +41,7 @@ test("every first read misses once when everything misses", () => {
   expect(tx.missCount).toBe(2);
 });
 
-test("a view is unreadable once the transaction has ended", () => {
+test("MapTransaction overwrites a View's bytes when the transaction ends, so that later use is detected", () => {
   const tx = new MapTransaction();
   tx.runToEnd(() => put(tx, "a", "1"));
   const out = new View();
@@ -49,7 +49,7 @@ test("a view is unreadable once the transaction has ended", () => {
   expect(out.buf[0]).toBe(0xaa);
 });
 
-test("pages are edited in a copy that grows, and discarded with their tree", () => {
+test("MapTransaction keeps a page's edits when the page grows, and discards pages with their tree", () => {
   const tx = new MapTransaction();
   tx.runToEnd(() => tx.writePage(tx.newTreeId(), 1, Buffer.from("page")));
   tx.runToEnd(() => {
@@ -63,7 +63,7 @@ test("pages are edited in a copy that grows, and discarded with their tree", () 
   expect(tx.pages.size).toBe(0);
 });
 
-test("records are scanned in the order of their hashes, whole hashes at a time", () => {
+test("MapTransaction.scanRecords visits every key once, even if the scan stops and resumes at each key", () => {
   const tx = new MapTransaction();
   const keys = Array.from({ length: 50 }, (_, i) => `key${i}`);
   tx.runToEnd(() => keys.forEach((key) => void put(tx, key, "v")));
@@ -97,7 +97,7 @@ function keyRange(argv: Argv): { buf: Buffer; start: number; end: number } {
   return { buf: argv.buf, start: argv.start(1), end: argv.end(1) };
 }
 
-test("a command runs warm and missing, with decoded replies", () => {
+test("CommandRunner runs a command with and without cache misses, and decodes its reply", () => {
   const runner = new CommandRunner([set]);
   expect(runner.call("PUT", "a", "\xff")).toBe("OK");
   expect(runner.call("PUT", "a", 2)).toEqual([null, "OK"]);
@@ -105,7 +105,7 @@ test("a command runs warm and missing, with decoded replies", () => {
   expect(runner.call("put", "a")).toEqual({ error: "ERR wrong number of arguments for 'put' command" });
 });
 
-test("a command that keeps state between attempts is found out", () => {
+test("CommandRunner detects a command that keeps state between its attempts", () => {
   let runs = 0;
   const execute = ({ argv, reply, tx }: DataContext) => {
     runs++;
@@ -116,7 +116,7 @@ test("a command that keeps state between attempts is found out", () => {
   expect(() => runner.call("put", "a", "b")).toThrow("replies the same");
 });
 
-test("a command that is not flagged write may not write", () => {
+test("CommandRunner fails a command that writes without the write flag", () => {
   const runner = new CommandRunner([{ ...set, flags: ["readonly"] }]);
   expect(() => runner.call("put", "a", "b")).toThrow("flag write");
 });

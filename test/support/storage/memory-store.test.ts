@@ -12,7 +12,7 @@ async function write(store: MemoryStore, value: string, sync: boolean): Promise<
   await store.write(batch, { sync });
 }
 
-test("a loss of power takes what was not synced, from the end", async () => {
+test("MemoryStore.losePower drops the newest unsynced batches, and keeps synced ones", async () => {
   const store = new MemoryStore();
   await store.open();
   await write(store, "synced", true);
@@ -29,7 +29,7 @@ test("a loss of power takes what was not synced, from the end", async () => {
   expect(store.getSync(KEY)?.toString()).toBe("fourth");
 });
 
-test("a full disk refuses every write until the store is opened again", async () => {
+test("once MemoryStore is full, it refuses every write until it is reopened", async () => {
   const store = new MemoryStore({ capacityBytes: 4 });
   await store.open();
   await write(store, "1", true);
@@ -43,7 +43,7 @@ test("a full disk refuses every write until the store is opened again", async ()
   expect(store.getSync(KEY)?.toString()).toBe("2");
 });
 
-test("reads and writes can be held up and made to fail", async () => {
+test("MemoryStore's fault hooks can delay reads and fail writes", async () => {
   const store = new MemoryStore();
   await store.open();
   await write(store, "1", true);

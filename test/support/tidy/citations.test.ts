@@ -10,11 +10,11 @@ test.each([
   ["a/b/x.ts", "// ../here.ts and ../deep.ts", "../deep.ts"],
   ["a/x.ts", 'const glob = "a/*"; const name = "quoted.ts"; /* gone.sh */', "gone.sh"],
   ["chart/values.yaml", "name: value.ts # docs/page.md, docs/gone.md", "docs/gone.md"],
-])("a missing file is found in %s: %s", (path, text, missing) => {
+])("findMissingFiles detects a reference to a nonexistent file in %s: %s", (path, text, missing) => {
   expect(findMissingFiles([{ path, text }], PATHS)).toEqual([`${path}: ${missing}`]);
 });
 
-test("an implementer that exists and does not import the port is found", () => {
+test("findWrongImplementers flags an 'Implemented by' comment if the named file does not import the interface", () => {
   const port = (name: string) => ({ path: "a/port.ts", text: `/** Implemented by ${name}. */`, imports: [] });
   const others = [
     { path: "a/old.ts", text: "", imports: [] },
@@ -24,7 +24,7 @@ test("an implementer that exists and does not import the port is found", () => {
   expect(findWrongImplementers([port("new.ts"), ...others])).toEqual([]);
 });
 
-test("links to headings are checked in pages and in messages", () => {
+test("findBrokenAnchors detects links to missing headings, in Markdown and in other files", () => {
   const links = "# Own\n[a](../page.md#a-full-disk-again) [b](../page.md#twice-1) [c](#own) [d](../page.md#no-heading)";
   const files = [
     PAGE,
@@ -39,7 +39,7 @@ test("links to headings are checked in pages and in messages", () => {
   ]);
 });
 
-test("a heading that a comment quotes is checked", () => {
+test("findMissingHeadings detects a comment that quotes a nonexistent heading", () => {
   const source = { path: "a/x.ts", text: '/** (docs/page.md, "Twice") and (docs/page.md,\n * "Once") */' };
   expect(findMissingHeadings([PAGE, source])).toEqual(['a/x.ts: docs/page.md, "Once"']);
 });

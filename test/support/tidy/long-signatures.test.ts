@@ -3,7 +3,7 @@ import { findLongSignatures } from "./long-signatures.ts";
 
 const find = (text: string) => findLongSignatures(new Map([["a.ts", text]]));
 
-test("functions, methods, constructors, named arrows and types of functions with four parameters are found", () => {
+test("the signature check flags four parameters in functions, methods, constructors, named arrows and function types", () => {
   const text = `function four(a: number, b: number, c: number, d: number) {}
 class Some {
   constructor(a: number, b: number, c: number, d: number) {}
@@ -22,7 +22,7 @@ type Made = (a: number, b: number, c: number, d: number) => void;`;
   ]);
 });
 
-test("a range of bytes counts as one", () => {
+test("the signature check counts a buffer with its start and end as one parameter", () => {
   expect(find("function one(a: Buffer, start: number, end: number, b: number, c: number) {}")).toEqual([]);
   expect(
     find("function two(a: Buffer, aStart: number, aEnd: number, b: Buffer, bStart: number, bEnd: number) {}"),
@@ -30,6 +30,6 @@ test("a range of bytes counts as one", () => {
   expect(find("function cut(a: Buffer, start: number, b: number, c: number) {}")).toHaveLength(1);
 });
 
-test("three are allowed, and what a call is given is the callee's choice", () => {
+test("the signature check allows three parameters, and ignores inline callbacks", () => {
   expect(find("function three(a: number, b: number, c: number) {}\ncall((a, b, c, d) => a);")).toEqual([]);
 });

@@ -29,7 +29,7 @@ function verify({ store, table, folder }: ModelArchive, onlyBodiesOf?: Set<strin
 }
 
 test.each(seeds({ first: 1, count: 3 }))(
-  "suspects whatever costs a moment, and a walk that reads only the suspects finds the same moments (seed %i)",
+  "scanObjects flags all damage that makes a moment unrestorable, so only flagged objects need verifying (seed %i)",
   async (seed) => {
     const random = new Prng(seed);
     const archive = new ModelArchive();
@@ -50,7 +50,7 @@ test.each(seeds({ first: 1, count: 3 }))(
   },
 );
 
-test("skips what an idle table has stored, and still finds the one object with entries missing", async () => {
+test("scanObjects skips most empty log objects of an idle table, and still detects a missing object that had entries", async () => {
   const archive = new ModelArchive();
   await archive.passHour();
   const passIdle = async () => {
@@ -66,20 +66,23 @@ test("skips what an idle table has stored, and still finds the one object with e
   expect((await scan(archive)).suspicions).toMatchObject([{ problem: expect.stringContaining("entry 2 of slot 0") }]);
 });
 
-test.each([/\/000000$/, /log\/.*/])("does not suspect what retention deletes while it reads %s", async (pattern) => {
-  const archive = new ModelArchive();
-  const { store, table, folder } = archive;
-  for (let hour = 0; hour < 12; hour++) await archive.passHour({ copies: hour % 3 === 0 });
-  const { key: lastKey, timeMs } = await archive.passHour();
-  const trigger = archive.keys(pattern)[1];
-  store.before = async (operation, key) => {
-    if (operation !== "get" || key !== trigger) return;
-    store.before = () => undefined;
-    await archive.clip(timeMs);
-    const sets = { heldNames: new Set<string>(), archivedFolders: new Set([folder]) };
-    await prune(store, { clusterId: table.clusterId, horizonMs: timeMs, nowMs: timeMs, ...sets });
-  };
-  const promised = () => archive.first.log.windows;
-  const steps = await Array.fromAsync(scanObjects(store, { table, folder, lastKey, promised, after: "" }));
-  expect([store.objects.has(trigger as string), steps.filter(({ suspicion }) => suspicion)]).toEqual([false, []]);
-});
+test.each([/\/000000$/, /log\/.*/])(
+  "scanObjects does not flag objects that retention deletes during the scan, at a read of %s",
+  async (pattern) => {
+    const archive = new ModelArchive();
+    const { store, table, folder } = archive;
+    for (let hour = 0; hour < 12; hour++) await archive.passHour({ copies: hour % 3 === 0 });
+    const { key: lastKey, timeMs } = await archive.passHour();
+    const trigger = archive.keys(pattern)[1];
+    store.before = async (operation, key) => {
+      if (operation !== "get" || key !== trigger) return;
+      store.before = () => undefined;
+      await archive.clip(timeMs);
+      const sets = { heldNames: new Set<string>(), archivedFolders: new Set([folder]) };
+      await prune(store, { clusterId: table.clusterId, horizonMs: timeMs, nowMs: timeMs, ...sets });
+    };
+    const promised = () => archive.first.log.windows;
+    const steps = await Array.fromAsync(scanObjects(store, { table, folder, lastKey, promised, after: "" }));
+    expect([store.objects.has(trigger as string), steps.filter(({ suspicion }) => suspicion)]).toEqual([false, []]);
+  },
+);

@@ -21,7 +21,7 @@ function baseAt(index: number, crc = index): CheckedBase {
   return { folder: `base-${index}/`, copy, isIntact: true };
 }
 
-test("all moments that need the same entry are one gap, however long the log is", () => {
+test("CoverageWalk reports a single gap for all moments that depend on the same missing log entry", () => {
   const walk = new CoverageWalk(new Map());
   for (let last = 1000; last > 1; last--) {
     walk.start(logOf(last - 1, last), upTo(last));
@@ -34,9 +34,12 @@ test("all moments that need the same entry are one gap, however long the log is"
 test.each([
   [5, upTo(10)],
   [99, upTo(4)],
-])("a base copy inside a run serves only if it has that entry's CRC (%i)", (crc, restorable) => {
-  const walk = new CoverageWalk(new Map([[0, [baseAt(5, crc), baseAt(0)]]]));
-  walk.start(logOf(0, 10), upTo(10));
-  walk.visit(logOf(0, 10));
-  expect(walk.restorable).toEqual(restorable);
-});
+])(
+  "a base copy taken at an archived log entry is usable only if its CRC matches that entry's (CRC %i)",
+  (crc, restorable) => {
+    const walk = new CoverageWalk(new Map([[0, [baseAt(5, crc), baseAt(0)]]]));
+    walk.start(logOf(0, 10), upTo(10));
+    walk.visit(logOf(0, 10));
+    expect(walk.restorable).toEqual(restorable);
+  },
+);

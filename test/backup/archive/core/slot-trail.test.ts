@@ -8,15 +8,18 @@ import { MAX_CLOCK_OFFSET_MS } from "../../../../node/meta/reports/clock-report.
 const NEWEST = { term: 2, index: 11 };
 
 test.each([
-  { what: "an earlier term, within the offset of two clocks", term: 1, laterMs: MAX_CLOCK_OFFSET_MS, isVoid: false },
-  { what: "an earlier term, beyond that offset", term: 1, laterMs: MAX_CLOCK_OFFSET_MS + 1, isVoid: true },
+  { what: "older term, within the allowed clock skew", term: 1, laterMs: MAX_CLOCK_OFFSET_MS, isVoid: false },
+  { what: "older term, beyond the allowed clock skew", term: 1, laterMs: MAX_CLOCK_OFFSET_MS + 1, isVoid: true },
   { what: "the same term, at the entry's time", term: 2, laterMs: 0, isVoid: false },
   { what: "the same term, at a later time", term: 2, laterMs: 1, isVoid: true },
-])("another archiver's checkpoint without the newest entry, of $what", ({ term, laterMs, isVoid }) => {
-  const trail = new SlotTrail({ newest: NEWEST, end: NEWEST, newestMs: 1000, completeMs: 999, archiver: "first" });
-  const { rewind } = trail.takeCheckpoint(
-    { position: { term, index: 10, crc: 0 }, timeMs: 1000 + laterMs } as SlotCheckpoint,
-    "second",
-  );
-  expect(rewind).toEqual(isVoid ? { afterIndex: 10, untilTerm: 2 } : undefined);
-});
+])(
+  "another archiver's checkpoint that lacks the newest entry means a failover only if it is clearly later: $what",
+  ({ term, laterMs, isVoid }) => {
+    const trail = new SlotTrail({ newest: NEWEST, end: NEWEST, newestMs: 1000, completeMs: 999, archiver: "first" });
+    const { rewind } = trail.takeCheckpoint(
+      { position: { term, index: 10, crc: 0 }, timeMs: 1000 + laterMs } as SlotCheckpoint,
+      "second",
+    );
+    expect(rewind).toEqual(isVoid ? { afterIndex: 10, untilTerm: 2 } : undefined);
+  },
+);

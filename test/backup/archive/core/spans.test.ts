@@ -9,7 +9,7 @@ const anySpans = fc.array(fc.tuple(fc.nat(30), fc.nat(5)), { maxLength: 5 }).map
   ),
 );
 
-test("spans behave as sets of moments, and stay apart and in order", () => {
+test("unite, subtract and intersect act as set operations on time spans, and return sorted, disjoint spans", () => {
   fc.assert(
     fc.property(anySpans, anySpans, (a, b) => {
       const results: Spans[] = [unite(a, b), subtract(a, b), intersect(a, b)];

@@ -81,20 +81,23 @@ const LOSSES: [string, (key: string, times: Times) => boolean, [boolean, boolean
   ["the newest log objects", (key, times) => key.includes("/log/") && timeOf(key) >= times.lateMs, [true, false]],
 ];
 
-test.each(LOSSES)("notices the loss of %s", async (_what, isRemoved, kept) => {
-  const { world, earlyMs, ...times } = await startWorld();
-  remove(world, (key) => isRemoved(key, times));
-  await awaitDamage(world);
-  const { damage } = world.report ?? {};
-  await expectTrueWindows(world);
-  expect(world.report?.damage, "one loss is reported once").toEqual(damage);
-  expect([earlyMs, times.lateMs].map((timeMs) => covers(world.report?.windows ?? [], timeMs))).toEqual(kept);
-  expect(backupOf(world)?.state).toBe(kept[0] ? "ready" : "failed");
-});
+test.each(LOSSES)(
+  "a running archiver reports damage and corrects its windows after the loss of %s",
+  async (_what, isRemoved, kept) => {
+    const { world, earlyMs, ...times } = await startWorld();
+    remove(world, (key) => isRemoved(key, times));
+    await awaitDamage(world);
+    const { damage } = world.report ?? {};
+    await expectTrueWindows(world);
+    expect(world.report?.damage, "one loss is reported once").toEqual(damage);
+    expect([earlyMs, times.lateMs].map((timeMs) => covers(world.report?.windows ?? [], timeMs))).toEqual(kept);
+    expect(backupOf(world)?.state).toBe(kept[0] ? "ready" : "failed");
+  },
+);
 
-describe("while no archiver runs", () => {
+describe("after a restart", () => {
   test.each(LOSSES.filter(([what]) => /^(everything|the base|the oldest)/.test(what)))(
-    "notices the loss of %s",
+    "the archiver detects objects that were deleted while it was down: %s",
     async (_what, isRemoved) => {
       const { world, running, earlyMs, ...times } = await startWorld();
       await running.stop();
@@ -107,7 +110,7 @@ describe("while no archiver runs", () => {
     },
   );
 
-  test("keeps its findings, and takes them back once the objects are back", async () => {
+  test("the archiver still reports earlier damage, until the missing objects are restored", async () => {
     const { world, running, earlyMs, secondCopyMs } = await startWorld();
     const removed = remove(world, (key) => key.includes("/base/") && timeOf(key) < secondCopyMs);
     await awaitDamage(world);
@@ -127,7 +130,7 @@ describe("while no archiver runs", () => {
   });
 });
 
-test("a base copy whose parts were deleted while it was made does not count", async () => {
+test("the archiver does not rely on a base copy whose parts were deleted during its upload", async () => {
   const world = await ArchiverWorld.create();
   await world.write(20);
   const held = Promise.withResolvers<void>();
@@ -142,7 +145,7 @@ test("a base copy whose parts were deleted while it was made does not count", as
   await expectTrueWindows(world);
 });
 
-test("a table that is archived again after the retention has ended its windows promises no deleted moment", async () => {
+test("if archiving is turned on again after a table's windows expired, the new windows cover no deleted data", async () => {
   const world = await ArchiverWorld.create();
   await world.write();
   world.startArchiver({ retentionMs: DAY_MS });
@@ -166,14 +169,14 @@ test("a table that is archived again after the retention has ended its windows p
   expect(world.report?.damage).toBeUndefined();
 });
 
-test("a ready backup whose document is deleted fails", async () => {
+test("a ready backup fails with BackupMissing when its JSON document is deleted", async () => {
   const { world } = await startWorld();
   remove(world, (key) => key.includes("/backups/"));
   await world.until(() => backupOf(world)?.state === "failed");
   expect(backupOf(world)?.problem?.reason).toBe("BackupMissing");
 });
 
-test("a deleted table's backup stays failed after a restart, until its objects are back", async () => {
+test("a damaged backup of a deleted table stays failed across an archiver restart, until its objects are restored", async () => {
   const { world, running } = await startWorld();
   world.table = undefined;
   world.epoch++;
@@ -199,7 +202,7 @@ test("a deleted table's backup stays failed after a restart, until its objects a
   await world.until(() => backupOf(world)?.state === "ready");
 });
 
-test("the probes stay within a day's budget of requests", async () => {
+test("the probes for missing objects stay within the daily budget of LIST and GET requests", async () => {
   const { world } = await startWorld();
   const counts = { put: 0, get: 0, list: 0, delete: 0 };
   const passMinutes = (minutes: number) => {
@@ -214,7 +217,7 @@ test("the probes stay within a day's budget of requests", async () => {
   expect(360 * counts.get).toBeLessThanOrEqual(40_000 - 10_800);
 });
 
-describe("the periodic check", () => {
+describe("the periodic check of the archive", () => {
   const options = { verifyPeriodMs: HOUR_MS };
 
   async function awaitNextCheck(world: ArchiverWorld) {
@@ -226,7 +229,7 @@ describe("the periodic check", () => {
   }
 
   test.each([
-    ["a part", (key: string, times: Times) => /\/base\/.*\d$/.test(key) && timeOf(key) >= times.secondCopyMs],
+    ["a base copy part", (key: string, times: Times) => /\/base\/.*\d$/.test(key) && timeOf(key) >= times.secondCopyMs],
     ["a log object", (key: string, times: Times) => key.includes("/log/") && timeOf(key) >= times.lateMs],
   ])("finds a flipped bit in %s, and passes again after the repair", async (_what, isHit) => {
     const { world, earlyMs, ...times } = await startWorld(options);
@@ -243,7 +246,7 @@ describe("the periodic check", () => {
     expect([earlyMs, times.lateMs].map((timeMs) => covers(world.report?.windows ?? [], timeMs))).toEqual([true, false]);
   });
 
-  test("keeps a backup failed when more objects are damaged than the record can name", async () => {
+  test("keeps a backup failed even if more objects are damaged than the stored check result can list", async () => {
     const { world, running, earlyMs, lateMs } = await startWorld();
     await running.stop();
     const logs = [...world.store.objects].filter(([key]) => key.startsWith(logFolder(FOLDER)));
@@ -267,7 +270,7 @@ describe("the periodic check", () => {
     expect(backupOf(world)?.state).toBe("failed");
   });
 
-  test("finishes under frequent restarts, reads little twice, and then waits for its period", async () => {
+  test("resumes after each archiver restart, rereads few objects, and does not run again until it is due", async () => {
     const world = await ArchiverWorld.create();
     const first = world.startArchiver();
     for (let count = 0; count < 80; count++) await world.write().then(() => world.archived());
@@ -297,7 +300,7 @@ describe("the periodic check", () => {
     expect(records.map(parseStamp)).toHaveLength(1);
   });
 
-  test("and the probes take the retention for no damage", async () => {
+  test("does not mistake deletions by retention for damage, and neither do the probes", async () => {
     const { world } = await startWorld({ ...options, retentionMs: DAY_MS });
     const firstKeys = [...world.store.objects.keys()];
     for (let step = 0; step < 7; step++) {

@@ -10,12 +10,12 @@ function findAlarms(lagSeconds: (second: number) => number): number[] {
   });
 }
 
-test("a lag that shrinks is no alarm, also after a jump", () => {
+test("a shrinking archive lag raises no alarm, even after a sudden increase", () => {
   expect(findAlarms((second) => 3600 - second)).toEqual([]);
   expect(findAlarms((second) => (second < 35 ? 500 : 3600) - second)).toEqual([]);
 });
 
-test("a large lag that grows or stays is an alarm until it shrinks or ends", () => {
+test("a large archive lag that grows or stays constant raises an alarm until it shrinks", () => {
   const span = (alarms: number[]) => [alarms[0], alarms.at(-1)];
   expect(span(findAlarms((second) => second))).toEqual([50, 119]);
   expect(span(findAlarms((second) => (second < 45 ? 60 : 0)))).toEqual([20, 44]);

@@ -13,7 +13,7 @@ function parse(event: ChangeEvent) {
   return JSON.parse(line);
 }
 
-test("a key is text if it is UTF-8, and otherwise base64, also if it takes several pieces", () => {
+test("a change line prints a UTF-8 key as text and any other key as base64, even a key of 1 MB", () => {
   const texts = ["", "cé", 'a\n"\\', "\x1b\x7f\u009b\u2028", "\ufffd", "\ufeffa"];
   const binaries = [Buffer.from([0xff, 0]), Buffer.from([0xed, 0xa0, 0x80]), Buffer.alloc(1_000_001, 0xfe)];
   const keys = [...texts.map((text) => Buffer.from(text)), ...binaries];
@@ -28,7 +28,7 @@ test("a key is text if it is UTF-8, and otherwise base64, also if it takes sever
   });
 });
 
-test("a voided swap and a gap have their own fields", () => {
+test("the line for a lost SWAPDB has voided: true, and the line for a gap has its time span and slots", () => {
   const swap = { type: "swap", ...PLACE, databases: [0, 1] } as const;
   const line = parse({ ...swap, timeMs: 1250, command: "swapdb", isVoided: true });
   expect(line).toEqual({ ...swap, time: TIME, command: "SWAPDB", voided: true });

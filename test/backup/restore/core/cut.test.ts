@@ -80,7 +80,7 @@ function largestWholeCut(logs: Logs, timeMs: number): number[] {
   }
 }
 
-test("no transaction is halved, and nothing else is lost", () => {
+test("a cut never splits a transaction, and drops no more writes than necessary", () => {
   let loweredCount = 0;
   for (const seed of seeds({ first: 1, count: 600 })) {
     const random = new Prng(seed);
@@ -112,7 +112,7 @@ test("no transaction is halved, and nothing else is lost", () => {
   expect(loweredCount).toBeGreaterThan(0);
 });
 
-test("a cut takes the later transactions of its slot with it, also in other slots", () => {
+test("a cut that drops a transaction also drops the later transactions of its slots, which cascades to other slots", () => {
   const logs = new Logs(4);
   logs.write([0], 1);
   logs.write([2, 3], 2);
@@ -124,7 +124,7 @@ test("a cut takes the later transactions of its slot with it, also in other slot
   expect([logs.ends(cut), cut.droppedCount]).toEqual([[1, 0, 0, 0], 6]);
 });
 
-test("half a transaction that the table itself kept does not cost the writes after it", () => {
+test("a cut keeps a partial transaction and the writes after it if the live table also kept them", () => {
   const logs = new Logs(2);
   logs.write([0, 1], 1);
   logs.failOver(0, 0);
@@ -134,7 +134,7 @@ test("half a transaction that the table itself kept does not cost the writes aft
   expect([logs.ends(cut), cut.hasPartialTransaction]).toEqual([[2, 1], true]);
 });
 
-test("linked noops are no transaction", () => {
+test("a cut does not treat no-op entries that are linked across slots as a transaction", () => {
   const logs = new Logs(2);
   logs.write([0, 1], 1, KIND_NOOP);
   logs.write([0], 2);
@@ -142,7 +142,7 @@ test("linked noops are no transaction", () => {
   expect(logs.ends(logs.cut(9))).toEqual([2, 0]);
 });
 
-test("an entry that is missing, changed, short or of another slot is found", () => {
+test("a cut detects a log entry that is missing, altered, truncated or from another slot", () => {
   const logs = new Logs(2);
   for (const nowMs of [1, 2, 3]) logs.write([0], nowMs);
   const [first, second, third] = logs.log(0).map(({ body }) => body) as [Buffer, Buffer, Buffer];

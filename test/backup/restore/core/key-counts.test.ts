@@ -6,7 +6,7 @@ import { hash32 } from "../../../../node/base/bytes/hash.ts";
 const HASH_KEY = { k0: 1, k1: 2 };
 const rangeOf = (text: string) => ({ buf: Buffer.from(`(${text})`), start: 1, end: text.length + 1 });
 
-test("keys with equal hashes, and one key in several databases, are counted apart", () => {
+test("KeyCounts keeps separate counts for keys whose hashes collide, and for the same key in different databases", () => {
   const keys = Array.from({ length: 100_000 }, (_, i) => rangeOf(`${i || ""}`));
   const hashes = new Set(keys.map(({ buf, start, end }) => hash32(HASH_KEY, buf, start, end) >>> 2));
   expect(hashes.size).toBeLessThan(keys.length);

@@ -3,7 +3,7 @@ import { readTable } from "../../../../backup/archive/documents.ts";
 import { checkTargetClock, describeMissingUsers } from "../../../../backup/restore/core/notices.ts";
 import { ArchiverWorld, FOLDER, ORDERS } from "../../../support/backup/archiver-world.ts";
 
-test("a restore names the users of ACL SETUSER, of which the archive has nothing but the names", async () => {
+test("the archive stores only the names of users created by ACL SETUSER, and a restore lists them as not restored", async () => {
   const user = { rules: "on ~secret-prefix:* +get", passwordHashes: ["ab".repeat(32)] };
   const users = [
     { ...user, name: "declared", isDeclared: true },
@@ -17,7 +17,7 @@ test("a restore names the users of ACL SETUSER, of which the archive has nothing
   expect(describeMissingUsers({})).toMatch(/not restored; create them again if the table had any/);
 });
 
-test("a target whose clock differs is named, and a relative time is then refused", () => {
+test("a restore warns if the target's clock differs from the local clock, and then refuses a relative --time", () => {
   expect(checkTargetClock(-4000, { isRelative: true })).toBeUndefined();
   expect(checkTargetClock(3_600_000, { isRelative: false })).toContain("3600 s ahead of this machine's");
   expect(() => checkTargetClock(-60_000, { isRelative: true })).toThrow(/60 s behind .* a relative --time/);

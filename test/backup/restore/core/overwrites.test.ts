@@ -26,15 +26,15 @@ test.each([
   "FLUSHALL",
   "SET a large",
   "DEL a b c d e f",
-])("%s needs a replay", (line) => {
+])("a restore must replay the log if it contains a command that is not a plain overwrite: %s", (line) => {
   expect(new Overwrites(LIMITS, HASH_KEY).noteEntry(entryOf("SET z 1", line))).toBe(false);
 });
 
-test("a malformed entry is left to the replay, which reports it", () => {
+test("Overwrites rejects a malformed log entry, so that the restore falls back on replaying the log", () => {
   expect(new Overwrites(LIMITS, HASH_KEY).noteEntry(entryOf("SET a 1").subarray(0, -1))).toBe(false);
 });
 
-test("only the last write of a key is left, however often it is written", () => {
+test("Overwrites yields only the last write of each key", () => {
   const again = Array.from({ length: 100 }, (_, i) => entryOf(`SET a ${i}`));
   const log = [...again, entryOf(), entryOf("MSET b 1 c 1 b 2", "DEL c d"), entryOf("SETEX d 7 3")];
   const overwrites = new Overwrites(LIMITS, HASH_KEY);

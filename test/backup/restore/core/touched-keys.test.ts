@@ -34,11 +34,11 @@ test.each([
   ["FLUSHDB", "abcd"],
   ["SWAPDB 0 1", "abcd"],
   ["NOSUCH a", "abcd"],
-])("%s touches %s", (line, keys) => {
+])("the logged command '%s' marks these keys as touched: %s", (line, keys) => {
   expect(keysOf(touchedBy(line))).toBe(keys);
 });
 
-test("every command of an entry counts, and a noop has none", () => {
+test("a log entry touches the keys of all its commands, and a no-op entry touches none", () => {
   expect(keysOf(touchedBy("INCR a", "DECR d"))).toBe("ad");
   expect(keysOf(touchedBy("FLUSHDB", "INCR a"))).toBe("abcd");
   expect(keysOf(touchedBy())).toBe("");

@@ -89,12 +89,12 @@ beforeAll(async () => {
 afterEach(() => expect(readdirSync(scratchDirectory)).toEqual([]));
 afterAll(() => rmSync(scratchDirectory, { recursive: true }));
 
-test("a base copy of several parts gives the slot as it was", async () => {
+test("openBase reproduces a slot from a base copy with several parts", async () => {
   expect(base.copy.partCount).toBeGreaterThan(3);
   expect(await digestOf(await copies.openBase(base, signal))).toBe(digests.base);
 });
 
-test("a step without entries needs no scratch database", async () => {
+test("openReplayed creates no scratch database if there are no log entries to replay", async () => {
   const copy = await copies.openReplayed({ ...step, last: base.copy.position }, signal);
   expect(readdirSync(scratchDirectory)).toEqual([]);
   expect(await digestOf(copy)).toBe(digests.base);
@@ -104,12 +104,12 @@ test.each([
   ["lacks a part", () => ({ partCount: base.copy.partCount - 1 })],
   ["names a missing part", () => ({ partCount: base.copy.partCount + 1 })],
   ["has the parts of another copy", () => ({ timeMs: 6 })],
-])("a base copy that %s is damage", async (_, change) => {
+])("reading a base copy fails with ArchiveDamaged if the copy %s", async (_, change) => {
   const copy = await copies.openBase(changeBase(change()), signal);
   await expect(digestOf(copy)).rejects.toMatchObject({ code: "ArchiveDamaged" });
 });
 
-test("a copy that is closed early reads no further", async () => {
+test("a base copy yields no more entries after it is closed", async () => {
   const copy = await copies.openBase(base, signal);
   const entries = copy.entries[Symbol.asyncIterator]();
   expect((await entries.next()).done).toBe(false);
@@ -117,7 +117,7 @@ test("a copy that is closed early reads no further", async () => {
   expect((await entries.next()).done).toBe(true);
 });
 
-test("replayed copies equal the source, and are made one at a time", async () => {
+test("concurrent openReplayed calls run one at a time, and each reproduces the source slot", async () => {
   const [first, second] = [copies.openReplayed(step, signal), copies.openReplayed(step, signal)];
   expect((await first).state.position).toEqual(step.last);
   expect(await digestOf(await first)).toBe(digests.last);
@@ -126,12 +126,12 @@ test("replayed copies equal the source, and are made one at a time", async () =>
   expect(await digestOf(copy)).toBe(digests.last);
 });
 
-test("a log that ends early is damage", async () => {
+test("openReplayed fails with ArchiveDamaged if the log ends before the requested position", async () => {
   const opening = copies.openReplayed({ ...step, last: { ...step.last, index: step.last.index + 1 } }, signal);
   await expect(opening).rejects.toMatchObject({ code: "ArchiveDamaged", message: expect.stringContaining("ends at") });
 });
 
-test("a replay ends with its signal", async () => {
+test("openReplayed stops when its signal aborts", async () => {
   const stopping = new AbortController();
   const entries = () => {
     stopping.abort();
@@ -142,7 +142,7 @@ test("a replay ends with its signal", async () => {
   });
 });
 
-test("a slot that cannot fit into the scratch directory is refused before it is read", async () => {
+test("openReplayed fails with ScratchFull before reading a slot that is too large for the scratch directory", async () => {
   const copy = { base: changeBase({ storedBytes: 2 ** 52, partCount: 99 }), cause: "Gap" } as const;
   const refusal = { code: "ScratchFull", message: expect.stringContaining("copying slot 0 again needs") };
   await expect(copies.openReplayed({ ...step, copy }, signal)).rejects.toMatchObject(refusal);

@@ -36,8 +36,8 @@ function replaceStager(nodes: StandbyNodes) {
   return stager;
 }
 
-describe("on real nodes", () => {
-  test("a copy of many chunks, and entries in pieces that are sent at once, reach the leader and its follower", async () => {
+describe("a replicator's links to real nodes", () => {
+  test("a large slot copy and a large log entry reach both the leader and its follower", async () => {
     const nodes = await StandbyNodes.open();
     const { slot } = nodes;
     await nodes.write(...Array.from({ length: 50 }, (_, at) => ["SET", `k${at}`, "v".repeat(100_000)]));
@@ -59,7 +59,7 @@ describe("on real nodes", () => {
     expect(nodes.complaints).toEqual([]);
   });
 
-  test("refusals keep their codes, and name the node", async () => {
+  test("a node's refusal reaches the caller with its error code and the node's name", async () => {
     const nodes = await StandbyNodes.open();
     const topology = nodes.topology.value;
     const message = expect.stringContaining(`node ${topology.nodes.get(nodeIdOf(1))?.name}: slot 0 has claim 1`);
@@ -74,7 +74,7 @@ describe("on real nodes", () => {
     expect(await codeOfFailure(nodes.slot.status())).toBe("NotStandby");
   });
 
-  test("confirm counts a follower that takes a snapshot, and not one whose node is gone", async () => {
+  test("confirm counts a follower as behind while it installs a snapshot, but not if its node is down", async () => {
     const nodes = await StandbyNodes.open();
     const follower = replicaAt(nodes, 1);
     const install = follower.installSnapshot.bind(follower);
@@ -98,7 +98,7 @@ describe("on real nodes", () => {
     expect(await nodes.slot.confirm(LONG_MS)).toEqual({ behindCount: 0 });
   });
 
-  test("a link that closes fails its calls and aborts an unfinished copy, but not a finished one", async () => {
+  test("closing a link fails its pending calls, and aborts only unfinished slot copies", async () => {
     const nodes = await StandbyNodes.open();
     const finished = replaceStager(nodes);
     await (await nodes.slot.stageCopy(CLAIM, STATE)).finish(cutOf(1));
@@ -112,7 +112,7 @@ describe("on real nodes", () => {
     expect(finished.abort).not.toHaveBeenCalled();
   });
 
-  test("a chunk that fails aborts the copy, and its error reaches the caller", async () => {
+  test("a failed write of a chunk aborts the slot copy, and the caller gets the error", async () => {
     const nodes = await StandbyNodes.open();
     const stager = replaceStager(nodes);
     stager.write.mockRejectedValueOnce(new OperatingError("NoRoom", "the disk is full"));
@@ -124,7 +124,7 @@ describe("on real nodes", () => {
   });
 });
 
-describe("on a silent link", () => {
+describe("a replicator's link to a node that does not answer", () => {
   function open(version = 8) {
     const clock = new VirtualClock();
     const links = new StandbyLinks({ clock, explain: () => undefined });
@@ -143,7 +143,7 @@ describe("on a silent link", () => {
     return { clock, links, channel, ids, answer, slot: links.at(TABLE, 0) };
   }
 
-  test("a node of protocol 7 is sent nothing", async () => {
+  test("a call to a node with peer protocol 7 fails with NodeTooOld without being sent", async () => {
     const { slot, ids } = open(7);
     await expect(slot.status()).rejects.toMatchObject({
       code: "NodeTooOld",
@@ -176,7 +176,7 @@ describe("on a silent link", () => {
     expect(ids).toHaveLength(limit + 1);
   });
 
-  test("a copy has a window of chunks in flight", async () => {
+  test("a slot copy has at most 32 chunks in flight", async () => {
     const { slot, ids, answer } = open();
     const opening = slot.stageCopy(CLAIM, STATE);
     await answer(0);

@@ -56,7 +56,7 @@ describe("finding the source", () => {
     return follower.find(known, signal);
   };
 
-  test("it takes the newest table of the name, unless another one is recorded", async () => {
+  test("find returns the newest table with the name, unless the standby already follows an older one", async () => {
     const old = new ModelArchive();
     const bounds = [{ fromMs: 0, firstKeys: ["", "Zw=="] }];
     const range = { id: 2, hashSeed: "1".repeat(16), distribution: "Range", bounds };
@@ -77,7 +77,7 @@ describe("finding the source", () => {
     await expect(find(old, { table: "carts" })).rejects.toThrow('no table "carts"; its tables are orders');
   });
 
-  test("it passes on the source's ordered keys, and reads whether its newest description is read-only", async () => {
+  test("the archive follower reports the source's orderedKeys, and its current readOnly setting", async () => {
     const { clock } = await createPair();
     const { store, folder, table } = new ModelArchive({ orderedKeys: true });
     const deps = { store, clock, logger: silentLogger, scratchDirectory: "" };
@@ -91,7 +91,7 @@ describe("finding the source", () => {
     expect(await follower.isReadOnly(signal)).toBe(true);
   });
 
-  test("it does not choose between clusters", async () => {
+  test("find requires replicaOf.clusterID if two clusters have a table with the name", async () => {
     const one = new ModelArchive();
     const other = new ModelArchive({ clusterId: "d".repeat(32) }, one.store);
     for (const model of [one, other]) await model.catchUp(model.first);
@@ -99,7 +99,7 @@ describe("finding the source", () => {
     expect(await find(one, { clusterId: other.table.clusterId })).toMatchObject({ folder: other.folder });
   });
 
-  test("a source that was created again is reported, and a promotion says what it lacks", async () => {
+  test("a recreated source table is reported as SourceReplaced, and a promotion warns that its writes are left out", async () => {
     const { model, standby } = await createPair();
     model.nowMs += 60_000;
     expect(await standby.step()).toEqual(REACHED);
@@ -110,21 +110,24 @@ describe("finding the source", () => {
   });
 
   test.each([
-    ["has taken the source's place", 1000, expect.stringContaining("has begun a new table")],
-    ["only shares the archive", -1000, undefined],
-  ])("another cluster that %s", async (_, startMs, leftOut) => {
-    const { model, standby } = await createPair();
-    const other = new ModelArchive({ clusterId: "d".repeat(32) }, model.store);
-    for (const afterMs of [startMs, 60_000]) {
-      other.nowMs = model.nowMs + afterMs;
-      await other.catchUp(other.first);
-    }
-    expect(await standby.step(LATEST)).toEqual({ ...REACHED, leftOut });
-  });
+    ["it began after the source stopped", 1000, expect.stringContaining("has begun a new table")],
+    ["it ran alongside the source", -1000, undefined],
+  ])(
+    "a promotion warns about another cluster's table of the same name only if it replaced the source: %s",
+    async (_, startMs, leftOut) => {
+      const { model, standby } = await createPair();
+      const other = new ModelArchive({ clusterId: "d".repeat(32) }, model.store);
+      for (const afterMs of [startMs, 60_000]) {
+        other.nowMs = model.nowMs + afterMs;
+        await other.catchUp(other.first);
+      }
+      expect(await standby.step(LATEST)).toEqual({ ...REACHED, leftOut });
+    },
+  );
 });
 
-describe("following", () => {
-  test("an idle poll costs one LIST, and a cut one GET for each new object", async () => {
+describe("following the archive", () => {
+  test("a poll costs one LIST, plus one GET for each new log object", async () => {
     const { standby, archive } = await createPair();
     for (let round = 0; round < 80; round++) {
       const count = round % 3;
@@ -134,7 +137,7 @@ describe("following", () => {
     }
   });
 
-  test("the first fill names the newest base copies without reading entries, and continues from older ones", async () => {
+  test("the initial copy starts from base copies without reading log entries, and is not repeated when newer ones appear", async () => {
     const { model, standby, archive } = await createPair({ isFilled: false });
     await archive([0, 1]);
     const wholeReads: string[] = [];
@@ -148,7 +151,7 @@ describe("following", () => {
     expect([standby.copies.length, standby.indexes]).toEqual([2, [3, 3]]);
   });
 
-  test("a backlog is divided, and a cut that cannot be is spooled until it is closed", async () => {
+  test("a large backlog is split into several cuts, and a cut that cannot be split is spooled to disk", async () => {
     const { model, standby, archive } = await createPair();
     const large = `SET k ${"v".repeat(9 * 1024 * 1024)}`;
     const seen: unknown[] = [];
@@ -174,7 +177,7 @@ describe("following", () => {
     expect(readdirSync(standby.scratchDirectory)).toEqual([]);
   });
 
-  test("a slot that is ahead after a failover takes the others along, also against the delay", async () => {
+  test("if a failover leaves one slot of the standby behind the others, it catches up regardless of the delay", async () => {
     const { standby, archive } = await createPair();
     const earlier = standby.standing;
     await archive([0, 1]);
@@ -185,7 +188,7 @@ describe("following", () => {
     expect([standby.indexes, standby.copies]).toEqual([[3, 3], []]);
   });
 
-  test("a position with another CRC is copied", async () => {
+  test("a slot is copied again if the CRC of its last entry differs from the archive's", async () => {
     const { standby, archive } = await createPair();
     await archive([0, 0]);
     standby.standing = {
@@ -197,8 +200,8 @@ describe("following", () => {
   });
 });
 
-describe("gaps", () => {
-  test("an object that is listed late causes no copy", async () => {
+describe("gaps in the archive", () => {
+  test("the standby waits for a log object that appears late in listings, and recopies no slot", async () => {
     const { model, standby, archive } = await createPair();
     const key = await archive([0]);
     const bytes = present(model.store.objects.get(key), key);
@@ -212,7 +215,7 @@ describe("gaps", () => {
   });
 
   test.each(["missing", "header", "body"])(
-    "it stops before a bad object (%s), and copies the slot once it can",
+    "the standby stops before an unreadable log object, and recopies the slot from the next base copy (fault: %s)",
     async (fault) => {
       const { model, standby, archive } = await createPair();
       await archive([0, 1]);
@@ -230,7 +233,7 @@ describe("gaps", () => {
     },
   );
 
-  test("after the retention has passed it, one copy takes it to the newest moment", async () => {
+  test("if retention has deleted log that the standby needs, one copy of each slot brings it up to date", async () => {
     const { model, standby } = await createPair();
     for (let hour = 0; hour < 3; hour++) await model.passHour({ copies: true });
     for (const key of model.keys(/\/log\//).slice(0, -1)) model.store.objects.delete(key);
@@ -247,8 +250,8 @@ describe("gaps", () => {
   });
 });
 
-describe("a delay", () => {
-  test("it keeps void entries out", async () => {
+describe("a delayed standby", () => {
+  test("never applies writes that the source lost in a failover during the delay", async () => {
     const { model, standby, archive } = await createPair();
     await archive([0, 1]);
     await archive([0, 1]);
@@ -263,10 +266,10 @@ describe("a delay", () => {
   });
 
   test.each([
-    ["this machine's clock", { standby: HOUR_MS, store: 0 }],
-    ["every clock but the source's", { standby: HOUR_MS, store: HOUR_MS }],
-    ["the source's clock and this machine's", { standby: 0, store: -HOUR_MS }],
-  ])("it is not shortened by a lead of %s", async (_, offsets) => {
+    ["the replicator's", { standby: HOUR_MS, store: 0 }],
+    ["the replicator's and the store's", { standby: HOUR_MS, store: HOUR_MS }],
+    ["the replicator's and the source's", { standby: 0, store: -HOUR_MS }],
+  ])("keeps its full delay if clocks are an hour ahead: %s", async (_, offsets) => {
     const { model, standby, archive, offsetsMs } = await createPair();
     Object.assign(offsetsMs, offsets);
     await archive([0]);
@@ -279,7 +282,7 @@ describe("a delay", () => {
     expect(standby.indexes).toEqual([2, 1]);
   });
 
-  test("the first fill waits for a moment that is old enough", async () => {
+  test("starts its initial copy only once the archive has a moment that is older than the delay", async () => {
     const { model, standby } = await createPair({ isFilled: false });
     expect(await standby.step(MINUTE)).toMatchObject({ reason: "DelayNotReached" });
     standby.store.takeCounts();
@@ -292,7 +295,7 @@ describe("a delay", () => {
 });
 
 describe("a promotion", () => {
-  test("it takes the writes of a slot whose time is far ahead, as a restore does", async () => {
+  test("includes the writes of a slot whose clock is far ahead, as a restore does", async () => {
     const { model, standby, offsetsMs } = await createPair();
     model.write(1, "SET k v");
     model.fetch(model.first, 1);
@@ -315,20 +318,23 @@ describe("a promotion", () => {
     { leaderlessMs: 30_000, entries: [[], ["HDEL h f"]], leftOut: undefined },
     { leaderlessMs: 5, entries: [["SET k v"], []], leftOut: expect.stringMatching(/of slot 0 .* of slot 1 /) },
     { leaderlessMs: 30_000, entries: [["SET k v"]], leftOut: expect.stringMatching(/of slot 0 .* of slot 1 /) },
-  ])("it says what it leaves out if a slot's log ends early (%j)", async ({ leaderlessMs, entries, leftOut }) => {
-    const { model, standby, archive } = await createPair();
-    await archive([0, 1]);
-    model.nowMs += leaderlessMs;
-    for (const lines of entries) model.write(0, ...lines);
-    model.fetch(model.first, 0);
-    await model.seal(model.first);
-    const plan = await standby.step(LATEST);
-    expect(plan.kind === "cut" && [plan.isFinal, plan.leftOut]).toEqual([true, leftOut]);
-    expect(await standby.step(LATEST)).toEqual({ ...REACHED, leftOut });
-    expect(standby.indexes).toEqual([2, 2]);
-  });
+  ])(
+    "reports the writes that it leaves out because one slot's archived log ends early: %j",
+    async ({ leaderlessMs, entries, leftOut }) => {
+      const { model, standby, archive } = await createPair();
+      await archive([0, 1]);
+      model.nowMs += leaderlessMs;
+      for (const lines of entries) model.write(0, ...lines);
+      model.fetch(model.first, 0);
+      await model.seal(model.first);
+      const plan = await standby.step(LATEST);
+      expect(plan.kind === "cut" && [plan.isFinal, plan.leftOut]).toEqual([true, leftOut]);
+      expect(await standby.step(LATEST)).toEqual({ ...REACHED, leftOut });
+      expect(standby.indexes).toEqual([2, 2]);
+    },
+  );
 
-  test("it follows entries that are earlier than a time which the archive has already covered", async () => {
+  test("the standby keeps applying new entries after the source's clock is set back by an hour", async () => {
     const { model, standby, archive } = await createPair();
     model.nowMs += HOUR_MS;
     await archive([]);
@@ -342,21 +348,24 @@ describe("a promotion", () => {
     }
   });
 
-  test.each([140, -1])("it applies all before a damaged newest object (byte %i), and then fails", async (offset) => {
-    const { model, standby, archive } = await createPair();
-    await archive([0]);
-    model.damage(await archive([0]), offset);
-    await expect(standby.settle(LATEST)).rejects.toMatchObject({ code: "ArchiveDamaged" });
-    expect(standby.indexes).toEqual([2, 1]);
-  });
+  test.each([140, -1])(
+    "applies everything before a damaged newest log object, and then fails (damage at byte %i)",
+    async (offset) => {
+      const { model, standby, archive } = await createPair();
+      await archive([0]);
+      model.damage(await archive([0]), offset);
+      await expect(standby.settle(LATEST)).rejects.toMatchObject({ code: "ArchiveDamaged" });
+      expect(standby.indexes).toEqual([2, 1]);
+    },
+  );
 
-  test("it fails if the archive has been emptied", async () => {
+  test("fails if the archive has been emptied", async () => {
     const { model, standby } = await createPair();
     model.store.objects.clear();
     await expect(standby.step(LATEST)).rejects.toMatchObject({ code: "NothingRestorable" });
   });
 
-  test("to a time, it stops exactly there, and waits for a time that the archive lacks", async () => {
+  test("to a given time waits until that time is archived, and stops exactly there", async () => {
     const { model, standby, archive } = await createPair();
     model.write(0, "SET k v");
     const timeMs = model.nowMs;
@@ -374,7 +383,7 @@ describe("a promotion", () => {
     expect(standby.indexes).toEqual([2, 1]);
   });
 
-  test("to a backup, it needs the document with this table's positions", async () => {
+  test("to a named backup requires the backup to exist and to have log positions for this table", async () => {
     const { standby, archive, nameBackup } = await createPair();
     const promote = (backup: string) => standby.settle({ kind: "promote", backup });
     expect(await promote("last")).toMatchObject({ kind: "waiting", reason: "BackupNotFound" });
@@ -389,7 +398,7 @@ describe("a promotion", () => {
     expect(standby.indexes).toEqual([2, 2]);
   });
 
-  test("to a backup after a failover, it replaces the void entries that it has", async () => {
+  test("to a named backup recopies a slot that has writes which the source lost in a failover", async () => {
     const { model, standby, archive, nameBackup } = await createPair();
     await archive([0, 0]);
     await standby.settle();
@@ -405,20 +414,23 @@ describe("a promotion", () => {
     { after: [[], []], backup: "reached", time: "reached" },
     { after: [["HDEL h f"], []], backup: "reached", time: "passed" },
     { after: [["SET k v"], []], backup: "passed", time: "passed" },
-  ])("beyond its goal by $after, a backup is $backup and a time is $time", async ({ after, backup, time }) => {
-    const { model, standby, archive, nameBackup } = await createPair();
-    await archive([0, 1]);
-    await nameBackup("last");
-    const timeMs = model.nowMs;
-    for (const lines of after) {
-      model.write(1, ...lines);
+  ])(
+    "decides whether entries applied after its target make it too late: $after (backup: $backup, time: $time)",
+    async ({ after, backup, time }) => {
+      const { model, standby, archive, nameBackup } = await createPair();
+      await archive([0, 1]);
+      await nameBackup("last");
+      const timeMs = model.nowMs;
+      for (const lines of after) {
+        model.write(1, ...lines);
+        await archive([]);
+        model.failOver(1, 0);
+      }
       await archive([]);
-      model.failOver(1, 0);
-    }
-    await archive([]);
-    await standby.settle();
-    expect((await standby.step({ kind: "promote", backup: "last" })).kind).toBe(backup);
-    standby.restart();
-    expect((await standby.step({ kind: "promote", timeMs })).kind).toBe(time);
-  });
+      await standby.settle();
+      expect((await standby.step({ kind: "promote", backup: "last" })).kind).toBe(backup);
+      standby.restart();
+      expect((await standby.step({ kind: "promote", timeMs })).kind).toBe(time);
+    },
+  );
 });

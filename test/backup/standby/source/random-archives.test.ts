@@ -14,7 +14,7 @@ import { NOW, PlanTaker, restoredPositions } from "../../../support/standby/plan
 const RARE_SEEDS = [90, 110, 151];
 
 test.each([...seeds({ first: 1, count: 7 }), ...RARE_SEEDS])(
-  "every cut equals a restore of its moment (seed %i)",
+  "each cut of a standby has the same log positions as a restore to that time (seed %i)",
   async (seed) => {
     const random = new Prng(seed);
     const slots = Array.from({ length: 1 + (seed % 4) }, (_, slot) => slot);
@@ -81,7 +81,7 @@ test.each([...seeds({ first: 1, count: 7 }), ...RARE_SEEDS])(
 );
 
 test.each(seeds({ first: 1, count: 2 }))(
-  "it follows real archivers through failovers and restarts (seed %i)",
+  "a standby follows real archivers through failovers and restarts (seed %i)",
   async (seed) => {
     const random = new Prng(seed);
     const world = await ArchiverWorld.create(seed);

@@ -9,7 +9,7 @@ test.each([
   ["Users", "table"],
   ["NodeBusy", "node"],
   ["OfALaterVersion", "other"],
-])("an event of kind %s is in the lane %s", (kind, lane) => {
+])("the time line files an event of kind %s under %s", (kind, lane) => {
   const event = { id: 1, atMs: 1, kind, severity: "info" as const, tables: ["orders"], tableCount: 1, text: "changed" };
   expect(describeEvents([event], LOCAL)).toMatchObject([{ kind: lane, tables: ["orders"] }]);
 });

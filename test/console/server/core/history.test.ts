@@ -7,7 +7,7 @@ import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { IDLE_LOAD, nodeReply, snapshotOf, tableReply } from "./snapshots.ts";
 
-test("a time without a tab is a gap, and a table has no figures from before it existed", () => {
+test("the chart history has gaps for times when no tab was open, and for times before a table existed", () => {
   const book = new HistoryBook();
   const later = snapshotOf({ tables: [tableReply(7), tableReply(1)] });
   book.add(snapshotOf(), 1000);
@@ -23,14 +23,14 @@ test("a time without a tab is a gap, and a table has no figures from before it e
   expect(book.read(tableReply(7).id).diskBytes).toEqual([null, null, 7]);
 });
 
-test("it keeps the newest samples", () => {
+test("the chart history keeps only the newest MAX_SAMPLES samples", () => {
   const book = new HistoryBook();
   for (let i = 1; i <= 2 * MAX_SAMPLES; i++) book.add(snapshotOf(), 900 * i);
   const { timesMs } = book.read();
   expect([timesMs.length, timesMs.at(-1)]).toEqual([MAX_SAMPLES, 1800 * MAX_SAMPLES]);
 });
 
-test("times ascend and columns have one length, however the clock jumps", () => {
+test("the chart history has increasing times and series of equal length, however the clock jumps", () => {
   const property = fc.property(fc.array(fc.integer({ min: -20_000, max: 40_000 }), { maxLength: 40 }), (steps) => {
     const book = new HistoryBook();
     let nowMs = 1_000_000;
@@ -45,7 +45,7 @@ test("times ascend and columns have one length, however the clock jumps", () => 
   fc.assert(property, { numRuns: budget(50) });
 });
 
-test("a node's chart has what it executes, and the cluster's counts each command once", () => {
+test("a node's chart shows the commands that it executes, and the cluster's chart counts a forwarded command once", () => {
   const book = new HistoryBook();
   const memory = { usedBytes: 60, limitBytes: 90 };
   const leader = nodeReply(0, { load: { ...IDLE_LOAD, opsPerSecond: 0, executedPerSecond: 700, memory } });
@@ -58,7 +58,7 @@ test("a node's chart has what it executes, and the cluster's counts each command
   expect(book.read().opsPerSecond).toEqual([1000]);
 });
 
-test("the rate of evictions does not jump when a node restarts, goes or comes back", () => {
+test("the eviction rate has no spike when a node goes down, returns or restarts", () => {
   const book = new HistoryBook();
   const table = tableReply(1, { spec: tableSpec({ quota: { maxBytes: 1, evictionPolicy: "allkeys-lru" } }) });
   const evicting = (evictedKeys: number | null, number: number) => {

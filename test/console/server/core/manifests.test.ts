@@ -17,7 +17,7 @@ import { tableReply } from "./snapshots.ts";
 const change = (wish: TableChange, spec: Partial<TableSpec> = {}) =>
   writeTableChange(wish, { table: tableReply(1, { spec: tableSpec(spec) }), resource: { name: "t1" } }, LOCAL);
 
-test("a PikaBackup is a whole resource, whose names stay strings in the YAML of Kubernetes", () => {
+test("a generated PikaBackup is a complete resource, and names such as 'no' stay strings in YAML 1.1", () => {
   const { yaml } = writeBackup("2026-01-01", ["no", "on"], ON_KUBERNETES);
   expect(pikaBackup.parse(parse(yaml, { version: "1.1" }))).toMatchObject({
     metadata: { name: "2026-01-01", namespace: "shop" },
@@ -26,7 +26,7 @@ test("a PikaBackup is a whole resource, whose names stay strings in the YAML of 
   expect(yaml).toMatch(/^apiVersion/);
 });
 
-test("a change has only its own fields, and warns against applying it alone", () => {
+test("the YAML for a change contains only the changed fields, with a comment that says to merge it", () => {
   const { yaml, advice } = change(
     { kind: "quota", table: "t1", evictionPolicy: "allkeys-lru" },
     { quota: { maxBytes: 5 } },
@@ -42,7 +42,7 @@ test("a change has only its own fields, and warns against applying it alone", ()
   });
 });
 
-test("what the resource would refuse is refused here", () => {
+test("the console refuses to generate YAML that the resource's validation would reject", () => {
   const [replicas, quota] = [{ kind: "replicas", table: "t1" } as const, { kind: "quota", table: "t1" } as const];
   expect(() => writeNodeCount(0, LOCAL)).toThrow("spec.nodes.replicas");
   expect(() => change({ ...replicas, replicas: 2 }, { consistency: "Consistent" })).toThrow("at least 3");
@@ -52,7 +52,7 @@ test("what the resource would refuse is refused here", () => {
   expect(() => change(quota)).toThrow("at least one");
 });
 
-test("a quota with a policy says that it deletes keys, and never confirms itself", () => {
+test("a quota change with an eviction policy warns that keys are deleted, and never adds the confirm-eviction annotation", () => {
   const table = tableReply(1, {
     bytes: 2 ** 32,
     spec: tableSpec({ quota: { maxBytes: 2 ** 33, evictionPolicy: "allkeys-lru" } }),

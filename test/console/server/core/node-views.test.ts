@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { listNodeViews } from "../../../../console/server/core/node-views.ts";
 import { nodeReply, snapshotOf } from "./snapshots.ts";
 
-test("a blocked node is busy, with its command and table, and a node that its peers have lost is down", () => {
+test("a node blocked by a command is shown as busy with that command, and an unreachable node as down", () => {
   const busy = { durationMs: 4000, table: "orders", command: "LTRIM" };
   const nodes = [nodeReply(0, { isAlive: false, busy }), nodeReply(1, { liveness: "down" }), nodeReply(2)];
   expect(listNodeViews(snapshotOf({ nodes }))).toMatchObject([

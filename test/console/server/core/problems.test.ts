@@ -18,7 +18,7 @@ test.each<[Partial<TableReply>, string, string]>([
   [{ quota: { ...QUOTA, isFull: true } }, "error", "Table t2 is full."],
   [{ quota: { ...QUOTA, isThrottled: true } }, "warning", "Table t2 is throttled."],
   [{ restore: { state: "restoring" } }, "warning", "Table t2 is being restored."],
-])("%j is blamed on its table, and on no other", (fault, level, sentence) => {
+])("a table's fault is reported for that table only: %j", (fault, level, sentence) => {
   const [sound, table] = [tableReply(1), tableReply(2, fault)];
   const snapshot = snapshotOf({ tables: [sound, table] });
   const diagnosis = diagnoseCluster(snapshot, LOCAL);
@@ -27,7 +27,7 @@ test.each<[Partial<TableReply>, string, string]>([
   expect(diagnoseTable(snapshot, sound, LOCAL).problems).toEqual([]);
 });
 
-test("a node that 1,000 tables miss makes two problems, the cause first", () => {
+test("a down node that affects 1,000 tables yields just two problems, with the node's listed first", () => {
   const slots = { ...WHOLE, underReplicated: 10 };
   const tables = Array.from({ length: 1000 }, (_, index) => tableReply(index + 1, { slots, isReady: false }));
   const nodes = [nodeReply(0), nodeReply(1), nodeReply(2, { isAlive: false, leads: 0 })];
@@ -40,7 +40,7 @@ test("a node that 1,000 tables miss makes two problems, the cause first", () => 
   });
 });
 
-test("without live figures, a node is down once most of its peers have lost it", () => {
+test("without live statistics, a node counts as down once most of its peers cannot reach it", () => {
   const lost = { unreachablePeers: [nodeReply(2).id] };
   const titlesWith = (second: object) =>
     diagnoseCluster(snapshotOf({ nodes: [nodeReply(0, lost), nodeReply(1, second), nodeReply(2)] }), LOCAL).problems;
@@ -48,13 +48,13 @@ test("without live figures, a node is down once most of its peers have lost it",
   expect(titlesWith(lost)).toMatchObject([{ severity: "error", title: "demo-nodes-2 is down" }]);
 });
 
-test("an overloaded node names the table that keeps it busy", () => {
+test("the problem for an overloaded node names the table that causes most of the load", () => {
   const load = { ...IDLE_LOAD, thread: { busyPercent: 97, mainTable: tableReply(1).id } };
   const { health } = diagnoseCluster(snapshotOf({ nodes: [nodeReply(0, { load })] }), LOCAL);
   expect(health.sentence).toBe("demo-nodes-0 is overloaded, mostly with table t1.");
 });
 
-test("a served finding is shown as it is, with commands as the caller types them, also if its reason is unknown", () => {
+test("a manager's finding with an unknown reason is still shown, with its commands rewritten for kubectl pika", () => {
   const finding: Finding = {
     reason: "FromTheFuture",
     severity: "error",
@@ -85,7 +85,7 @@ test("a served finding is shown as it is, with commands as the caller types them
   expect(diagnoseNode(snapshot, "demo-nodes-0", target)).toMatchObject({ health: { level: "ok" }, problems: [] });
 });
 
-test("a manager that was just elected blames nobody", () => {
+test("right after a manager is elected, the health is unknown and no problem is listed", () => {
   const snapshot = snapshotOf({ nodes: [nodeReply(0, { isAlive: false })] }, { isSettling: true });
   expect(diagnoseCluster(snapshot, LOCAL)).toMatchObject({ health: { level: "unknown" }, problems: [] });
 });

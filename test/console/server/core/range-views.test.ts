@@ -11,7 +11,7 @@ const TABLE = tableReply(1, {
   unevenRanges: [{ kind: "RangeTooLarge", slot: 0, message: describeUneven("RangeTooLarge", "t1", 0) }],
 });
 
-test("an uneven range is marked by its slot, and is a finding with a command for this cluster", () => {
+test("an oversized range is flagged in the list, and its finding suggests the ranges command for this cluster", () => {
   const figures = { leader: "n", keys: 1, bytes: 1, opsPerSecond: 0 };
   const ranges = [
     { slot: 1, firstKey: "", endKey: "m", ...figures },
@@ -28,7 +28,7 @@ test("an uneven range is marked by its slot, and is a finding with a command for
   });
 });
 
-test("what is not known differs from what a table does not have", () => {
+test("viewRanges distinguishes unknown ranges and index state from a table that has neither", () => {
   expect(viewRanges(TABLE, undefined)).toMatchObject({ ranges: null, index: { state: "building", percent: 40 } });
   expect(viewRanges({ ...TABLE, isSettling: true }, undefined).index?.state).toBe("unknown");
   expect(viewRanges(tableReply(2), undefined)).toEqual({ distribution: "Hash", ranges: [], index: null });

@@ -28,23 +28,26 @@ test.each([
   ["down", 0],
   ["tooOld", null],
   ["silent", null],
-] as const)("while a node is %s, a table that no other node reports has %s clients", (reason, figure) => {
-  const rates = { commandsPerSecond: 9, errorsPerSecond: 0, hitsPerSecond: 3, missesPerSecond: 1 };
-  const traffic = { ...rates, clients: 2, latencyMs: null };
-  const sizes = { memoryBytes: 1, diskBytes: 1, volumeBytes: null, availableBytes: null };
-  const live: LiveReply = {
-    atMs: 0,
-    total: traffic,
-    nodes: [{ id: nodeReply(0).id, name: "n0", state: "up", traffic, ...sizes }],
-    tables: [{ name: "busy", ...traffic }],
-    missing: [{ node: "n1", reason } satisfies MissingNode],
-  };
-  const ratesOf = indexRates(live);
-  expect(ratesOf("busy")).toMatchObject({ clients: 2, lookupsPerSecond: 4, errorsPerSecond: 0 });
-  expect(ratesOf("other")).toMatchObject({ clients: figure, lookupsPerSecond: figure, commandsPerSecond: figure });
-});
+] as const)(
+  "while a node is missing as '%s', the client count of a table that no other node reports is %s",
+  (reason, figure) => {
+    const rates = { commandsPerSecond: 9, errorsPerSecond: 0, hitsPerSecond: 3, missesPerSecond: 1 };
+    const traffic = { ...rates, clients: 2, latencyMs: null };
+    const sizes = { memoryBytes: 1, diskBytes: 1, volumeBytes: null, availableBytes: null };
+    const live: LiveReply = {
+      atMs: 0,
+      total: traffic,
+      nodes: [{ id: nodeReply(0).id, name: "n0", state: "up", traffic, ...sizes }],
+      tables: [{ name: "busy", ...traffic }],
+      missing: [{ node: "n1", reason } satisfies MissingNode],
+    };
+    const ratesOf = indexRates(live);
+    expect(ratesOf("busy")).toMatchObject({ clients: 2, lookupsPerSecond: 4, errorsPerSecond: 0 });
+    expect(ratesOf("other")).toMatchObject({ clients: figure, lookupsPerSecond: figure, commandsPerSecond: figure });
+  },
+);
 
-test("users have escaped rules, and managers before 0.4.0 give only the names of created ones", () => {
+test("viewUsers escapes ACL rules, and shows no rules for ACL SETUSER users if the managers are older than 0.4.0", () => {
   const reader = { name: "reader", rules: "on ~a\u202e* +get", isDeclared: true } as const;
   const spec = tableSpec({ passwordHashes: [HASH], users: [{ ...reader, passwordHashes: [HASH] }] });
   const table = tableReply(1, { spec, dynamicUsers: ["guest"] });

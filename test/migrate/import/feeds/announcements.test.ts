@@ -166,12 +166,12 @@ const SOURCES: readonly Source[] = [
   ...(hasNewerServers ? NEWER_SOURCES : []),
 ];
 
-describe.each(SOURCES)("%s", (_, start) => {
-  it("has no write command whose change goes unnoticed", async () => {
+describe.each(SOURCES)("the change feed of %s", (_, start) => {
+  it("reports the keys that any write command changes", async () => {
     expect(await audit(await start())).toEqual({ unnoticed: [], untested: [] });
   });
 
-  it("announces the destination of a blocked move", async () => {
+  it("reports the destination key of a BLMOVE that had to block", async () => {
     const source = await start();
     const blocked = await openEnd(source.port);
     const { take } = await startFeed(source.url);
@@ -184,7 +184,7 @@ describe.each(SOURCES)("%s", (_, start) => {
   });
 });
 
-it.each(SOURCES.slice(1))("%s announces evicted keys", async (_, start) => {
+it.each(SOURCES.slice(1))("the change feed reports evicted keys: %s", async (_, start) => {
   const source = await start();
   await source.ask("SET", "evicted", "v");
   const { take } = await startFeed(source.url);
@@ -193,7 +193,7 @@ it.each(SOURCES.slice(1))("%s announces evicted keys", async (_, start) => {
   expect((await take()).keys).toEqual([expect.stringMatching(/evicted$/)]);
 });
 
-it("a table announces changes of large values, also if they run in steps or in a transaction", async () => {
+it("a table's change feed reports writes to large values, including long-running commands and transactions", async () => {
   const source = await startTable({ slots: 4 });
   const { take } = await startFeed(source.url);
   const many = Array.from({ length: 12_000 }, (_, index) => String(index));

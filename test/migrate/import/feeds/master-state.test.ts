@@ -34,17 +34,17 @@ it.each([
   ],
   ["the slots have moved to a new master", master("d", "200-298"), false],
   ["the slots were given to a new master without their keys", master("d", "200-298", { keyCount: 9 }), true],
-])("%s", (_, third, isLost) => {
+])("findLoss decides whether the source has lost data: %s", (_, third, isLost) => {
   expect(findLoss([A, B, C], [A, B, third]) !== undefined).toBe(isLost);
   expect(findChange([A, B, C], [A, B, third])).toBeDefined();
 });
 
-it("tells a master that was removed with its keys from one whose keys have moved", () => {
+it("findLoss reports a removed master as a loss, unless its keys have moved to another master", () => {
   expect(findLoss([A, B, C], [A, master("b", "100-299")])).toMatchObject({ now: { keyCount: 2000 } });
   expect(findLoss([A, B, C], [A, master("b", "100-299", { keyCount: 1990 })])).toBeUndefined();
 });
 
-it("takes deletions and expiries for no loss", () => {
+it("findLoss does not mistake deleted or expired keys for a loss of data", () => {
   const emptied = master("a", "0-99", { keyCount: 0 });
   expect([findLoss([A], [emptied]), findChange([A], [emptied])]).toEqual([undefined, undefined]);
   const sessions = master("a", "0-99", { keyCount: 9000, lastingCount: 1000 });

@@ -50,28 +50,31 @@ async function startFront(first: TestEnd) {
   return { url: `redis://127.0.0.1:${(server.address() as AddressInfo).port}`, switchTo, silence };
 }
 
-describe("tracking", () => {
+describe("a change feed that uses CLIENT TRACKING", () => {
   it.each([
     ["Redis with I/O threads", () => startRedis("--io-threads", "2", "--io-threads-do-reads", "yes")],
     ["a table", () => startTable()],
-  ])("announces each write of %s before the barrier, and a flush or a swap as one reset", async (_, start) => {
-    const source = await start();
-    const { feed, take } = await startFeed(source.url);
-    expect([feed.description, feed.isIntact, feed.finalPassReason]).toEqual(["CLIENT TRACKING", true, undefined]);
-    for (let index = 0; index < 30; index++) {
-      await source.ask("SET", `\xff\r\n${index}`, "v");
-      expect(await take()).toEqual({ keys: [`\xff\r\n${index}`], resets: [] });
-    }
-    for (const command of [["SWAPDB", "0", "1"], ["FLUSHALL"]]) {
-      await source.ask(...command);
-      expect((await take()).resets).toHaveLength(1);
-      expect(await take()).toEqual(NOTHING);
-    }
-    feed.stop();
-    await expect(feed.barrier()).rejects.toMatchObject({ code: "Stopped" });
-  });
+  ])(
+    "delivers each write before the next barrier, and emits one reset for a FLUSHALL or SWAPDB: %s",
+    async (_, start) => {
+      const source = await start();
+      const { feed, take } = await startFeed(source.url);
+      expect([feed.description, feed.isIntact, feed.finalPassReason]).toEqual(["CLIENT TRACKING", true, undefined]);
+      for (let index = 0; index < 30; index++) {
+        await source.ask("SET", `\xff\r\n${index}`, "v");
+        expect(await take()).toEqual({ keys: [`\xff\r\n${index}`], resets: [] });
+      }
+      for (const command of [["SWAPDB", "0", "1"], ["FLUSHALL"]]) {
+        await source.ask(...command);
+        expect((await take()).resets).toHaveLength(1);
+        expect(await take()).toEqual(NOTHING);
+      }
+      feed.stop();
+      await expect(feed.barrier()).rejects.toMatchObject({ code: "Stopped" });
+    },
+  );
 
-  it("resets after the loss of either connection, an overflow, a reload, and a swap that RESETSTAT hides", async () => {
+  it("emits a reset after a lost connection, a buffer overflow, DEBUG RELOAD, or a SWAPDB hidden by CONFIG RESETSTAT", async () => {
     const source = await startRedis("--enable-debug-command", "yes");
     await fill(source, 200);
     const { feed, take } = await startFeed(source.url);
@@ -94,7 +97,7 @@ describe("tracking", () => {
     expect(feed.isIntact).toBe(true);
   });
 
-  it("keeps its connections while a script runs for too long", async () => {
+  it("keeps its connections while the source answers BUSY because of a long script", async () => {
     const source = await startRedis("--busy-reply-threshold", "1");
     const { feed, take } = await startFeed(source.url);
     const other = await openEnd(source.port);
@@ -107,7 +110,7 @@ describe("tracking", () => {
     expect(await taken).toEqual(NOTHING);
   });
 
-  it("notices connections that have gone silent", async () => {
+  it("reconnects and emits a reset if its connections go silent", async () => {
     const clock = new FastClock();
     const source = await startRedis();
     const front = await startFront(source);
@@ -121,7 +124,7 @@ describe("tracking", () => {
     expect((await take()).resets).toHaveLength(1);
   });
 
-  it("counts again if a table's INFO shows no keys, as it does when a leader is slow", async () => {
+  it("counts the keys again if a table's INFO keyspace is empty, which happens when a leader is slow", async () => {
     const source = await startTable();
     await fill(source, 200);
     let emptyCount = 0;
@@ -133,7 +136,7 @@ describe("tracking", () => {
     expect(await take()).toEqual(NOTHING);
   });
 
-  it("asks for a final pass if the source hides its command statistics", async () => {
+  it("requires a final full pass if INFO commandstats is unavailable, because a SWAPDB would go unnoticed", async () => {
     const url = await startProxy(await startRedis(), (command) =>
       command[1] === "commandstats" ? ["INFO", "none"] : command,
     );
@@ -141,12 +144,12 @@ describe("tracking", () => {
   });
 });
 
-describe("another server at the source's address", () => {
+describe("when the server at the source's address changes", () => {
   it.each([
     ["empty", startRedis, 0],
     ["refilled by the application", startRedis, 300],
     ["an empty table", startTable, 0],
-  ])("is a failure if it is %s", async (_, start, refilledCount) => {
+  ])("the feed fails with SourceLost if the new server is %s", async (_, start, refilledCount) => {
     const [source, next] = await Promise.all([start(), start()]);
     await fill(source, 200);
     if (refilledCount > 0) await fill(next, refilledCount);
@@ -157,7 +160,7 @@ describe("another server at the source's address", () => {
     expect([feed.isIntact, failures.length]).toEqual([false, 1]);
   });
 
-  it("is a reset if it is the promoted replica, and no barrier passes while it is a replica", async () => {
+  it("the feed waits while the new server is the source's replica, and emits a reset once it is promoted", async () => {
     const source = await startRedis("--repl-diskless-sync-delay", "0");
     await fill(source, 200);
     const replica = await startRedis("--replicaof", "127.0.0.1", String(source.port));
@@ -172,7 +175,7 @@ describe("another server at the source's address", () => {
     expect(await taken).toMatchObject(resetFor("restarted or failed over"));
   });
 
-  it("is a failure if the source stays a replica", async () => {
+  it("the feed fails if the source becomes a replica and stays one", async () => {
     const clock = new FastClock();
     const source = await startRedis();
     const { feed, take } = await startFeed(source.url, clock);
@@ -184,7 +187,7 @@ describe("another server at the source's address", () => {
   });
 });
 
-describe("keyspace events", () => {
+describe("a change feed that may not use CLIENT TRACKING", () => {
   const startWithoutTracking = (flags: string) =>
     startRedis(
       "--notify-keyspace-events",
@@ -193,7 +196,7 @@ describe("keyspace events", () => {
       ...["default", "on", "nopass", "~*", "&*", "+@all", "-client"],
     );
 
-  it.each(["KAm", "EA"])("replace tracking with the flags %s", async (flags) => {
+  it.each(["KAm", "EA"])("falls back on keyspace events if notify-keyspace-events is %s", async (flags) => {
     const source = await startWithoutTracking(flags);
     const { feed, take } = await startFeed(source.url);
     await source.send([
@@ -211,7 +214,7 @@ describe("keyspace events", () => {
     expect(feed.finalPassReason).toContain("CONFIG SET");
   });
 
-  it("need a final pass if a class is missing", async () => {
+  it("requires a final full pass if a needed class of keyspace events is disabled", async () => {
     const source = await startWithoutTracking("Kg$");
     const { feed, take } = await startFeed(source.url);
     await source.send([
@@ -222,7 +225,7 @@ describe("keyspace events", () => {
     expect(feed.finalPassReason).toContain('class "h" has arrived, which HSET needs');
   });
 
-  it("are refused if they are off", async () => {
+  it("fails if keyspace events are turned off", async () => {
     const source = await startWithoutTracking("");
     const { take } = await startFeed(source.url);
     await source.send(Array.from({ length: 1000 }, () => ["INCR", "n"]));
@@ -230,7 +233,7 @@ describe("keyspace events", () => {
   });
 });
 
-it("waits for a resharding of a Redis Cluster, and then follows the new master", async () => {
+it("the change feed waits until a Redis Cluster has finished resharding, and then follows the new master", async () => {
   const start = async () => {
     const bus = String(await freePort());
     const end = await startRedis("--cluster-enabled", "yes", "--cluster-port", bus);

@@ -21,7 +21,7 @@ async function startBehindBalancer() {
   return { cluster, ...recorded };
 }
 
-it("waits in a barrier for the invalidations of another node", async () => {
+it("a barrier of a table's change feed waits for delayed invalidations from other nodes", async () => {
   const { cluster, take } = await startBehindBalancer();
   const [writer, observer] = [await cluster.client(1), await cluster.client(0)];
   const release = cluster.links.hold("answers");
@@ -33,7 +33,7 @@ it("waits in a barrier for the invalidations of another node", async () => {
   expect(await taken).toEqual({ keys: ["c"], resets: [] });
 });
 
-it("reports a reset after a change of leader, and after a broken link only when that is back", async () => {
+it("a table's change feed emits a reset after a leader change, and after a broken peer link has reconnected", async () => {
   const { cluster, feed, take } = await startBehindBalancer();
   const writer = await cluster.client(1, "SET c 1", "SET b 1");
   cluster.move(2, 1);

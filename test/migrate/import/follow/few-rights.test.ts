@@ -31,26 +31,29 @@ test.each([
   "resetkeys ~a:* ~pika-import:*",
   "resetkeys %W~*",
   "resetkeys %R~*",
-])("with %s, exit code 0 means that all is there", async (rules) => {
-  const { source, target, stateFile, run } = await start(rules);
-  const hasStarted = await run.copied().then(
-    () => true,
-    () => false,
-  );
-  await source.ask("DEL", "gone");
-  const { result, lines } = hasStarted ? await finish(stateFile) : { result: await run.result, lines: [] };
-  if (result !== true) return expect([result, ...lines].join("\n")).toMatch(/NOPERM|permission|may not/);
-  expect(await readAll(target)).toEqual(await readAll(source));
-  expect(await target.ask("FCALL", "f", "0")).toBe(1);
-});
+])(
+  "an import with restricted ACL rules either copies everything or fails with a permission error: %s",
+  async (rules) => {
+    const { source, target, stateFile, run } = await start(rules);
+    const hasStarted = await run.copied().then(
+      () => true,
+      () => false,
+    );
+    await source.ask("DEL", "gone");
+    const { result, lines } = hasStarted ? await finish(stateFile) : { result: await run.result, lines: [] };
+    if (result !== true) return expect([result, ...lines].join("\n")).toMatch(/NOPERM|permission|may not/);
+    expect(await readAll(target)).toEqual(await readAll(source));
+    expect(await target.ask("FCALL", "f", "0")).toBe(1);
+  },
+);
 
-test("libraries that the target refuses are named while the import still follows", async () => {
+test("import --follow reports a function library that the target refuses, without waiting for import finish", async () => {
   const { run, stateFile } = await start("-function|load");
   await waitFor(() => run.lines.some((line) => line.startsWith('not copied: function library "lib"')));
   expect((await finish(stateFile)).result).toBe(false);
 });
 
-test("so are evictions, once", async () => {
+test("import --follow reports once that the target has evicted keys, without waiting for import finish", async () => {
   const { source, target, run } = await start("+@all");
   await run.copied();
   const usedBytes = Number(/used_memory:(\d+)/.exec(String(await target.ask("INFO", "memory")))?.[1]);

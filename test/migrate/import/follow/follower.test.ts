@@ -27,7 +27,7 @@ async function startFollowing(entries: Record<string, string>): Promise<ModelEnd
 }
 
 test.each(seeds({ first: 1, count: 24 }))(
-  "after random writes and failures the ends are equal, seed %i",
+  "import --follow leaves source and target equal after random writes and failures (seed %i)",
   async (seed) => {
     const ends = new ModelEnds(seed, seed % 4 === 0 ? 2500 : undefined);
     const { random, follower } = ends;
@@ -58,7 +58,7 @@ test.each(seeds({ first: 1, count: 24 }))(
   },
 );
 
-test("finish names the keys that are still written, and a later one succeeds", async () => {
+test("import finish is refused and names the keys while the source takes writes, and succeeds once they stop", async () => {
   const ends = await startFollowing({ "0:quiet": "1" });
   let count = 0;
   const verdict = await ends.finish(() => ends.write("0:busy", `${++count}`));
@@ -68,14 +68,14 @@ test("finish names the keys that are still written, and a later one succeeds", a
   expect(await ends.finish()).toEqual(COMPLETE);
 });
 
-test("keys that keep expiring do not keep finish from ending", async () => {
+test("import finish completes although keys keep expiring in the source", async () => {
   const names = Array.from({ length: 200 }, (_, index) => `0:k${index}`);
   const ends = await startFollowing(Object.fromEntries(names.map((name) => [name, "expiring"])));
   expect(await ends.finish(() => ends.write(names.pop() as string, undefined))).toEqual(COMPLETE);
   expect(names.length).toBeGreaterThan(100);
 });
 
-test("a refused key is a loss unless a later copy succeeds", async () => {
+test("import finish reports a key that the target refused, unless it was later copied or deleted", async () => {
   const ends = await startFollowing({ "0:always": "refused", "0:once": "refused", "0:deleted": "refused" });
   ends.write("0:once", "accepted");
   ends.write("0:deleted", undefined);
@@ -83,20 +83,20 @@ test("a refused key is a loss unless a later copy succeeds", async () => {
   expect(await ends.finish()).toEqual({ kind: "finished", verdict: { ...PASSED_CHECKS, keys } });
 });
 
-test("a key that can no longer be copied does not keep its old value", async () => {
+test("if the target refuses a key's new value, the import deletes the old value there", async () => {
   const ends = await startFollowing({ "0:key": "old" });
   ends.write("0:key", "refused");
   expect(await ends.finish()).toMatchObject({ verdict: { keys: { result: "failed" } } });
   expect([...ends.target]).toEqual([]);
 });
 
-test("finish names a queue that a worker keeps empty", async () => {
+test("import finish detects writes to a queue that a worker keeps empty", async () => {
   const ends = await startFollowing({ "0:quiet": "1" });
   const result = await ends.finish(() => ends.write("0:queue", undefined));
   expect(result).toEqual({ kind: "refused", reason: 'the source still takes writes: "queue"' });
 });
 
-test("an unannounced write during the final pass is a write", async () => {
+test("import finish is refused if the source's change counter rises during the final pass, even without events", async () => {
   const ends = await startFollowing({ "0:a": "1" });
   Object.assign(ends.feed, { finalPassReason: "no events", silentWriteReason: "no events", changeCount: 0 });
   const result = await ends.finish(() => {
@@ -107,7 +107,7 @@ test("an unannounced write during the final pass is a write", async () => {
   expect(await ends.finish()).toMatchObject({ verdict: { writers: { result: "notMade" } } });
 });
 
-test("nothing is deleted while the feed cannot vouch for the source", async () => {
+test("an import deletes no key from the target while its change feed is down", async () => {
   const ends = await startFollowing({ "0:a": "1", "0:b": "2" });
   ends.write("0:a", "changed");
   ends.isFeedDown = true;
@@ -117,7 +117,7 @@ test("nothing is deleted while the feed cannot vouch for the source", async () =
   expect([...ends.target.keys()].sort()).toEqual(["0:a", "0:b"]);
 });
 
-test("a large key that changes all the time is delayed, named, and copied at finish", async () => {
+test("an import throttles and reports the copies of a large key that keeps changing, and copies it at finish", async () => {
   const ends = await startFollowing({ "0:board": "large" });
   const { clock, follower, lines } = ends;
   const output = { line: (text: string) => void lines.push(text), status: () => {} };
@@ -141,7 +141,7 @@ test("a large key that changes all the time is delayed, named, and copied at fin
   expect(ends.target).toEqual(ends.source);
 });
 
-test("a large key whose short expiry is renewed is copied again before its copy expires", async () => {
+test("a large key whose short TTL keeps being extended is copied again before it expires in the target", async () => {
   const ends = await startFollowing({ "0:session": "large renewed" });
   for (let step = 0; step < 4; step++) {
     ends.write("0:session", `large ${step} renewed`);
@@ -159,7 +159,7 @@ test("a key that is deleted and created all the time is not reported as failed",
   }
 });
 
-test("a feed that may miss changes makes finish run a full pass", async () => {
+test("import finish runs a full pass if the change feed may have missed changes", async () => {
   const ends = await startFollowing({ "0:deleted": "1" });
   ends.feed.finalPassReason = "SWAPDB cannot be seen";
   ends.source.clear();
@@ -168,7 +168,7 @@ test("a feed that may miss changes makes finish run a full pass", async () => {
   expect(ends.target).toEqual(ends.source);
 });
 
-test("a difference in the sample still causes a full pass after a finish that was refused", async () => {
+test("a difference in the sampled keys forces a full pass, even if the import finish that found it was refused", async () => {
   const ends = await startFollowing({ "0:sampled": "1", "0:other": "1" });
   ends.sample = ["sampled"];
   for (const name of ends.target.keys()) ends.target.set(name, "overwritten");
@@ -178,7 +178,7 @@ test("a difference in the sample still causes a full pass after a finish that wa
   expect(ends.target).toEqual(ends.source);
 });
 
-test("a sampled key that the source still changes causes no full pass", async () => {
+test("a sampled key that differs only because the source is still writing it forces no full pass", async () => {
   const ends = await startFollowing({ "0:busy": "1" });
   ends.sample = ["busy"];
   const write = () =>
@@ -189,7 +189,7 @@ test("a sampled key that the source still changes causes no full pass", async ()
   expect([await ends.finish(), ends.follower.passCount]).toEqual([COMPLETE, 1]);
 });
 
-test("a target that is overwritten again after the full pass keeps the import following", async () => {
+test("import finish is refused if a sampled key of the target differs again after a full pass", async () => {
   const ends = await startFollowing({ "0:a": "1" });
   ends.sample = ["a"];
   ends.target.set("0:a", "overwritten");
@@ -200,13 +200,13 @@ test("a target that is overwritten again after the full pass keeps the import fo
 test.each([
   ["loses", (target: Map<string, string>) => target.delete("0:a")],
   ["gains", (target: Map<string, string>) => target.set("0:extra", "1")],
-])("a target that %s a key again after the full pass is incomplete", async (_, change) => {
+])("import finish fails its key count check if the target %s a key again after a full pass", async (_, change) => {
   const ends = await startFollowing({ "0:a": "1" });
   every(ends.clock, 1, () => change(ends.target));
   expect(await ends.finish()).toMatchObject({ verdict: { census: { result: "failed" } } });
 });
 
-test("finish gives up on a feed that stays down", async () => {
+test("import finish is refused if the change feed stays down", async () => {
   const ends = await startFollowing({ "0:a": "1" });
   ends.isFeedDown = true;
   ends.feed.problem = "no route";

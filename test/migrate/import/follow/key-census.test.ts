@@ -22,7 +22,7 @@ async function startFollowing(target: Pick<TestEnd, "url">, keys = KEYS) {
 test.each([
   ["deleted", ["DEL", ...HALF]],
   ["overwritten", ["MSET", ...HALF.flatMap((key) => [key, "other"])]],
-])("keys that were %s in the target are all copied again", async (_, command) => {
+])("import finish copies keys again that were %s in the target", async (_, command) => {
   const target = await startRedis();
   const { stateFile } = await startFollowing(target);
   await target.ask(...command);
@@ -30,14 +30,14 @@ test.each([
   expect(new Set((await target.ask("MGET", ...KEYS)) as string[])).toEqual(new Set(["v"]));
 });
 
-test("the counts reveal an extra key, and a work key that an earlier import has left is no difference", async () => {
+test("import finish finds and deletes an extra key in the target, and ignores an earlier import's work key", async () => {
   const target = await startRedis();
   const { stateFile } = await startFollowing(target, ["k"]);
   await target.ask("MSET", "extra", "1", String(workKeyOf(Buffer.from("large"), undefined).name), "unfinished");
   expect([(await finish(stateFile)).result, await target.ask("EXISTS", "extra")]).toEqual([true, 0]);
 });
 
-test("keys that a new leader lacks are copied again", async () => {
+test("import finish copies keys again that the target lost in a leader change", async () => {
   const cluster = await startThreeNodes();
   onTestFinished(() => cluster.stop());
   const target = await openEnd(cluster.node(0).port);
@@ -50,26 +50,29 @@ test("keys that a new leader lacks are copied again", async () => {
 test.each([
   [true, undefined],
   [false, "lost"],
-])("finish gives %s for a target that hides its evictions, if the missing key is %s", async (isComplete, lost) => {
-  const url = await startProxy(await startRedis(), (command) =>
-    command[0] === "INFO" && ["memory", "stats"].includes(command[1] ?? "") ? ["NOSUCHCOMMAND"] : command,
-  );
-  const [source, stateFile] = [await startRedis(), newStateFile()];
-  // The counts leave out a key that expires. The sample has only the newest keys, and the one that this proxy draws.
-  const sourceUrl = await startProxy(source, (command) => (command[0] === "RANDOMKEY" ? ["ECHO", "k0"] : command));
-  await source.ask("SET", "lost", "v", "EX", "1000");
-  await follow({ url: sourceUrl }, { url }, { stateFile }).copied();
-  await source.send(HALF.map((key) => ["SET", key, "v"]));
-  const target = await openEnd(Number(new URL(url).port));
-  if (lost !== undefined) await target.ask("DEL", lost);
-  const { result, lines } = await finish(stateFile);
-  expect([result, lines.some((line) => line.startsWith('not copied: "lost"'))]).toEqual([isComplete, !isComplete]);
-});
+])(
+  "if the target hides its eviction count, import finish looks for missing keys (success: %s, missing key: %s)",
+  async (isComplete, lost) => {
+    const url = await startProxy(await startRedis(), (command) =>
+      command[0] === "INFO" && ["memory", "stats"].includes(command[1] ?? "") ? ["NOSUCHCOMMAND"] : command,
+    );
+    const [source, stateFile] = [await startRedis(), newStateFile()];
+    // The counts leave out a key that expires. The sample has only the newest keys, and the one that this proxy draws.
+    const sourceUrl = await startProxy(source, (command) => (command[0] === "RANDOMKEY" ? ["ECHO", "k0"] : command));
+    await source.ask("SET", "lost", "v", "EX", "1000");
+    await follow({ url: sourceUrl }, { url }, { stateFile }).copied();
+    await source.send(HALF.map((key) => ["SET", key, "v"]));
+    const target = await openEnd(Number(new URL(url).port));
+    if (lost !== undefined) await target.ask("DEL", lost);
+    const { result, lines } = await finish(stateFile);
+    expect([result, lines.some((line) => line.startsWith('not copied: "lost"'))]).toEqual([isComplete, !isComplete]);
+  },
+);
 
 test.each([
   ["no full pass if the keys agree", ["PING"], false],
   ["a full pass for an extra key", ["SET", "extra", "1"], true],
-])("a target without counts gets an announced look-up, and %s", async (_, change, hasPass) => {
+])("if the target shows no key count, import finish looks up every key: %s", async (_, change, hasPass) => {
   const [source, target, stateFile] = [await startRedis(), await startRedis(), newStateFile()];
   const url = await startProxy(target, (command) => (command[1] === "keyspace" ? ["INFO", "cpu"] : command));
   await source.ask("SET", "k", "v");
@@ -80,7 +83,7 @@ test.each([
   expect(lines.some((line) => line.startsWith("full pass 2"))).toBe(hasPass);
 });
 
-test("the sample compares the existence, type, length and expiry of large keys", async () => {
+test("the sample check of import finish compares the existence, type, length and expiry of large keys", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const differing = ["expiry", "length", "missing", "type"];
   const keys = [...differing, "equal"];

@@ -17,7 +17,7 @@ import { createDeps, finish, follow, whileWriting } from "../../../support/backu
 import { makeFolder, readAll, startRedis, startTable } from "../../../support/backup/import-bench.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-test("a table's JSON and Bloom writes are followed, and cause no further pass", async () => {
+test("import --follow copies a table's JSON and Bloom filter writes without a second full pass", async () => {
   const [source, target] = await Promise.all([startTable(), startTable()]);
   const stateFile = join(makeFolder(), "state.json");
   await source.send(["changed", "deleted"].map((name) => ["JSON.SET", name, "$", '{"n":1}']));
@@ -36,7 +36,7 @@ test("a table's JSON and Bloom writes are followed, and cause no further pass", 
   expect(await target.send(reads)).toEqual(['{"n":2}', 1, 2]);
 });
 
-test("changes of every kind arrive, and finish ends the import only when the writes have stopped", async () => {
+test("import --follow copies changes of every kind, and import finish succeeds only once the writes have stopped", async () => {
   const [redis, table] = await Promise.all([startRedis(), startTable()]);
   const stateFile = join(makeFolder(), "state.json");
   const names = ["deleted", "retyped", "extended", "persisted"];
@@ -80,7 +80,7 @@ test("changes of every kind arrive, and finish ends the import only when the wri
   expect(await follow(redis, table, { stateFile, deletesExtra: true }).result).toMatch(/^this import has finished/);
 });
 
-test("keys expire during finish, also beside their namesakes in another database", async () => {
+test("import finish succeeds while keys expire, even if another database has keys with the same names", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const stateFile = join(makeFolder(), "s".repeat(110));
   const names = Array.from({ length: 500 }, (_, index) => `k${index}`);
@@ -91,7 +91,7 @@ test("keys expire during finish, also beside their namesakes in another database
   expect([(await finish(stateFile)).result, await run.result]).toEqual([true, true]);
 });
 
-test("extra keys are deleted only with permission, which a restart keeps unless the source is another", async () => {
+test("an import deletes the target's extra keys only with --delete-extra, which a restart remembers for the same source", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const stateFile = join(makeFolder(), "state.json");
   await target.ask("SET", "extra", "1");
@@ -116,7 +116,7 @@ test("extra keys are deleted only with permission, which a restart keeps unless 
   expect(await readAll(target)).toEqual(await readAll(source));
 });
 
-test("a key that the target refuses is named, and both commands report it", async () => {
+test("both import --follow and import finish fail if the target refuses a key, and the key is reported", async () => {
   const [redis, table] = await Promise.all([startRedis(), startTable()]);
   const stateFile = join(makeFolder(), "state.json");
   await redis.ask("SET", "k".repeat(70_000), "1");
@@ -127,7 +127,7 @@ test("a key that the target refuses is named, and both commands report it", asyn
   expect(lines.at(-2)).toMatch(/^not copied: "k+"…: a table takes names of up to/);
 });
 
-test("the limit on the keys a second delays neither changed keys nor finish", async () => {
+test("the keys-per-second limit slows the initial copy, but neither changed keys nor import finish", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const stateFile = join(makeFolder(), "state.json");
   await source.send(Array.from({ length: 1000 }, (_, index) => ["SET", `key ${index}`, "v"]));
@@ -139,7 +139,7 @@ test("the limit on the keys a second delays neither changed keys nor finish", as
   expect([(await finish(stateFile)).result, await run.result, await target.ask("DBSIZE")]).toEqual([true, true, 1200]);
 });
 
-test("after the source has lost its data, a restart is refused", async () => {
+test("import --follow refuses to restart after the source has lost its data", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const stateFile = join(makeFolder(), "state.json");
   const listeners: FeedListener[] = [];
@@ -176,13 +176,13 @@ async function openKeyspace() {
   return { source, target, copy };
 }
 
-test("the copy of a large key reports how long it lives, which limits the key's delay", async () => {
+test("copying a large key returns its remaining TTL, which bounds how long its next copy may be delayed", async () => {
   const { source, copy } = await openKeyspace();
   await source.ask("SET", "large", randomBytes(300_000).toString("latin1"), "EX", "1000");
   expect((await copy("large")).lifeMs).toBeGreaterThan(900_000);
 });
 
-test("a key does not live longer because the target stalled", async () => {
+test("a stall of the target does not extend a copied key's expiry", async () => {
   const { source, target, copy } = await openKeyspace();
   await source.ask("SET", "session", "1", "EX", "1000");
   await target.ask("CLIENT", "PAUSE", "2000", "WRITE");

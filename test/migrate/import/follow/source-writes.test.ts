@@ -18,8 +18,8 @@ describe.each([
   ["a table", startTable],
   ["Redis", startRedis],
   ["Redis without tracking or events", () => startRedis(..."--user default on nopass ~* &* +@all -client".split(" "))],
-])("from %s", (_, start) => {
-  test("a worker that keeps a queue empty and a client that renews an expiry are writers", async () => {
+])("an import from %s", (_, start) => {
+  test("cannot finish while a client pushes to and pops from an empty queue, or keeps extending a TTL", async () => {
     const [source, target] = await Promise.all([start(), startRedis()]);
     await source.send([
       ["HSET", "session", "user", "1"],
@@ -42,8 +42,8 @@ describe.each([
 
 test.each([
   ["a table", startTable],
-  ["a table without logs", startTableWithoutLogs],
-])("a client of %s that takes and releases new locks is a writer, and expiring keys are none", async (_, start) => {
+  ["a table without PIKA LOGS", startTableWithoutLogs],
+])("import finish counts short-lived lock keys as writes, but not keys that expire: %s", async (_, start) => {
   const [source, target] = await Promise.all([start(), startRedis()]);
   await source.send(Array.from({ length: 500 }, (_, index) => ["SET", `k${index}`, "v", "PX", `${20 * (index + 1)}`]));
   const stateFile = await startFollowing(source, target);
@@ -53,7 +53,7 @@ test.each([
   expect((await finish(stateFile)).result).toBe(true);
 });
 
-test("with a feed that names databases, new locks are writes only in an imported database", async () => {
+test("with keyspace events, short-lived lock keys block import finish only if they are in an imported database", async () => {
   const source = await startRedis(
     ..."--notify-keyspace-events KA --user default on nopass ~* &* +@all -client".split(" "),
   );
@@ -79,7 +79,7 @@ test("with a feed that names databases, new locks are writes only in an imported
   ]);
 });
 
-test("the expiring fields of a large hash are no writes", async () => {
+test("import finish does not mistake the expiring fields of a large hash for writes", async () => {
   const [source, target] = await Promise.all([startTable(), startTable()]);
   const fieldsOf = (group: number) => Array.from({ length: 10 }, (_, index) => `field ${group} ${index}`);
   const groups = Array.from({ length: 600 }, (_, group) => group);
@@ -94,7 +94,7 @@ test("the expiring fields of a large hash are no writes", async () => {
   expect((await finish(stateFile)).result).toBe(true);
 });
 
-test("a new key that the source's user may not read is named, although nothing announces it", async () => {
+test("import finish reports a new key that the source's user may not read, although the feed got no event for it", async () => {
   const [cluster, target] = await Promise.all([startThreeNodes(), startRedis()]);
   onTestFinished(() => cluster.stop());
   cluster.setRules("app", "~app:* &* +@all");

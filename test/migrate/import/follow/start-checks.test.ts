@@ -11,8 +11,8 @@ import { waitFor } from "../../../support/wait-for.ts";
 describe.each([
   ["a table", startTable],
   ["Redis", startRedis],
-])("into %s", (_, start) => {
-  test("a rehearsal's state file does not delete the keys of a target that was emptied and is in use", async () => {
+])("an import into %s", (_, start) => {
+  test("refuses to resume from a trial run's state file if the target has since been flushed and put to use", async () => {
     const [source, target, stateFile] = [await startRedis(), await start(), newStateFile()];
     await source.ask("SET", "counter", "old");
     const rehearsal = follow(source, target, { stateFile });
@@ -31,7 +31,7 @@ describe.each([
     expect(await target.ask("MGET", "counter", "order")).toEqual(["old", null]);
   });
 
-  test("swapped URLs do not empty the server that clients write to", async () => {
+  test("refuses a target that clients write to, so that swapped URLs cannot wipe the live server", async () => {
     const [fresh, live, stateFile] = [await startRedis(), await start(), newStateFile()];
     await fresh.ask("SET", "test", "1");
     await live.send([
@@ -48,7 +48,7 @@ describe.each([
     expect([await live.ask("DBSIZE"), existsSync(stateFile)]).toEqual([2, false]);
   });
 
-  test("a dry run prints the plan and changes nothing, also while keys of the target expire", async () => {
+  test("prints its plan and changes nothing in a dry run, and does not mistake expiring keys for writes", async () => {
     const [source, target, stateFile] = [await startRedis(), await start(), newStateFile()];
     await source.ask("SET", "new", "1");
     const expiring = Array.from({ length: 100 }, (_, index) => ["SET", `k${index}`, "v", "PX", `${100 * (index + 1)}`]);
@@ -75,7 +75,7 @@ describe("a stopped import", () => {
     return { source, table, stateFile, run };
   }
 
-  test("is not resumed after others have used the table, unless its state has no reading", async () => {
+  test("refuses to resume if other clients have written to the table, and warns if its state file cannot show that", async () => {
     const { table, stateFile, run } = await startStopped();
     await table.ask("SET", "order", "1");
     expect(await run({ deletesExtra: true }).result).toMatch(/it has logged 1 write since the import stopped/);
@@ -86,7 +86,7 @@ describe("a stopped import", () => {
     expect(unchecked.lines).toContain("  problem: use of the target since the import stopped was not checked");
   });
 
-  test("is not resumed from another database, but from its own while others use a second one of the table", async () => {
+  test("resumes only from its original source database, and ignores writes to other databases of the table", async () => {
     const { source, table, run } = await startStopped("/0");
     expect(await run({}, `${source.url}/9`).result).toMatch(/an import of the source's database 0, not 9/);
     await table.send([
@@ -97,7 +97,7 @@ describe("a stopped import", () => {
   });
 });
 
-test("one table is not imported into itself under another of its users", async () => {
+test("import and compare refuse a source and a target that are the same table under different users", async () => {
   const cluster = await startThreeNodes();
   onTestFinished(() => cluster.stop());
   cluster.setRules("app", "~* +@all -cluster -pkcluster");
@@ -108,7 +108,7 @@ test("one table is not imported into itself under another of its users", async (
   await expect(compare(`${owner}`, `${user}`)).rejects.toThrow("are the same");
 });
 
-test("a replica is not imported into its master, and takes over as the source after a failover", async () => {
+test("an import refuses to copy a replica into its master, and can resume from that replica after a failover", async () => {
   const [master, table] = await Promise.all([startRedis("--repl-diskless-sync-delay", "0"), startTable()]);
   const [replica, stateFile] = [await startRedis("--replicaof", "127.0.0.1", `${master.port}`), newStateFile()];
   await master.ask("SET", "k", "1");

@@ -9,7 +9,7 @@ import { createDeps, finish, follow, newStateFile } from "../../../support/backu
 import { importBetween, startRedis, startTable } from "../../../support/backup/import-bench.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-test("a second import is refused while the first is alive in that database, and with --overwrite it ends the first", async () => {
+test("a second import --follow into the same database is refused, unless --overwrite is given, which stops the first", async () => {
   const [one, other, table] = await Promise.all([startRedis(), startRedis(), startTable()]);
   await Promise.all([one.ask("SET", "first", "1"), other.ask("SET", "second", "1")]);
   const stateFile = newStateFile();
@@ -28,7 +28,7 @@ test("a second import is refused while the first is alive in that database, and 
   expect(await follow(one, table, { stateFile }).result).toMatch(/^another import has taken over the target/);
 });
 
-test("a database that the source begins to use is left out while others use it in the target", async () => {
+test("import --follow skips and reports a newly used source database if that database is in use in the target", async () => {
   const [source, empty, target] = await Promise.all([startRedis(), startRedis(), startRedis()]);
   const stateFile = newStateFile();
   const first = follow(source, target, { stateFile });
@@ -53,7 +53,7 @@ test("a database that the source begins to use is left out while others use it i
   expect(await target.ask("KEYS", "late")).toEqual(["late"]);
 });
 
-test("finish reports a database that only the target has begun to use, and keeps its keys", async () => {
+test("import finish reports a database that has keys only in the target, and keeps those keys", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const stateFile = newStateFile();
   await follow(source, target, { stateFile }).copied();
@@ -64,7 +64,7 @@ test("finish reports a database that only the target has begun to use, and keeps
   expect(lines).toContainEqual(expect.stringContaining("database 3 of the target"));
 });
 
-test("the claim of a killed import refuses nothing", async () => {
+test("the claim key that a killed import leaves in the target does not block a new import", async () => {
   class HastyClock extends SystemClock {
     override after(_delayMs: number, run: () => void) {
       return super.after(0, run);

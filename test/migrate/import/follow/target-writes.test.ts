@@ -27,31 +27,37 @@ async function planUnderWrites(target: TestEnd, line: string, path = ""): Promis
 
 test.each([
   ["a table", startTable, /takes writes from other clients/],
-  ["a table without logs", startTableWithoutLogs, /may take writes from other clients/],
-])("%s that takes HINCRBY over its keys in order is refused", async (_, start, refusal) => {
-  expect(await planUnderWrites(await start(), "HINCRBY KEY f 1")).toMatch(refusal);
-});
+  ["a table without PIKA LOGS", startTableWithoutLogs, /may take writes from other clients/],
+])(
+  "an import refuses a target in which a client runs HINCRBY on one key after another: %s",
+  async (_, start, refusal) => {
+    expect(await planUnderWrites(await start(), "HINCRBY KEY f 1")).toMatch(refusal);
+  },
+);
 
 test.each([
   ["all databases", "", /takes writes from other clients/],
   ["one database", "/0", /may take writes from other clients/],
-])("a key in a second database hides no INCR from an import of %s", async (_, path, refusal) => {
-  const table = await startTable();
-  await table.send([
-    ["SELECT", "1"],
-    ["SET", "other", "1"],
-    ["SELECT", "0"],
-  ]);
-  expect(await planUnderWrites(table, "INCR KEY", path)).toMatch(refusal);
-});
+])(
+  "an import detects INCRs in a target that also has a key in a second database (importing %s)",
+  async (_, path, refusal) => {
+    const table = await startTable();
+    await table.send([
+      ["SELECT", "1"],
+      ["SET", "other", "1"],
+      ["SELECT", "0"],
+    ]);
+    expect(await planUnderWrites(table, "INCR KEY", path)).toMatch(refusal);
+  },
+);
 
-test("a busy Redis that announces nothing is refused by its count of changes", async () => {
+test("an import detects writes by the change counter of a target Redis that sends no notifications", async () => {
   const redis = await startSilentRedis();
   const write = () => redis.send(KEYS.map(() => ["INCR", "counter"]));
   expect(await whileWriting(write, () => plan(redis.url))).toMatch(/it has just counted/);
 });
 
-test("the writers of another database refuse nothing, even if they use the same name", async () => {
+test("an import into one database ignores writes to another database of the target, even to a key of the same name", async () => {
   const table = await startTable();
   await table.send([
     ["SELECT", "1"],
@@ -61,13 +67,13 @@ test("the writers of another database refuse nothing, even if they use the same 
   expect(await planUnderWrites(table, "INCR counter", "/1")).toMatch(/^true.*no writes seen/s);
 });
 
-test("keys that expire in a table without logs are no writes", async () => {
+test("an import does not mistake expiring keys for writes in a target table without PIKA LOGS", async () => {
   const table = await startTableWithoutLogs();
   await table.send(KEYS.map((key, index) => ["SET", key, "v", "PX", `${10 * (index + 1)}`]));
   expect(await plan(table.url)).toMatch(/^true.*no writes seen/s);
 });
 
-test("quiet watches and a field that expires tomorrow do not explain an earlier change of a hash", async () => {
+test("an import refuses a target whose hashes changed during its first check, although they have fields that expire tomorrow", async () => {
   const table = await startTable();
   await table.send(
     KEYS.flatMap((key) => [
@@ -89,7 +95,7 @@ test("quiet watches and a field that expires tomorrow do not explain an earlier 
   expect(await whileWriting(write, () => plan(url))).toMatch(/may take writes from other clients/);
 });
 
-test("an import resumes into a table without logs whose hashes lose their only expiring field", async () => {
+test("without PIKA LOGS, an import resumes with a warning if expiring fields can explain the changes of the target's hashes", async () => {
   const [source, table, stateFile] = [await startRedis(), await startTableWithoutLogs(), newStateFile()];
   const keys = KEYS.slice(0, 200);
   await source.send(keys.map((key) => ["HSET", key, "name", "1", "token", "1"]));
@@ -102,7 +108,7 @@ test("an import resumes into a table without logs whose hashes lose their only e
   expect([await second.result, ...second.lines].join("\n")).toMatch(/^true.*problem: .*the expiry of a field/s);
 });
 
-test("an import does not resume into a table without logs and expiring fields whose hashes change", async () => {
+test("without PIKA LOGS, an import refuses to resume if hashes that have no expiring fields change in the target", async () => {
   const [source, table, stateFile] = [await startRedis(), await startTableWithoutLogs(), newStateFile()];
   await source.send(KEYS.map((key) => ["HSET", key, "f", "1"]));
   const first = follow(source, table, { stateFile });

@@ -24,7 +24,7 @@ async function listLibraries({ ask }: TestEnd): Promise<unknown[]> {
   return ((await ask("FUNCTION", "LIST")) as string[][]).map(([, name]) => name).sort();
 }
 
-test("libraries are added, changed and deleted as in the source, and the target's own are deleted only on request", async () => {
+test("import finish mirrors the source's function libraries, and deletes the target's own libraries only on request", async () => {
   const [source, target] = await Promise.all([startRedis(), startTable()]);
   for (const end of [source, target]) for (const name of ["changed", "deleted"]) await load(end, name);
   await load(target, "own");
@@ -42,7 +42,7 @@ test("libraries are added, changed and deleted as in the source, and the target'
   expect(await listLibraries(target)).toEqual(["added", "changed"]);
 });
 
-test("recent keys that differ are returned, unless they are expiring", async () => {
+test("the final check returns recently written keys that differ, except those about to expire", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const steps = await startSteps(source.url, target.url);
   await source.ask("MSET", "equal", "1", "stale", "2", "missing", "3");
@@ -55,17 +55,20 @@ test("recent keys that differ are returned, unless they are expiring", async () 
 test.each([
   ["Redis", startRedis],
   ["table", startTable],
-])("a flush of one database of a %s needs a full pass, and no work key stays", async (_, start) => {
-  const [source, target] = await Promise.all([startRedis(), start()]);
-  const steps = await startSteps(source.url, target.url, { databases: [0, 1] });
-  await target.send([["SELECT", "1"], ["FLUSHDB"]]);
-  expect([await told(steps.maintain()), await told(steps.run())]).toEqual([FLUSHED, SETTLED]);
-  await steps.end();
-  expect(await told(steps.maintain())).toEqual(SETTLED);
-  expect(await target.send([["DBSIZE"], ["SELECT", "0"], ["DBSIZE"]])).toEqual([0, "OK", 0]);
-});
+])(
+  "a FLUSHDB in the target forces a full pass, and the work keys that detect it are removed at the end: %s",
+  async (_, start) => {
+    const [source, target] = await Promise.all([startRedis(), start()]);
+    const steps = await startSteps(source.url, target.url, { databases: [0, 1] });
+    await target.send([["SELECT", "1"], ["FLUSHDB"]]);
+    expect([await told(steps.maintain()), await told(steps.run())]).toEqual([FLUSHED, SETTLED]);
+    await steps.end();
+    expect(await told(steps.maintain())).toEqual(SETTLED);
+    expect(await target.send([["DBSIZE"], ["SELECT", "0"], ["DBSIZE"]])).toEqual([0, "OK", 0]);
+  },
+);
 
-test("a flush of any master of a Redis Cluster is noticed, and so are its evictions", async () => {
+test("an import detects a flush or evictions on any master of a target Redis Cluster", async () => {
   const buses = [String(await freePort()), String(await freePort())] as const;
   const start = (bus: string) => startRedis("--cluster-enabled", "yes", "--cluster-port", bus);
   const [source, one, other] = await Promise.all([startRedis(), start(buses[0]), start(buses[1])]);
@@ -86,7 +89,7 @@ test("a flush of any master of a Redis Cluster is noticed, and so are its evicti
   });
 });
 
-test("a Redis that goes back to its last snapshot returns the keys since then, or needs a full pass if they are too many", async () => {
+test("if the target reloads an older snapshot, the keys written since are recopied, by a full pass if there are too many", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis("--enable-debug-command", "yes")]);
   const steps = await startSteps(source.url, target.url, { maxNameBytes: 200_000 });
   const writeAndLose = async (keys: readonly string[]) => {
@@ -105,7 +108,7 @@ test("a Redis that goes back to its last snapshot returns the keys since then, o
   expect((await writeAndLose(many)).resetReason).toMatch(/more writes than the import remembers/);
 });
 
-test("the end waits for a replica of the target", async () => {
+test("import finish fails until a replica of the target has confirmed the last writes", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis("--repl-diskless-sync-delay", "0")]);
   const replica = await startRedis("--replicaof", "127.0.0.1", String(target.port));
   await waitFor(async () => String(await target.ask("INFO", "replication")).includes("state=online"));
@@ -117,7 +120,7 @@ test("the end waits for a replica of the target", async () => {
   expect(await told(steps.run())).toEqual(SETTLED);
 });
 
-test("a new leader in a table returns the unconfirmed keys, although no connection breaks", async () => {
+test("a leader change in the target table marks unconfirmed keys for recopying, even if no connection breaks", async () => {
   const [source, cluster] = await Promise.all([startRedis(), startThreeNodes()]);
   onTestFinished(() => cluster.stop());
   const target = await openEnd(cluster.node(0).port);
@@ -129,21 +132,24 @@ test("a new leader in a table returns the unconfirmed keys, although no connecti
   expect(await told(steps.maintain())).toEqual({ ...SETTLED, differing: ["c"] });
 });
 
-test.each(["+@all", "-randomkey"])("with %s, the sample also has keys that were not written lately", async (rule) => {
-  const [source, target] = await Promise.all([startRedis(), startRedis()]);
-  await source.ask("ACL", "SETUSER", "default", rule);
-  const steps = await startSteps(source.url, target.url);
-  await Promise.all([source.ask("SET", "old", "1"), target.ask("SET", "old", "2")]);
-  expect((await steps.run()).unequal).toEqual([{ key: Buffer.from("old"), database: 0 }]);
-});
+test.each(["+@all", "-randomkey"])(
+  "the final sample includes keys that were not written recently (source ACL rule: %s)",
+  async (rule) => {
+    const [source, target] = await Promise.all([startRedis(), startRedis()]);
+    await source.ask("ACL", "SETUSER", "default", rule);
+    const steps = await startSteps(source.url, target.url);
+    await Promise.all([source.ask("SET", "old", "1"), target.ask("SET", "old", "2")]);
+    expect((await steps.run()).unequal).toEqual([{ key: Buffer.from("old"), database: 0 }]);
+  },
+);
 
-test("a user who may not write the work keys is refused at the start", async () => {
+test("import --follow fails at its start if the target's user may not write the work keys", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   await target.ask("ACL", "SETUSER", "default", "resetkeys", "~user:*");
   await expect(startSteps(source.url, target.url)).rejects.toThrow(/NOPERM.*--follow needs .* pika-import:\*/);
 });
 
-test("confirmed names are freed, and the others stay", () => {
+test("RecentNames forgets the key names of confirmed rounds, and keeps the later ones", () => {
   const names = new RecentNames(100_000_000);
   for (names.round = 0; names.round < 4; names.round++) {
     for (let index = 0; index < 1000; index++) names.add(Buffer.alloc(1000, `${index} `), names.round);
@@ -153,7 +159,7 @@ test("confirmed names are freed, and the others stay", () => {
   expect(names.listNewest(1)).toEqual([{ key: Buffer.alloc(1000, "999 "), database: 3 }]);
 });
 
-test("a database that is added later has its streams repaired and its flushes noticed", async () => {
+test("stream repair and flush detection also cover a database that joins the import later", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const databases = [0];
   const steps = await startSteps(source.url, target.url, { databases });
@@ -172,7 +178,7 @@ test("a database that is added later has its streams repaired and its flushes no
   expect(await told(steps.maintain())).toEqual(FLUSHED);
 });
 
-test("a stream that stays different keeps neither the functions nor other losses from the outcome", async () => {
+test("if one stream still differs, the final steps copy the functions and report other losses anyway", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   await load(source, "library");
   await source.ask("XADD", "uncopied", "1-0", "f", "v");
@@ -189,7 +195,7 @@ test("a stream that stays different keeps neither the functions nor other losses
   ]);
 });
 
-test("a new database does not confirm the writes that the followers of a table lack", async () => {
+test("adding a database to the import does not mark writes as confirmed that the target's followers lack", async () => {
   const [source, target] = await Promise.all([startRedis(), startTable()]);
   const table = { followerCount: 1, epoch: 1 };
   const url = await startProxy(target, (command) => {

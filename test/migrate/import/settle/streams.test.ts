@@ -44,7 +44,7 @@ test.each([
   ["Redis to a table", startRedis, startTable],
   ["a table to Redis", startTable, startRedis],
 ])(
-  "every change that is not announced arrives without a copy of the entries: %s",
+  "import finish repairs stream changes that trigger no notification, without recopying the entries: %s",
   async (_, startSource, startTarget) => {
     const [source, target] = await Promise.all([startSource(), startTarget()]);
     await run(source, ...entries("s", 700), ...["kept", "gone", "moved"].map((name) => `XGROUP CREATE s ${name} 0`));
@@ -71,7 +71,7 @@ test.each([
   },
 );
 
-test("streams whose names do not fit in memory are found by SCAN, which the expected pause includes", async () => {
+test("if the stream names do not fit in memory, import finish finds them by SCAN, and the estimated pause grows", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const keys = Array.from({ length: 300 }, (_, index) => `s${index}`);
   for (const end of [source, target]) await run(end, ...keys.map((key) => `XADD ${key} 1-0 f v`), "SET text v");
@@ -92,7 +92,7 @@ async function startConsumed(): Promise<readonly [TestEnd, TestEnd]> {
   return ends;
 }
 
-test("a consumer that acknowledges after the repair is reported", async () => {
+test("import finish reports a stream as busy if a consumer runs XACK after the stream's repair", async () => {
   const [source, target] = await startConsumed();
   let isRunning = false;
   const url = await startProxy(source, (command) => {
@@ -106,7 +106,7 @@ test("a consumer that acknowledges after the repair is reported", async () => {
   expect(await told(steps.run())).toEqual({ ...SETTLED, busyKeys: ["s"] });
 });
 
-test("a consumer that keeps claiming its own entry is reported, although nothing differs", async () => {
+test("import finish reports a stream as busy while a consumer keeps running XCLAIM, although nothing differs", async () => {
   const [source, target] = await startConsumed();
   const steps = await startSteps(source.url, target.url);
   steps.noteStream(KEY, 0);
@@ -120,7 +120,7 @@ test("a consumer that keeps claiming its own entry is reported, although nothing
   expect(await outcome).toEqual({ ...SETTLED, busyKeys: ["s"] });
 });
 
-test("a stream that cannot be repaired is copied whole once, and is then named as a loss", async () => {
+test("a stream that cannot be repaired is recopied once, and then reported as a loss", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   await run(source, "XADD s 1-0 f v", "XGROUP CREATE s g 0", ...entries("longer", 2), "XADD missing 1-0 f v");
   await run(target, "XADD s 1-0 f v", "XADD longer 1-0 f v", "ACL SETUSER default -xgroup");
@@ -132,7 +132,7 @@ test("a stream that cannot be repaired is copied whole once, and is then named a
   expect(await told(steps.run())).toEqual({ ...SETTLED, losses });
 });
 
-test("a counter of read entries that the target corrects is no difference", async () => {
+test("a consumer group's entries-read does not count as a difference if the target corrects an inconsistent value", async () => {
   const [source, target] = await Promise.all([startRedis(), startTable()]);
   for (const end of [source, target]) await run(end, ...entries("s", 9), "XGROUP CREATE s g 5-0 ENTRIESREAD 5");
   await run(source, "XGROUP SETID s g 5-0 ENTRIESREAD 2");
@@ -142,7 +142,7 @@ test("a counter of read entries that the target corrects is no difference", asyn
 });
 
 test.runIf(hasNewerServers)(
-  "an entry that XNACK has released stays pending, and its release is named as a loss",
+  "an entry released by XNACK stays pending in a target without XNACK, and the import reports that as a loss",
   async () => {
     const [source, target] = await Promise.all([startNewer(NEWER_SERVERS.redis8), startRedis()]);
     await run(source, ...entries("s", 3), "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >");

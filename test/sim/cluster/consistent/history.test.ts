@@ -49,9 +49,12 @@ test.each([
   ["refused write", [refused], { a: "<0>" }],
   ["half a transaction", [transaction], { a: "<0>", b: "" }],
   ["broken pipeline", [pipeline], { a: "", b: "<1>" }],
-])("history %#: %s", (verdict, steps, last) => {
-  const play = (history: AppendHistory) => {
-    for (const step of steps) step(history);
-  };
-  expect(verdictOn(play, last)).toBe(verdict);
-});
+])(
+  "the linearizability checker finds the expected violation, if any, in sample history %#: %s",
+  (verdict, steps, last) => {
+    const play = (history: AppendHistory) => {
+      for (const step of steps) step(history);
+    };
+    expect(verdictOn(play, last)).toBe(verdict);
+  },
+);
