@@ -50,7 +50,7 @@ export class Comparison {
   /** How many of these Redis answered with an error. */
   errorCount = 0;
   keyCount = 0;
-  /** Is told each command of a round with Redis's reply. */
+  /** Called with each command of a round and Redis's reply to it. */
   onCommand: ((connection: number, command: Words, reply: string) => void) | undefined;
   readonly #clock: SharedClock;
   readonly #nodes: LinkedNodes;

@@ -73,7 +73,7 @@ const NORMALIZERS: Readonly<Record<string, Normalize>> = {
   // Both count a key that has expired until they collect it, each at a time of its own.
   dbsize: kindOnly,
   randomkey: kindOnly,
-  // An encoding is told from the value and not from its history, and values are not shared.
+  // OBJECT replies can differ. We derive the encoding from the current value, not from its history, and never share values.
   object: kindOnly,
   // Sizes differ, and Redis also measures a key that has expired.
   memory: (reply) => (reply.startsWith("-") ? reply : "a size or nil"),

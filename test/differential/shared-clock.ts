@@ -1,4 +1,4 @@
-/** One clock for our nodes and a redis-server, which stands still until it is told to go on. Timers run in real time. */
+/** A clock shared by our nodes and a redis-server. It moves only when the test advances it. Timers run in real time. */
 
 import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -49,7 +49,7 @@ describe.skipIf(!hasEtcd())("three managers on etcd", () => {
       expect(cluster.record.phase).toBe("starting");
       // `up -d` polls the record, which has the reason only while etcd is paused.
       await waitFor(() => up.stdout().includes(reason), { what: "`up -d` to print the reason" });
-      // The one that told `up` may have been another manager: each finds out for itself.
+      // `pika up` may have got the reason from another manager. Each manager detects the outage by itself, so wait for this one.
       const manager = `http://127.0.0.1:${cluster.portBase}`;
       await waitFor(async () => (await (await fetch(`${manager}/readyz`)).text()).includes(reason), { what: "readyz" });
       expect((await fetch(`${manager}/healthz`)).status).toBe(200);

@@ -1,6 +1,6 @@
 /**
- * A cluster of processes that speak TLS to each other: it works, nobody else gets in and is told why, and its certificates
- * and their authority are renewed under load without an error for clients.
+ * Tests a cluster whose processes use TLS with each other. It serves clients, and rejects outsiders with a reason.
+ * Its certificates and their CA can be rotated under load without an error for clients.
  */
 
 import { renameSync, writeFileSync } from "node:fs";

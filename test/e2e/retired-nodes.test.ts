@@ -93,7 +93,7 @@ async function saysReady(process: PikaProcess): Promise<void> {
 const idOf = (directory: string): string =>
   (JSON.parse(readFileSync(join(directory, "identity.json"), "utf8")) as { nodeId: string }).nodeId;
 
-/** The keys whose slots are led, as the node tells it; asking for others would wait. */
+/** Returns the keys whose slots have a leader according to CLUSTER SLOTS. A read of any other key would wait for a leader. */
 async function ledKeys(redis: Redis): Promise<string[]> {
   const ranges = (await redis.cluster("SLOTS")) as unknown as [number, number, ...unknown[]][];
   const isLed = (slot: number) => ranges.some(([first, last]) => first <= slot && slot <= last);

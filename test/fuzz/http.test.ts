@@ -103,7 +103,7 @@ function answersIn(received: string): Answer[] {
     const status = Number(/^HTTP\/1\.1 (\d{3}) /.exec(rest)?.[1]);
     if (end < 0 || Number.isNaN(status)) throw new Error(`no HTTP answer: ${JSON.stringify(rest.slice(0, 300))}`);
     const length = Number(/\r\ncontent-length: (\d+)/i.exec(rest.slice(0, end))?.[1] ?? 0);
-    // An answer to HEAD tells the length of what it leaves out.
+    // A response to HEAD has a Content-Length but no body, so the next response follows its headers directly.
     if (rest.startsWith("HTTP/1.1 ", end + 4)) {
       answers.push({ status, body: "", isWhole: false });
       rest = rest.slice(end + 4);

@@ -81,7 +81,7 @@ function runTests(groups: readonly RuleGroup[], tests: readonly object[]): strin
   return promtool(["test", "rules", "tests.yaml"], { "rules.yaml": { groups }, "tests.yaml": suite });
 }
 
-/** The label `source` tells a cluster's own alerts from the chart's. */
+/** The label `source` distinguishes a cluster's own alerts from the chart's. */
 function ownGroup(namespace: string, isWanted: (rule: Rule) => boolean): RuleGroup {
   const group = ruleGroupOf({ namespace, name: POD.pika_io_cluster }, "");
   const mark = (rule: Rule) => (rule.alert ? { ...rule, labels: { ...rule.labels, source: namespace } } : rule);

@@ -203,7 +203,7 @@ test("nodes that are too old to report their topology keep it, and do not block 
   expect(world.nodes.map(({ topology }) => topology)).toEqual(known);
   expect(run.state.assignments.has(findTable(run.state, "beta")?.table.id as never)).toBe(true);
   expect(run.notes.filter((text) => text.includes("has not reported it"))).toHaveLength(1);
-  // One that is upgraded tells for all.
+  // One upgraded node is enough: it reports the newer topology, and then all nodes catch up.
   for (const node of world.nodes.slice(0, 1)) node.canTell = true;
   await world.pass(2000);
   for (const { topology } of world.nodes) expect(topology?.epoch).toBe(run.state.epoch);

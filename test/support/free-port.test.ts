@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import { expect, test } from "vitest";
 import { freePort } from "./free-port.ts";
 
-/** Says ports in a process of its own, which ends when it is told to. */
+/** Gets `count` ports from `freePort` in a child process. The child runs until `end` is called. */
 async function foreignPorts(count: number): Promise<{ ports: readonly number[]; end: () => void }> {
   const source = `
     import { freePort } from ${JSON.stringify(new URL("free-port.ts", import.meta.url).href)};

@@ -1,6 +1,7 @@
 /**
- * Ports for processes that cannot be told to take any: free when asked for, not held. Each test process has blocks of its
- * own, whose first port it holds, so that two never give the same port away; they lie below the ports of outgoing connections.
+ * Finds free ports for processes that cannot listen on port 0. A port is free when it is returned, but is not kept bound.
+ * Each test process reserves blocks of ports by listening on each block's first port, so two processes never return the same
+ * port. All blocks lie below the ephemeral port range.
  */
 
 import { createServer, type Server } from "node:net";

@@ -1,4 +1,4 @@
-/** Imports of gzip files. Their name is dump.rdb, so only their content tells. */
+/** Tests imports of gzip files. The files are named dump.rdb, so the import must detect gzip from their content. */
 
 import { createHash } from "node:crypto";
 import { join } from "node:path";

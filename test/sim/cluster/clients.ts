@@ -1,6 +1,6 @@
 /**
- * Clients of all nodes, and the verdict on what they were told. Each slot has one key, to which every write appends a token
- * of its own. So the last value shows which writes are there, how often, and in which order.
+ * Simulated clients of all nodes, and the check of the replies that they received. Each slot has one key, and every write appends
+ * a unique token to it. The final value therefore shows which writes took effect, how often, and in which order.
  */
 
 import { Argv } from "../../../node/base/argv.ts";

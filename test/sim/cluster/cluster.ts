@@ -217,7 +217,7 @@ export class Cluster {
     this.managers.order("POST", `/v1/nodes/${node}/drain`, { owner: "simulation", isDraining });
   }
 
-  /** What the manual tells a person to do for slots whose leader's disk is lost. */
+  /** Accepts the data loss of a slot whose leader's disk is lost, as the manual instructs an administrator to do. */
   protected acceptLosses(): void {
     const orphan = this.slots.find((slot) => this.leaderOf(slot) === undefined);
     const gone = orphan?.replicas.filter(({ node }) => this.machineOf(node) === undefined) ?? [];

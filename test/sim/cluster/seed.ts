@@ -75,7 +75,7 @@ export async function runSeed(
   world.note(name, cluster.shape);
   await cluster.start().then(play).catch(fail);
   if (world.failure !== undefined && cluster instanceof ConsistentCluster) cluster.noteReplicas();
-  // Node tells of rejections that nobody has handled only when its own loop goes on.
+  // Node.js reports unhandled rejections only when the real event loop runs, so let it run once.
   await new Promise((resolve) => realSetImmediate(resolve));
   process.off("unhandledRejection", fail);
   const { user, system } = process.cpuUsage(before);

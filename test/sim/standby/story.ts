@@ -88,7 +88,7 @@ function listFaults(world: StandbyWorld, isLossy: boolean): (() => unknown)[] {
   return isLossy ? [...harmless, ...lossy] : harmless;
 }
 
-/** Does what the reported problem tells a user to do. */
+/** Applies the remedy for the problem that the replicator reports, as a user would. */
 function followAdvice(world: StandbyWorld): undefined {
   const reason = world.report?.problem?.reason;
   const { timeMs, backup, acceptsLoss } = world.spec.promote ?? {};

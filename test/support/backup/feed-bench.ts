@@ -1,4 +1,4 @@
-/** A feed of changes with a listener that records what it is told. */
+/** Starts a change feed for tests, with a listener that records the feed's events. */
 
 import { onTestFinished } from "vitest";
 import { createServerFeed } from "../../../migrate/import/feeds/server-feed.ts";

@@ -53,7 +53,10 @@ export function indexesAt(world: ArchiverWorld, timeMs: number): number[] {
   return world.positionsAt(timeMs)?.map(({ index }) => index) ?? [];
 }
 
-/** Writes, and resolves with a true time at which the store has that. The windows cannot tell, since they may be ahead. */
+/**
+ * Makes `count` writes, waits until they are archived, and returns the correct current time.
+ * It compares log positions rather than windows, because a wrong clock can extend a window into the future.
+ */
 export async function writeAndStore(world: ArchiverWorld, count = 3): Promise<number> {
   const wanted = indexesAt(world, await world.write(count));
   for (let isStored = false; !isStored; await world.clock.advanceAsync(1000)) {

@@ -77,7 +77,7 @@ export class StoppingCluster {
     return await Promise.all(ends).finally(() => this.#stopWriters());
   }
 
-  /** What the table's writers were told so far. */
+  /** Returns a copy of each writer's record of acknowledged and refused appends to `table`. */
   ledgersOf(table: TableName): Ledger[] {
     return present(this.#writers.get(table), "writers").map(({ ledger }) => structuredClone(ledger));
   }

@@ -9,7 +9,7 @@ import type { S3Refusal, S3Rule } from "./s3-proxy.ts";
 import { S3_DOMAIN } from "./s3-server.ts";
 
 export interface StoreImitation {
-  /** What docs/operations/object-stores.md tells a user to set. */
+  /** The settings that docs/operations/object-stores.md recommends for this store. */
   readonly settings: Partial<StoreLocation>;
   readonly createRule: () => S3Rule;
 }
@@ -34,7 +34,7 @@ const regionOf = ({ headers }: IncomingMessage) => headers.authorization?.split(
 const isBulkDelete = ({ method }: IncomingMessage) => method === "POST";
 const signsAcceptEncoding = ({ headers }: IncomingMessage) => headers.authorization?.includes("accept-encoding");
 
-/** What the AWS SDK sends unless it is told not to. */
+/** Whether the request has one of the checksums that the AWS SDK adds by default. */
 function hasSdkChecksum({ headers }: IncomingMessage): boolean {
   const isChunked = String(headers["x-amz-content-sha256"]).startsWith("STREAMING-");
   return isChunked || Object.keys(headers).some((name) => /^x-amz-(checksum-|sdk-checksum-|trailer)/.test(name));

@@ -58,7 +58,10 @@ interface ListState {
   readonly hasShadows: boolean;
 }
 
-/** What a writer was told of its appends. Plain data, which can be cloned and serialized. */
+/**
+ * A writer's record of which appends were acknowledged, refused or abandoned.
+ * It is plain data, which can be cloned and serialized.
+ */
 export type Ledger = ReadonlyMap<number, ListState>;
 
 export class ListWriter {

@@ -1,6 +1,7 @@
 /**
- * A clock that stands still until it is told to advance. Timers fire in the order of their times, ties in the order
- * of their making, with both clocks showing the timer's moment. Microtasks between timers are run by `settle`.
+ * A clock that moves only when a test advances it. Timers fire in the order of their due times, and in creation order if those
+ * are equal. While a timer runs, the wall clock and the monotonic clock both show its due time.
+ * `settle` runs the microtasks between timers.
  */
 
 import type { Clock, Timer } from "../../../node/base/clock.ts";

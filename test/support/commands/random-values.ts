@@ -70,7 +70,10 @@ function drawStream(random: Prng, key: string, { count, text }: { count: number;
   return commands;
 }
 
-/** XINFO STREAM FULL without what tells of a server's layout, and unless `isExact` without times and what is derived. */
+/**
+ * Returns XINFO STREAM FULL without the radix-tree fields, which depend on the server's storage layout.
+ * Unless `isExact` is set, it also omits times and derived fields such as `lag`.
+ */
 export async function readStream(ask: Ask, key: string, isExact: boolean): Promise<Decoded> {
   const left = isExact ? /^radix-tree/ : /^(radix-tree.*|seen-time|recorded-first-entry-id|lag)$/;
   const strip = (map: Decoded): Decoded[] =>

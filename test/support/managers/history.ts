@@ -1,8 +1,10 @@
 /**
- * Checks all topologies that nodes were told. Invariants: one epoch is one topology, whoever tells it; a replica's id belongs
- * to one slot and one node for ever; a term of a slot has one leader at most, and one process start that leads in it; terms
- * do not go back from epoch to epoch.
- * A slot is checked once for each change: the recorded topologies share the objects of slots that are the same.
+ * Checks all topologies that the managers sent to nodes. Invariants:
+ * - An epoch has one topology, whichever manager sends it.
+ * - A replica id belongs to one slot and one node forever.
+ * - A term of a slot has at most one leader, and only one run of that node's process leads in it.
+ * - A slot's term never decreases from one epoch to the next.
+ * A slot is checked only when it changes, because the recorded topologies share the objects of unchanged slots.
  */
 
 import { encodeTopology } from "../../../node/meta/topology/codec.ts";

@@ -56,7 +56,7 @@ export class PausableClock implements Clock {
   }
 }
 
-/** Passes every call on; while it is paused calls wait, and no change is told. */
+/** Wraps a metadata store. While the wrapper is paused, calls wait and watchers receive no changes. */
 export class PausableStore implements MetadataStore {
   readonly #inner: MetadataStore;
   #gate: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;

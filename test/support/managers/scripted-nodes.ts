@@ -179,7 +179,10 @@ export class ScriptedNodes {
     await this.#session.load(CLUSTER);
   }
 
-  /** Gives a function that puts this copy back under a new manager, and lets a node tell what it lacks. */
+  /**
+   * Takes a copy of the metadata, and returns a function that restores it.
+   * That function also elects a new manager, and has a node report the newer state that the copy lacks.
+   */
   async copyMetadata(): Promise<() => Promise<void>> {
     const store = this.#store;
     const { entries } = await store.list(KEYS.all);

@@ -1,7 +1,7 @@
 /**
- * Managers and nodes in virtual time: real elections, sessions and executors over a store in memory whose calls are
- * late, lost before or after they happened, while managers stand still, die and come back. All from one seed.
- * What nodes are told is checked for what must never be (`History`).
+ * Simulates managers and nodes in virtual time, with the real elections, sessions and executors over an in-memory store.
+ * Calls to the store are delayed, or fail before or after they take effect. Managers pause, crash and restart.
+ * One seed determines all of this. `History` checks the invariants of the topologies that the nodes receive.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";

@@ -1,4 +1,4 @@
-/** A certificate authority for tests, whose certificates are good for 127.0.0.1 and localhost unless told otherwise. */
+/** A CA for tests. By default, its certificates are valid for 127.0.0.1 and localhost. */
 
 import "reflect-metadata";
 import {

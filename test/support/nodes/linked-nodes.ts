@@ -78,7 +78,7 @@ export class LinkedNodes {
     return [...this.#running].flatMap(({ plane }) => [...plane.executors.leading(TABLE)]);
   }
 
-  /** What the leaders have, whatever the nodes have told each other. */
+  /** The table's actual size on its leaders, regardless of the sizes that the nodes have reported to each other. */
   get usedBytes(): number {
     return this.leaders.reduce((sum, { data }) => sum + (data.usedBytes ?? 0), 0);
   }

@@ -23,7 +23,7 @@ export function topologyWith(parts: Partial<Topology>): Topology {
 
 export class ScriptedTopology implements TopologySource {
   isConfirmed = true;
-  /** Setting it tells nobody. */
+  /** The current topology. Assigning it does not notify the listeners, unlike `publish`. */
   value: Topology;
   readonly #listeners = new Set<() => void>();
   /** What the nodes that lag still go by. */

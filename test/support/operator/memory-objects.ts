@@ -1,6 +1,7 @@
 /**
- * The objects of one resource on a pretend API server, as reflectors and writers meet it: versions, history,
- * compaction, pages, bookmarks, streamed lists; and faults. Time stands still: a watch gives what it is told to.
+ * A fake API server for the objects of one resource, as reflectors and writers see it. It supports resource versions, event
+ * history, compaction, pagination, bookmarks, streamed lists and injected faults.
+ * It has no timers: a watch delivers only the events that the test causes.
  */
 
 import { ApiError } from "../../../operator/kube/api-error.ts";

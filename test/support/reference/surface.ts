@@ -97,7 +97,7 @@ function metricLines(process: string, { name, kind, labels = [] }: DescribedMetr
   return [`${line} ${kind}`, ...labels.map((label) => `${line} has ${label}`)];
 }
 
-/** Memory, CPU, event loop and garbage collection, which Node.js tells of each process. */
+/** Lists the metrics for memory, CPU, event loop and garbage collection that Node.js reports for each process. */
 async function processMetricLines(): Promise<readonly string[]> {
   const lines = ["node", "manager", "operator"].map(async (process) => {
     const metrics = new Metrics();

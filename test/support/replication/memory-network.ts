@@ -1,6 +1,6 @@
 /**
- * A network in memory for replication: ordered pairs of nodes, messages in order with delays from a seed, through the
- * real codecs. A broken link loses what is on its way and is told to both sides as closed.
+ * An in-memory network for replication tests, with one link for each ordered pair of nodes. Messages pass through the real codecs
+ * and arrive in order, after seeded random delays. A broken link loses its messages in flight, and both sides see it close.
  */
 
 import { ByteReader } from "../../../node/base/bytes/byte-reader.ts";
@@ -63,7 +63,7 @@ class End implements Channel {
 
 export class MemoryLink {
   isOpen = true;
-  /** Messages are lost, and neither side is told. */
+  /** While true, the link drops all messages without notifying either side. */
   isSilent = false;
   readonly #clock: VirtualClock;
   readonly #prng: Pick<Prng, "nextBelow">;
@@ -90,7 +90,10 @@ export class MemoryLink {
     this.#dialer.onOpen?.(this.#dialerEnd);
   }
 
-  /** @param dead a node that is not told, because it is not there any more. */
+  /**
+   * Closes the link and notifies both sides.
+   * @param dead a node that has died, and is therefore not notified.
+   */
   break(dead?: NodeId): void {
     if (!this.isOpen) return;
     this.isOpen = false;

@@ -85,7 +85,7 @@ export class ScriptedReplicas {
   readonly #persisted: (Topology | undefined)[] = new Array(NODE_COUNT).fill(undefined);
   /** Every entry ever made, by slot, term and index. */
   readonly #made = new Map<string, number>();
-  /** What checks outside of a test's own calls found: they are told at the next step. */
+  /** Violations that checks found outside the test's own calls. The next step reports them. */
   readonly #faults: string[] = [];
 
   constructor(options: ScriptOptions = {}) {

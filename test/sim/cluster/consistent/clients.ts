@@ -1,4 +1,7 @@
-/** Clients of a consistent table, and of an asynchronous one beside it. history.ts judges what they are told. */
+/**
+ * Simulated clients of a consistent table, and of an asynchronous table in the same cluster.
+ * history.ts checks the replies that they receive.
+ */
 
 import { Argv } from "../../../../node/base/argv.ts";
 import { present } from "../../../../node/base/assert.ts";
@@ -41,7 +44,7 @@ interface Request {
 interface Expiring {
   readonly key: string;
   readonly expiresMs: number;
-  /** What clients have been told of it. */
+  /** The key's state according to the replies that clients have received. */
   stage: "sent" | "set" | "gone";
 }
 
@@ -74,7 +77,7 @@ export class ConsistentClients {
   /** The value of each key, once `judge` has read it. */
   readonly #last = new Map<string, string>();
 
-  /** @param fail is told of what a table that keeps its promises never answers. */
+  /** @param fail called when a reply violates the table's guarantees. */
   constructor(world: SimulatedWorld, shape: Shape, fail: (reason: string) => void) {
     this.#world = world;
     this.#shape = shape;

@@ -10,7 +10,7 @@ type Fault = (cluster: ConsistentCluster, machine: Machine, durationMs: number) 
 
 const ALL_KEYS = { gte: Buffer.alloc(0), lt: Buffer.alloc(64, 0xff) };
 
-/** The fault comes right after a client has been told of a success. */
+/** Delays `fault` until just after a client has received a successful reply, or for at most 300 ms. */
 function atReply(fault: Fault): Fault {
   return async (cluster, machine, durationMs) => {
     const before = cluster.users.lastSuccess;
@@ -70,7 +70,10 @@ async function copyDisk({ files, store }: TestDisk): Promise<TestDisk> {
   return copy;
 }
 
-/** @param isDeclared whether the person follows the manual, and tells the node that its volume was restored. */
+/**
+ * Returns a fault that replaces a node's volume with an older copy.
+ * @param isDeclared whether the node is started with its volume marked as restored, as the manual requires.
+ */
 function restore(isDeclared: boolean): Fault {
   return async (cluster, machine, durationMs) => {
     const { world } = cluster;

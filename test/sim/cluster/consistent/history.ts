@@ -1,14 +1,16 @@
 /**
- * The verdict on what the clients of a consistent table were told. Every write appends a token of its own to its keys, so a
- * key's last value is the order of its writes, and a reply names its place in that order by a length. A key's history is
- * linearizable exactly if all replies fit the last value, and no command's place is before one that was known when it was sent.
+ * Checks that the replies to the clients of a consistent table are linearizable.
+ * Every write appends a unique token to its keys, so a key's final value gives the order of its writes.
+ * The length in a reply gives the command's position in that order. A key's history is linearizable if and only if:
+ * - all replies agree with the final value, and
+ * - no command has a position before one that a client had already seen when the command was sent.
  */
 
 export interface Write {
   readonly token: string;
   /** More than one for a transaction. */
   readonly keys: readonly string[];
-  /** For each key, the greatest length that any client had been told when this was sent. */
+  /** For each key, the greatest length that any client had seen in a reply when this write was sent. */
   readonly floors: readonly number[];
   /** The write before it in its pipeline. */
   readonly previous: Write | undefined;
