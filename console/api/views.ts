@@ -267,7 +267,7 @@ export interface SlotMap {
 /** A table's share of a node's thread. `name` is the table's or the node's, depending on the list. */
 export interface ThreadShareView {
   readonly name: string;
-  /** From 0 to 1. null: not reported. */
+  /** The fraction of the thread's time, from 0 to 1. Null if the node does not report it. */
   readonly share: number | null;
 }
 

@@ -17,7 +17,7 @@ import { loadPage } from "./page-files.ts";
 import { Tickets } from "./tickets.ts";
 
 export interface ConsoleOptions {
-  /** 0 chooses any free port. */
+  /** The port to listen on. 0 chooses any free port. */
   readonly port: number;
   readonly isReadOnly: boolean;
   readonly version: string;

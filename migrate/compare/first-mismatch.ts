@@ -37,7 +37,10 @@ class Cursor<Item> {
     this.#pages = Symbol.asyncIterator in pages ? pages[Symbol.asyncIterator]() : pages[Symbol.iterator]();
   }
 
-  /** Returns how many items are ready, which is 0 only at the end. */
+  /**
+   * Loads the next page if the current one is used up. Returns the number of unread items in the page, or 0 at the end of the
+   * sequence.
+   */
   async fill(): Promise<number> {
     while (this.at === this.#page.length) {
       const next = await this.#pages.next();

@@ -51,7 +51,7 @@ interface ComparerOptions {
 
 /** The memory budget for all replies in flight from both sides. */
 const BUDGET_BYTES = 64 * 1024 * 1024;
-/** A string below this size needs one command and no budget. */
+/** A string below this size is read with one GETRANGE, without reserving memory from BUDGET_BYTES. */
 const SHORT_STRING_BYTES = 8 * 1024;
 const SMALL_COLLECTION_BYTES = 256 * 1024;
 const SPARE_BYTES = 16 * 1024;

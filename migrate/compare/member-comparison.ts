@@ -31,7 +31,7 @@ interface Member {
   readonly name: Buffer;
   /** The field's value or the member's score. In a set it repeats the name. */
   readonly value: Buffer;
-  /** In ms since 1970, or 0 for never. */
+  /** When a hash field expires, in ms since 1970. 0 means never. */
   readonly expiryMs: number;
 }
 

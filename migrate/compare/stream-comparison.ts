@@ -48,7 +48,7 @@ export async function compareStreams(
   if (!hasKvrocks && SIDES.every((side) => infos[side].get("groups") === 0)) return undefined;
   // Compare `entries-read` only if no entry was ever removed. After a removal, versions of Redis compute it differently.
   const isWhole = SIDES.every((side) => infos[side].get("entries-added") === infos[side].get("length"));
-  // A table's `entries-read` is not comparable either, because a table corrects it from the group's last delivered id.
+  // Do not compare `entries-read` if either side is a table. A table corrects that counter from the group's last delivered id.
   const hasTable = SIDES.some((side) => streams[side].facts.product === "Pika cluster");
   const entryCount = isWhole && !hasKvrocks && !hasTable ? Number(infos.source.get("length")) : undefined;
   return await compareGroups(streams, entryCount);

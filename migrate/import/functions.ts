@@ -14,7 +14,7 @@ export interface FunctionsOutcome {
   readonly copiedCount: number;
   /** Names of the libraries that the target already had with other code. */
   readonly kept: readonly string[];
-  /** What was not copied, each with its reason. */
+  /** One message for each function library that was not copied, with the reason. */
   readonly failures: readonly string[];
 }
 

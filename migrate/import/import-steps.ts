@@ -99,7 +99,7 @@ export function noteLossesIn(journal: Journal, database: number): (key: Buffer, 
   return (key, part) => journal.noteLoss(`part of ${quote(key)}${where}: ${part}`);
 }
 
-/** Runs both passes and prints their result. */
+/** Imports one database: a first pass copies the keys, and a second checks that they have arrived. Then prints the result. */
 export async function importDatabase(job: DatabaseImport, deps: ImportDeps): Promise<DatabaseOutcome> {
   const position = await runPasses(job, deps);
   await conclude(job, position, deps.output);

@@ -30,7 +30,10 @@ interface Task extends KeyTask {
 
 /** The number of attempts to copy a key. A failure can be transient, because the key or its type may have just changed. */
 const TRIES = 3;
-/** Limits how often work is repeated after an interruption of the target, so that an import ends on a bad network too. */
+/**
+ * After a connection to the target breaks, the import repeats recent work in case writes were lost.
+ * It does so at most this many times, so that it also finishes on an unreliable network.
+ */
 const MAX_REPEATS = 10;
 const NAMED_FAILURES = 20;
 /**

@@ -24,8 +24,8 @@ interface PageLimits {
 const SLOT_INDEX = /^_internal:slot(key|tag):4migrate:/;
 
 /**
- * Returns the types to list one by one, or none if the server is listed with plain SCAN.
- * Streams come first, because they need KEYS. If KEYS is refused, the import then fails before it copies anything.
+ * Returns the value types whose keys must be listed separately on an original Pika server. Empty if plain SCAN is used.
+ * Streams come first, because only KEYS can list them. So if KEYS is refused, the import fails before it copies anything.
  */
 export function typesToList(facts: ServerFacts): readonly ValueType[] {
   if (facts.product !== "Pika" || !isAtLeast(facts, 3, 1)) return [];
@@ -73,7 +73,10 @@ export class PikaKeys {
     return { keys: streams.slice(0, keyCount), next: streams[keyCount] };
   }
 
-  /** Before Pika 4, a key can have several types, and is listed under each. Keeps it only under the type that TYPE reports. */
+  /**
+   * Returns the keys for which TYPE reports `type`, so that no key is listed twice.
+   * Before Pika 4, one key can have values of several types, and then appears in the listing of each.
+   */
   async #keepFirstOfTypes(type: ValueType, keys: readonly Buffer[]): Promise<readonly Buffer[]> {
     if (type === "string" || !isPikaBefore4(this.#facts)) return keys;
     const replies = await Promise.all(keys.map((key) => this.#source.call(["TYPE", key])));

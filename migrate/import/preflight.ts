@@ -137,8 +137,8 @@ async function identifyEnds(ends: Ends, facts: Facts): Promise<Record<Side, stri
 }
 
 /**
- * Returns an identity for a server without `table_id`. Nodes before 0.5.0 lack that field, so their table is identified by the
- * node ids and its name.
+ * Returns a string that identifies a server: its cluster's node ids, or else its `run_id`, or else its address.
+ * For a table, the table's name is appended. This is the fallback for `table_id` in INFO, which nodes before 0.5.0 lack.
  */
 async function nameServer(server: Server, { info, product }: ServerFacts): Promise<string> {
   const { address, otherNodes } = server;

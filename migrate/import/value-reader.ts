@@ -34,9 +34,9 @@ export interface SourceValue {
 export const PIECE_BYTES = 2 * 1024 * 1024;
 const MAX_PIECE_ELEMENTS = 1000;
 const FIRST_PIECE_ELEMENTS = 64;
-/** Room for a field and a value of Redis's maximum string size, 512 MiB each. */
+/** The size limit of any reply. It fits a hash field and its value, each of Redis's maximum string size of 512 MiB. */
 export const LARGEST_REPLY_BYTES = 1025 * 1024 * 1024;
-/** The reply with a document has some bytes around the text. */
+/** The size limit of a JSON.GET reply: the largest document, plus room for the RESP framing. */
 const DOCUMENT_REPLY_BYTES = MAX_DOCUMENT_BYTES + 1024;
 const SCAN_COMMANDS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
 

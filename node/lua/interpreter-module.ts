@@ -130,8 +130,9 @@ class Patcher {
   }
 
   /**
-   * Returns the code of the C function that wraps all host functions.
-   * It raises their errors after they return, so Lua's error handler never runs inside a JavaScript call.
+   * Returns the WebAssembly code of the wrapper through which Lua calls every host function (a function written in JavaScript).
+   * A host function reports an error by its return code, and the wrapper raises it.
+   * That way, Lua's error handler never runs inside a JavaScript call.
    */
   #hostFunction(): Bytes[] {
     const [state, answer] = [op.local(0), op.local(1)];
@@ -186,7 +187,10 @@ class Patcher {
     this.#sections.replace(SECTION.export, exports);
   }
 
-  /** Renumbers the function table. The binary has one element segment: four bytes for its start, and then the function indexes. */
+  /**
+   * Updates the function indexes in the element section, which fills the table for indirect calls.
+   * This binary has one element segment: a header of four bytes, followed by the function indexes.
+   */
   #renumberElements(): void {
     const reader = this.#sections.read(SECTION.element);
     const segments = reader.vector(() => {

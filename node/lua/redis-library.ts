@@ -40,7 +40,7 @@ export class RedisLibrary {
   world: ScriptWorld;
   /** The RESP version in which commands reply to the running script. `redis.setresp` sets it. */
   protocol: Protocol = 2;
-  /** Whether scripts see Redis 7.4 instead of 7.0. It follows the setting of the table that owns the scripts. */
+  /** Whether scripts get the behaviour of Redis 7.4 instead of 7.0. This is a setting of the table that owns the scripts. */
   isRedis74 = false;
 
   constructor(world: ScriptWorld) {

@@ -71,8 +71,9 @@ export interface BodyChanges {
 }
 
 /**
- * Returns a function's body with the changes applied. It is one plain loop for speed: the process's first script waits for it,
- * before V8 has optimized it.
+ * Returns a WebAssembly function body with the changes applied.
+ * This is written as one plain loop, so that it is fast even before V8 optimizes it.
+ * The process's first script has to wait for it.
  */
 export function changeBody(body: Buffer, { prologue, inLoops, callee }: BodyChanges): Buffer {
   const reader = new WasmReader(body);

@@ -65,7 +65,7 @@ export class FunctionCommands {
     this.#peers = peers;
   }
 
-  /** Makes the program of FCALL or FCALL_RO. */
+  /** Returns the implementation of FCALL or FCALL_RO. */
   calling(isReadOnly: boolean) {
     return asProgram((run, argv, reply) => {
       const catalog = this.#readAnywhere(run);
@@ -155,7 +155,8 @@ export class FunctionCommands {
   #changing(change: Change) {
     return asProgram((run, argv, reply) => {
       const { attendance, sandboxes } = this.#runner;
-      // Restart the call with an Attendance, which its reply needs in order to wait for the other nodes.
+      // The reply must wait until the other nodes know of the change. That wait is stored in `attendance`, which only a retried
+      // call has. So force a retry.
       if (this.#peers.hasPeers && attendance === undefined) this.#runner.interrupt({ ready: Promise.resolve() });
       const changed = change(run, argv);
       if (typeof changed === "string") return changed;

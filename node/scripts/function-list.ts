@@ -66,7 +66,10 @@ export function readFunctionList(reply: Buffer): Catalog {
   return new Catalog(libraries);
 }
 
-/** Redis's payload: the opcode and the code of each library, then the footer of DUMP. */
+/**
+ * Builds the payload of FUNCTION DUMP in Redis's format: an opcode and the source code for each library, and then the DUMP
+ * footer.
+ */
 export function dumpFunctions({ libraries }: Catalog): Buffer {
   const writer = new RdbWriter(LIBRARY);
   writer.bytes.length = 0;

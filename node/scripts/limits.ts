@@ -49,7 +49,10 @@ export class KeptWrites {
   #argumentBytes = 0;
   #measuredAtBytes = UNMEASURED_BYTES;
 
-  /** Counts one write or message. @throws OperatingError `CommandRefused` if the node has no memory for it. */
+  /**
+   * Accounts for the memory of one write command or published message of the script.
+   * @throws OperatingError `CommandRefused` if the node has no memory for it.
+   */
   add(argumentBytes: number): void {
     this.#argumentBytes += argumentBytes;
     const objectBytes = ++this.#count * WRITE_OBJECT_BYTES;

@@ -16,7 +16,7 @@ import { withoutShebang } from "./shebang.ts";
 /** When memory is short, sandboxes that were not used for this long are dropped before the largest. */
 const IDLE_MS = 60_000;
 
-/** A sandbox with what was compiled in it. */
+/** A Lua sandbox, together with the scripts and function libraries that were compiled in it. */
 export class Workplace {
   readonly sandbox: Sandbox;
   readonly scripts = new WeakMap<Script, number>();
@@ -47,7 +47,7 @@ export class Workplace {
     return this.#keep(sha, this.sandbox.load(withoutShebang(code), world));
   }
 
-  /** Like `load`, but `world` may pause the library's code. */
+  /** Like `load`, but the library's code can be paused, so that it runs in time slices. */
   async loadPausable({ code, sha }: Library, world: ScriptWorld): Promise<RegisteredFunctions | string> {
     return this.#keep(sha, await this.sandbox.loadPausable(withoutShebang(code), world));
   }

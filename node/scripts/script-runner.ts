@@ -84,8 +84,8 @@ export class ScriptRunner {
 
   run(run: CommandRunner, script: PreparedScript, reply: ReplyWriter): void {
     if (this.attendance?.isSliced) this.interrupt({ long: script });
-    // Interrupting a script destroys its sandbox. So while tables compete, a script that was slow last time runs in slices from
-    // the start.
+    // If other tables are waiting for the thread and this script was slow last time, run it in time slices from the start.
+    // A normal run would probably hit its time limit, and aborting a running script destroys its sandbox.
     const isSlow = this.#slowScripts.size > 0 && this.#slowScripts.has(keyOf(run.table, script));
     if (isSlow && this.stepLimitMs() < SHORT_RUN_MS) this.interrupt({ long: script });
     const seed = this.#nextSeed(run);

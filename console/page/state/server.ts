@@ -35,7 +35,10 @@ export async function request<T>(path: string, body?: object): Promise<Reply<T>>
   }
 }
 
-/** Exchanges the link's token for a session. A used link still works in a browser that has a valid session. */
+/**
+ * Logs in by exchanging the one-time token from the console's link for a session.
+ * If the token was already used, access is still granted if this browser has a valid session.
+ */
 export async function openSession(token: string | null): Promise<void> {
   if (token === null) {
     access.value = session === null ? "noSession" : "granted";

@@ -1,4 +1,4 @@
-/** What surrounds the slot map's canvas: the nodes' names, the slot numbers and the legend. */
+/** The components around the slot map's canvas: the node names, the axis with slot numbers, and the legend. */
 
 import type { NodeView } from "../../api/views.ts";
 import { capitalize, formatWhole } from "../core/format.ts";

@@ -21,7 +21,10 @@ const GAP_MS = 5000;
 
 type Column = Exclude<keyof History, "timesMs">;
 type Figures = { readonly [column in Column]?: number | null | undefined };
-/** The owner of a row of figures. Ids cannot collide: a table's id is a number, and a node's id is 32 hex digits. */
+/**
+ * Identifies what a row of figures describes: the cluster, a table or a node.
+ * The ids cannot collide, because a table's id is a number and a node's id is 32 hex digits.
+ */
 type Subject = "cluster" | TableId | NodeId;
 
 const COLUMNS = [

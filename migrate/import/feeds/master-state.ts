@@ -160,8 +160,8 @@ function hasLostData(before: MasterState, now: MasterState): boolean {
 }
 
 /**
- * Returns whether all keys, or more than half of them, are gone. Half is enough, because applications start to refill an empty
- * server at once.
+ * Returns whether the server has lost all its keys, or more than half of them.
+ * A check for zero keys alone would miss a loss, because applications start to refill an empty server at once.
  */
 export function hasShrunk(before: KeyCounts, now: KeyCounts): boolean {
   if (now.keyCount === 0) return before.keyCount > 0;

@@ -308,8 +308,8 @@ export class MasterWatch {
   }
 
   /**
-   * Throws if tracking has stopped. This must be polled, because a RESP2 connection is not notified of a broken redirect.
-   * The check is skipped on Redis 6.0, which has no TRACKINGINFO.
+   * Throws if CLIENT TRACKING has stopped. This must be polled, because in RESP2 Redis does not report that the REDIRECT
+   * connection is gone. The check is skipped on Redis 6.0, which has no CLIENT TRACKINGINFO.
    */
   async #checkTracking(): Promise<void> {
     const reply = this.#tracking && (await unlessRefused(this.#ask(this.#tracking, ["CLIENT", "TRACKINGINFO"])));

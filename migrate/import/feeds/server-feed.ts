@@ -60,7 +60,7 @@ class ServerFeed implements ChangeFeed {
   #replicaSinceMs: number | undefined;
   /** Whether the source has been unreachable at any time since the last reset. */
   #wasUnseen = false;
-  /** Shared by the barriers that wait for the next poll to begin. */
+  /** The promise that `barrier()` returns to all callers until the next poll begins. It resolves once that poll has succeeded. */
   #nextBarrier: PromiseWithResolvers<void> | undefined;
   #wake: (() => void) | undefined;
   #closeSurvey: ((reason: unknown) => void) | undefined;

@@ -1,7 +1,8 @@
 /**
- * Decides whether the keys that the target announced during a watch were written by a client.
- * An announcement alone does not prove a write: a server also announces expiries, and does not name the database.
- * So each key is classified as a proven write, as explained (by an expiry or another database), or as unexplained.
+ * Before `pika import --follow` starts, it listens to the target's change notifications to detect other writers.
+ * This file decides whether a key in such a notification was really written by a client.
+ * A notification alone proves nothing: servers send one for an expiry too, and it does not name the database.
+ * So each key is classified as written, as explained (by an expiry or another database), or as unexplained.
  */
 
 import { hash } from "node:crypto";
@@ -16,7 +17,7 @@ import type { ServerKeyspaces, TargetSurvey } from "./server-keyspaces.ts";
 export interface Announcements {
   /** The first MAX_KEYS distinct announced keys, as latin1. */
   readonly keys: Set<string>;
-  /** The number of announcements that did not fit into `keys`. */
+  /** The number of change notifications that were dropped because `keys` was full. */
   moreCount: number;
 }
 
@@ -40,8 +41,14 @@ interface Sighting extends KeyShape {
 }
 
 /**
- * The classification of an announced key. `gone`: the key may have expired. `hash`: a field may have expired. `namesake`: the
- * same name may have expired in another database. These three are harmless only if the server has counted enough expiries.
+ * The likely reason why the target reported a key as changed.
+ * - `written`: a client wrote the key.
+ * - `explained`: reading the key twice showed no write.
+ * - `gone`: the key no longer exists, so it may have expired.
+ * - `hash`: the key is a hash, so one of its fields may have expired.
+ * - `namesake`: a key with the same name may have expired in another database.
+ *
+ * The last three count as expiries only if the server's counters show enough expiries.
  */
 type Kind = "written" | "explained" | "gone" | "hash" | "namesake";
 

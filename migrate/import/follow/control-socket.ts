@@ -84,7 +84,7 @@ export class ControlSocket {
     }
   }
 
-  /** Whether the socket, and with it the state file, is still this import's. */
+  /** Whether the socket file is still the one that this process created. If not, another import may be using the state file. */
   get isOwned(): boolean {
     return this.#readIdentity() === this.#identity;
   }

@@ -34,7 +34,7 @@ export const QUIET_MS = 500;
 const POLL_MS = 5;
 const FEED_PATIENCE_MS = 30_000;
 const MAX_ROUNDS = 5;
-/** The maximum number of times that a round copies keys again after the final steps found them different. */
+/** If the checks of `pika import finish` find keys that differ, it copies them and checks again, at most this many times in a row. */
 const MAX_REPAIRS = 4;
 const NAMED_WRITES = 10;
 const NAMED_LOSSES = 20;
@@ -169,7 +169,8 @@ export class Cutover {
    */
   async #takeCensus(): Promise<{ readonly census: Check; readonly mismatch?: string | undefined }> {
     const { follower, feed, steps, report } = this.#deps;
-    // Skip the check after evictions or scan gaps. The verdict already reports an unknown number of missing keys.
+    // Skip the check if the target has evicted keys, or if SCAN had to skip damaged data.
+    // In both cases, the import already reports that an unknown number of keys is missing.
     if (follower.eviction !== undefined || follower.gaps.length > 0) return { census: PASSED };
     const deps = { ...this.#deps, failures: follower.sync.failures };
     const counts = await compareCounts(deps);

@@ -37,7 +37,7 @@ const stateSchema = z.object({
 
 export type FollowState = Omit<z.infer<typeof stateSchema>, "kind" | "version">;
 
-/** Returns undefined if there is no file. @throws OperatingError `StateFile` */
+/** Reads the state file. Returns undefined if it does not exist. @throws OperatingError `StateFile` */
 export function readState(path: string): FollowState | undefined {
   try {
     return stateSchema.parse(JSON.parse(readFileSync(path, "utf8")));

@@ -28,7 +28,7 @@ export interface FlyingKey {
   readonly database: number;
 }
 
-/** Why the target's key is not equal. */
+/** The reason why a key could not be made equal in the target. */
 interface Failure {
   readonly reason: string;
   /** True if the value was not written, so the target may have an older value. */

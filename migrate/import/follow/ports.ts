@@ -92,8 +92,8 @@ export interface FinalSteps extends CopyObserver {
    */
   maintain(): Promise<FinalOutcome>;
   /**
-   * Called at `finish` when no changed key is left: copies functions and the state of consumer groups, waits for the target's
-   * replicas, and compares a sample of the keys. It may be repeated after any failure.
+   * Does the last work of `pika import finish`, once all changed keys are copied. It copies functions and consumer groups, waits
+   * for the target's replicas, and compares a sample of the keys. Safe to retry after any failure.
    */
   run(): Promise<FinalOutcome>;
 }

@@ -29,7 +29,7 @@ import { checkStart, splitJob } from "./start-checks.ts";
 import { TargetClaim } from "./target-claim.ts";
 
 export interface FollowDeps extends ImportDeps {
-  /** Overrides the change feed. The default feed listens to the source's own announcements. */
+  /** Overrides how the import learns of changed keys. By default, it uses the source's CLIENT TRACKING or keyspace events. */
   readonly createFeed?: ((source: Address) => ChangeFeed) | undefined;
 }
 

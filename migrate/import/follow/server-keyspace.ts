@@ -28,7 +28,10 @@ export interface KeyspaceDeps {
 
 /** How much later a key may expire in the target than in the source. The copy's transit time extends its TTL. */
 const EXPIRY_LAG_MS = 2000;
-/** If a copy takes longer than this, its expiry is set again, at most MAX_CORRECTIONS times. */
+/**
+ * If copying a key takes longer than this, the key's TTL is set again in the target, because the delay has extended it.
+ * A correction can be slow too, so up to MAX_CORRECTIONS are made.
+ */
 const LATE_WRITE_MS = 1000;
 const MAX_CORRECTIONS = 3;
 /** A server is expected to remove expired hash fields within this time. */

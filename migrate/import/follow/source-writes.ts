@@ -27,7 +27,7 @@ export class SourceWrites {
   readonly #deps: SourceWritesDeps;
   #held = new Set<KeyName>();
   #heldBytes = 0;
-  /** Some of the keys that were announced more than once. That suggests writes, because a key's expiry is announced only once. */
+  /** Some of the keys that the source reported as changed more than once. That suggests writes, because a key expires only once. */
   readonly #repeated = new Set<KeyName>();
   #firstChangeCount: number | undefined;
   #firstLogs: LogReading | undefined;

@@ -1,7 +1,10 @@
 /**
- * Plans a following import, and checks whether it may begin. Refusals are OperatingErrors `Unfit` or `StateFile`.
- * The import deletes the keys that only the target has. So it refuses a target whose keys may belong to somebody else.
- * It also refuses a source that seems to have lost its data.
+ * Checks whether `pika import --follow` may start, and builds its plan.
+ * Such an import deletes every key that exists only in the target. To prevent data loss, the checks refuse:
+ * - a target whose keys may belong to somebody else;
+ * - a source that seems to have lost its data.
+ *
+ * A refusal is an OperatingError `Unfit` or `StateFile`.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -110,8 +113,8 @@ export function splitJob(job: string): Readonly<Record<Side, string>> {
 }
 
 /**
- * Returns a message if the target has logged writes since the import stopped.
- * Returns false if it provably has not, and undefined if that is unknown.
+ * Checks whether anybody has written to the target since the previous run of the import stopped.
+ * Returns a message if so, false if certainly not, and undefined if that is unknown.
  */
 async function findWritesSinceStop(
   { targetLogs }: FollowState,

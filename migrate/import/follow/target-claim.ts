@@ -72,7 +72,10 @@ export class TargetClaim {
     this.#harmless = new Set([runId, undefined]);
   }
 
-  /** Writes this run's claims over any others, and renews them until the signal aborts. Safe to retry after a rejection. */
+  /**
+   * Writes this run's claim key to each target database, overwriting any existing claim.
+   * Then renews the claims until the signal aborts. Safe to retry after a rejection.
+   */
   async start(fail: (error: unknown) => void): Promise<void> {
     const { clock, signal, keyspaces } = this.#deps;
     for (const claim of await settleAll(keyspaces.targets.map(readClaim))) this.#harmless.add(runIdOf(claim));

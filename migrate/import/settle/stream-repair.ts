@@ -101,8 +101,8 @@ class StreamRepair {
       await this.#add(place);
       await this.#flush();
     } else if (hasCounters && found.entriesRead !== entriesRead) {
-      // Set `entries-read`, but do not record a change. A table and Redis 8 adjust a counter that does not fit the entries, so it
-      // may never match.
+      // Set `entries-read` without counting that as a change, because the two servers may never agree on it.
+      // A table and Redis 8 both correct a value that is inconsistent with the stream's entries.
       await this.#target.source.call(place);
     }
     const [consumers = [], present = []] = await settleAll([

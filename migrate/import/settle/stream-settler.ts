@@ -170,8 +170,9 @@ export class StreamSettler {
   }
 
   /**
-   * Handles a stream whose repair has no effect. The first time it requests a full copy, and then it reports a loss.
-   * A full copy can restore more, such as a pending entry that was deleted from the stream.
+   * Handles a stream whose consumer groups still differ after a repair. The first time, it asks for the whole stream to be copied
+   * again. If the same difference remains afterwards, it reports the groups as not copied.
+   * Copying the whole stream can restore more than a repair, such as a pending entry that was deleted from the stream.
    */
   #noteStuck({ key, database }: KeyName, { changes, refusal }: Attempt, walk: Walk): void {
     const id = idOf({ key, database });

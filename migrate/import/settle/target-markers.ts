@@ -35,7 +35,7 @@ interface MarkerOptions {
   readonly salt: string;
 }
 
-/** Room for CLUSTER SLOTS with a row for each slot. */
+/** The size limit of a CLUSTER SLOTS reply. It suffices even if each slot has its own row. */
 export const SLOTS_BYTES = 64 * 1024 * 1024;
 
 /** The TTL of a marker. A stopped import can be resumed for this long. */

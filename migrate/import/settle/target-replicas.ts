@@ -37,7 +37,10 @@ export interface TargetReplicas {
 
 const WAIT_MS = 2000;
 const OFFSET_POLL_MS = 100;
-/** The timeout of WAIT as long as no follower of the table has ever confirmed a write. */
+/**
+ * The timeout of WAIT until a follower has confirmed a write for the first time.
+ * It is short, because the table may have no followers.
+ */
 const FIRST_FOLLOWER_MS = 50;
 
 /**

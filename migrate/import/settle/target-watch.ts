@@ -43,10 +43,14 @@ export class TargetWatch {
   readonly #markers: TargetMarkers;
   readonly #replicas: TargetReplicas;
   #last: Omit<ReplicaState, "copies"> | undefined;
-  /** Writes before `#replicatedRound` survive a failover. Writes before `#syncedRound` survive a restart of the same leaders. */
+  /**
+   * How far the import's writes are known to be safe. Each call of `check` starts a new numbered round.
+   * Writes from rounds before `#replicatedRound` are on the target's replicas, and survive a failover.
+   * Writes from rounds before `#syncedRound` are on its leaders' disks, and survive a restart.
+   */
   #replicatedRound = 0;
   #syncedRound = 0;
-  /** The oldest round that only some replicas have confirmed. */
+  /** Set while only some of the target's replicas confirm writes. It holds the first check that saw this, and its time. */
   #partial: { readonly round: number; readonly atMs: number } | undefined;
   #doubtedRound = NONE;
   /**
@@ -89,8 +93,8 @@ export class TargetWatch {
   }
 
   /**
-   * Returns and clears the doubts. Call it after `check`. The caller must copy `differing` again, or run a full pass if
-   * `resetReason` is set.
+   * Returns the writes that the target may have lost, and forgets them. Call it after `check`.
+   * The caller must copy the keys in `differing` again. If `resetReason` is set, it must copy all keys again.
    */
   takeDoubts(): Doubts {
     const { round } = this.#names;
