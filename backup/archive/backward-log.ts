@@ -64,7 +64,7 @@ export interface FoundChains<Start extends ChainStart> {
   /** The log entries that lead from each slot's start to its end. Undefined if `broken` lists any slot. */
   readonly chains: Chains<Start> | undefined;
   readonly broken: readonly BrokenChain[];
-  /** The log objects that were found, including those of broken chains. Oldest first. */
+  /** The log objects in which needed entries were found, oldest first. Available even if `chains` is undefined. */
   readonly logs: readonly ChainLog[];
 }
 
@@ -99,7 +99,10 @@ export async function* readBackwards(
   }
 }
 
-/** Walks each slot's chain back until it meets one of its starts, has passed them all, or lacks an entry. It reads only headers. */
+/**
+ * Follows each slot's log backwards from its position in `ends` until it reaches one of its `starts`. Only headers are read.
+ * A slot is reported in `broken` if an entry is missing, or if its log contains none of its starts.
+ */
 export async function followChains<Start extends ChainStart>(
   logs: LogObjects,
   query: ChainQuery<Start>,
@@ -122,8 +125,8 @@ export async function followChains<Start extends ChainStart>(
     const hopeful = listSought().filter(({ slot, needed }) => {
       if (comparePositions(header.slots[slot]?.position ?? needed, needed) >= 0) lackingMs.delete(slot);
       else if (!lackingMs.has(slot)) lackingMs.set(slot, timeMs);
-      // Search LOG_MARGIN_MS further back: a second archiver may have stored the entry while the first archiver's checkpoints
-      // still lacked it.
+      // Keep searching for LOG_MARGIN_MS after passing the needed entry.
+      // These headers may be from a lagging archiver, and another archiver may have stored the entry in an older object.
       return timeMs >= (oldestMs ?? (lackingMs.get(slot) ?? 0) - LOG_MARGIN_MS);
     });
     if (hopeful.length === 0) break;

@@ -14,7 +14,10 @@ export interface ScannedBase extends ListedBase {
   readonly run: string;
   /** The size of done.json. Undefined for an incomplete copy. */
   doneBytes: number | undefined;
-  /** The size of each part by its number, with holes for missing parts. Keys would take ten times the memory. */
+  /**
+   * The parts' sizes, indexed by part number. The array is sparse if parts are missing.
+   * The parts' keys are not stored, because they would take ten times the memory.
+   */
   readonly partBytes: number[];
 }
 

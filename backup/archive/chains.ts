@@ -44,7 +44,7 @@ interface SlotSearch {
   readonly end: SlotEnd | undefined;
 }
 
-/** Whether this base copy is known to lie on the slot's chain. If so, no older copy is needed. */
+/** Whether the slot's log is known to lead from this base copy to the moment. If so, older copies need not be considered. */
 function isOnChain({ copy: { timeMs, position } }: StoredBase, { checkpoint, end }: SlotSearch): boolean {
   const isOfCheckpoint = timeMs === checkpoint.base.timeMs && position.index === checkpoint.base.index;
   if (end === undefined) return isOfCheckpoint;
@@ -54,7 +54,10 @@ function isOnChain({ copy: { timeMs, position } }: StoredBase, { checkpoint, end
   return timeMs === end.baseMs || position.term === end.position.term || (isOfCheckpoint && passesEnd);
 }
 
-/** Reads the slot's base copies up to the moment, newest first. Stops at the first copy that is known to be on the chain. */
+/**
+ * Reads the done.json of the slot's base copies, newest first, and returns those from which the moment might be restored.
+ * It stops at the first copy from which the log is known to continue.
+ */
 async function readCandidates(store: ObjectStore, slot: SlotSearch, search: Search): Promise<StoredBase[]> {
   const candidates: StoredBase[] = [];
   for (const one of slot.listed.toReversed()) {
@@ -102,7 +105,10 @@ export interface LogEntries {
   readonly bodies: readonly Buffer[];
 }
 
-/** The entries of an unpacked log object that belong to the chains, in the order in which they are applied. */
+/**
+ * Yields the entries of a log object that `log` selects for replay, in order.
+ * Duplicates and entries undone by a failover are left out.
+ */
 export function* chainEntries(
   log: ChainLog,
   { header, runs }: { readonly header: LogHeader; readonly runs: readonly Buffer[] },

@@ -1,7 +1,8 @@
 /**
- * The envelope of the archive's binary objects, and of its JSON documents (docs/formats/archive.md). Both name their format
- * and feature level and carry a SHA-256. A reader can check and use a header without the body.
- * Refuses damage with `ArchiveDamaged`, and what a later release wrote with `ArchiveTooNew`.
+ * Encodes and decodes the envelopes of the archive's binary objects and JSON documents (docs/formats/archive.md).
+ * Both kinds record their format, their feature level and a SHA-256.
+ * A binary object's header can be verified and used without its body.
+ * Decoding throws `ArchiveDamaged` for corrupt data, and `ArchiveTooNew` for data that needs a later release.
  *
  * Grammar: "PIKA" · kind u8 · format u8 · level u16 · compression u8 · section · section · SHA-256 of all that · header · body
  *          section = stored size u64 · plain size u64 · SHA-256 of the stored bytes
@@ -26,7 +27,10 @@ const SHA256_BYTES = 32;
 /** The Zstandard compression level. At level 1, one core compresses as fast as a disk delivers the data. */
 const ZSTD_LEVEL = 1;
 const MIN_CHUNK_BYTES = 64;
-/** Above the largest log entry, and below the size at which zlib's counts wrap. */
+/**
+ * The size limit for a decompressed header or body. It leaves room for the largest log entry, without overflowing zlib's 32-bit
+ * counters.
+ */
 const MAX_SECTION_BYTES = 2 ** 32 - 2 ** 26;
 
 const SECTION = record({ storedBytes: U64, plainBytes: U64, sha256: fixedBytes(SHA256_BYTES) });

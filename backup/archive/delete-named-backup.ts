@@ -1,4 +1,4 @@
-/** Deletes a named backup's document, also a damaged one. Its other objects are left to the retention. */
+/** Deletes a named backup's document, even if it is damaged. Retention later deletes the base copies and log that the backup kept. */
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";

@@ -151,7 +151,10 @@ export async function listBasesOfSlot(
   return stamps.map((stamp) => ({ slot, timeMs: stamp.timeMs, folder: baseFolder(table, slot, stamp) }));
 }
 
-/** The base copies of the table in this folder: by slot, and each slot's oldest first. It does not list their parts. */
+/**
+ * Lists a table's base copies, without their parts. Returns a map from each slot to its copies, oldest first.
+ * @param table the table's folder.
+ */
 export async function listBases(
   store: ObjectStore,
   table: string,

@@ -8,14 +8,14 @@ import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 import { type ListedLog, LOG_MARGIN_MS, listLogs, listLogsBackwards } from "./log-reader.ts";
 import { lastLogKey, logKeyBefore, type Stamp } from "./names.ts";
 
-/** One listing in this many also looks back for objects that were stored late, even without a sign of a second archiver. */
+/** Every 30th listing starts LOG_MARGIN_MS earlier than needed, to find objects that an unnoticed second archiver has stored late. */
 const LOOK_BACK_LISTINGS = 30;
 
 /** A reader's progress through a table's log objects. It is immutable, serializable data. */
 export interface LogMark {
   /** Objects before this time are not read. */
   readonly floorMs: number;
-  /** By the run id of each recent archiver, the time of its last object that was read. */
+  /** Maps the id of each recent archiver process to the time of the last log object read from it. */
   readonly archivers: Readonly<Record<string, number>>;
 }
 

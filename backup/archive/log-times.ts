@@ -83,7 +83,7 @@ export function formatLead(leadMs: number): string {
   return `${Math.round(Math.abs(leadMs) / 1000)} s ${leadMs > 0 ? "ahead of" : "behind"} the store's clock`;
 }
 
-/** One table's log objects around one time. */
+/** Examines the times of a table's log objects around the time to restore, for signs of wrong clocks. */
 export class LogTimes {
   readonly #store: ObjectStore;
   readonly #place: { readonly folder: string; readonly timeMs: number };
@@ -101,7 +101,7 @@ export class LogTimes {
     this.#call = call;
   }
 
-  /** Undefined if the table has no log object. */
+  /** Lists the table's log objects around `place.timeMs`. Returns undefined if the table has no log objects. */
   static async read(
     store: ObjectStore,
     place: { readonly folder: string; readonly timeMs: number },
@@ -158,8 +158,8 @@ export class LogTimes {
   }
 
   /**
-   * Returns the newest log object that the store had at the requested time.
-   * Returns undefined if its checkpoint is incomplete, or if no object was stored after it.
+   * Returns the newest log object that was uploaded by the requested time.
+   * Returns undefined if some slot had no usable base copy at that point, or if no object was uploaded after it.
    */
   async findStored(): Promise<LastStoredLog | undefined> {
     const { timeMs } = this.#place;
@@ -200,9 +200,10 @@ export class LogTimes {
   }
 
   /**
-   * Returns the last log object after `start` that has new entries stamped at or before the requested time.
-   * Such entries exist if a slot's time has gone back. This happens when a leader whose clock is ahead logs nothing, and the next
-   * leader begins at the correct time.
+   * Searches the log objects after `start` for further entries at or before the requested time.
+   * Returns the last object that has any.
+   * Such entries exist if a slot's time went back. For example, an idle leader with a fast clock extends the window into the
+   * future, and its successor then logs writes at the correct time.
    */
   async findLateEntries(start: { readonly key: string; readonly header: LogHeader }): Promise<HeadedLog | undefined> {
     const { later } = this.#around;
@@ -242,9 +243,12 @@ function isForced(log: TimedLog, previous: TimedLog | undefined): boolean {
 }
 
 /**
- * Returns the log objects to check for entries written after a slot's time went back. Reading all objects would take hours.
- * The selection is the first FIRST_SUSPECTS objects, the last object, and the neighbours of each anomaly.
- * An anomaly is a forced time, a pause by either clock, or a new archiver.
+ * Selects the log objects that are most likely to have entries written after a clock went back.
+ * Reading all objects would take hours.
+ * It takes the first FIRST_SUSPECTS objects, the last one, and those next to any of these signs:
+ * - a key whose time is at most 1 ms after the previous key's;
+ * - a long pause in the keys' times or in the upload times;
+ * - a new archiver process.
  */
 function listSuspects(logs: readonly TimedLog[]): TimedLog[] {
   const runs = new Set<string | undefined>();

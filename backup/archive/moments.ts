@@ -37,8 +37,8 @@ export interface MomentQuery {
   readonly table: string;
   readonly clusterId?: string | undefined;
   /**
-   * The id of the restoring cluster, set if the user gave no `clusterId`.
-   * If this cluster has archived a table of this name, another cluster's table is refused.
+   * The id of the cluster that runs the restore. Set only if the user gave no `clusterId`.
+   * If that cluster has archived a table of the requested name, a table of that name from another cluster is refused.
    */
   readonly ownClusterId?: string | undefined;
   /** At most one of `timeMs` and `backup` is set. Without either, the latest moment is restored. */
@@ -154,7 +154,8 @@ function choose(candidates: readonly Candidate[], { table: name, timeMs }: Momen
   if (new Set(fitting.map(({ table }) => table.clusterId)).size > 1) throw ambiguous(name, fitting.map(describe));
   // Prefer the most recently created table. Compare ids first, because they ascend even if a clock was wrong.
   const [chosen] = fitting.toSorted((a, b) => b.table.id - a.table.id || endOf(b) - endOf(a));
-  // A damaged object at the end of the log may have covered the requested time. It may also hide the true latest moment.
+  // Damage to the newest log objects hides where the archive really ends.
+  // Report it if the user asked for the latest moment, or for a time outside the readable windows.
   const [damage] = candidates.flatMap((candidate) => candidate.damage);
   if (chosen !== undefined && (timeMs !== undefined || damage === undefined)) return chosen;
   const spans = nameSome(candidates.map(describe), "; ");
@@ -249,6 +250,7 @@ function refuseForeign(
 }
 
 /**
+ * Finds the archived table and the moment that the query selects.
  * @throws OperatingError TableNotInArchive, BackupNotFound, AmbiguousTable, TimeOutsideWindow, NothingRestorable, ClockWrong,
  * ArchiveDamaged, ArchiveTooNew, or an error of the store.
  */

@@ -13,10 +13,10 @@
  * A table's folder includes its hash seed, because a table id can be reused after the cluster's metadata was restored.
  */
 
-/** Names a log object or a base copy. */
+/** The time and the archiver id that together form the name of a log object or a base copy. */
 export interface Stamp {
   readonly timeMs: number;
-  /** 16 hex digits that each archiver process draws at its start, so that two never write one key. */
+  /** The archiver process's id: 16 hex digits, chosen at random at its start. It keeps two archivers from writing the same key. */
   readonly run: string;
 }
 
@@ -82,7 +82,7 @@ export function logKeyBefore(table: string, timeMs: number): string {
   return `${logFolder(table)}${padded(timeMs, TIME_DIGITS)}`;
 }
 
-/** The last possible key of a log object of `timeMs`. */
+/** Returns the highest key that a log object with the time `timeMs` can have. */
 export function lastLogKey(table: string, timeMs: number): string {
   return logKey(table, { timeMs, run: "f".repeat(16) });
 }

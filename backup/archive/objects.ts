@@ -71,7 +71,7 @@ export const baseCopySchema = z.object({
   slot: countSchema,
   /** The earliest moment that the copy can restore. */
   timeMs: countSchema,
-  /** Log objects up to this time hold nothing that follows `position`. */
+  /** A restore from this copy needs only the log objects after this time. */
   logAfterMs: countSchema,
   /** Parts are numbered from 0. An empty slot has none. */
   partCount: countSchema,
@@ -195,7 +195,7 @@ export async function unpackLogHeader(object: StoredObject): Promise<LogHeader> 
   return decode(LOG_HEADER, { key: object.key, bytes: await unpackHeader("log", object) });
 }
 
-/** The header, and the bytes of each of its runs. */
+/** Decodes a whole log object. `runs` has the bytes of the log entries, one buffer for each element of `header.runs`. */
 export async function unpackLog(object: StoredObject): Promise<{ header: LogHeader; runs: Buffer[] }> {
   const header = await unpackLogHeader(object);
   const input = readerOf({ key: object.key, bytes: await unpackBody("log", object) });

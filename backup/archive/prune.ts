@@ -3,10 +3,11 @@
  * It may be interrupted after any delete, and two archivers may run it at once.
  * Files that do not belong to the archive are left alone.
  *
- * The newest base copy before a moment is not always the needed one, because a failover may have voided it.
- * Each checkpoint names a copy that its chain reaches, so a few headers show which copies are needed.
+ * Keeping the newest base copy before a moment is not enough, because a failover may have invalidated that copy.
+ * So retention reads a few log headers, which name the copies that the log really continues from.
  *
- * A bucket's locks expire for older objects first. So each kind of object is deleted oldest first, up to the first refusal.
+ * Each kind of object is deleted oldest first. If the bucket's object lock refuses one, the newer ones are skipped, because they
+ * are locked too.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -41,7 +42,10 @@ import { readAhead } from "./read-ahead.ts";
 
 /** A base copy without done.json counts as abandoned at this age. Until then, a second archiver may still be writing it. */
 export const ABANDONED_AFTER_MS = 86_400_000;
-/** At least this many headers are read at each end of the windows, so that a second archiver's headers are seen too. */
+/**
+ * How many log headers retention reads, at least, at each end of the windows, to learn which base copies are in use.
+ * One would not be enough, because a second archiver's headers may name other copies.
+ */
 const SAMPLED_HEADERS = 16;
 
 export interface PruneOptions extends StoreCall {
@@ -132,12 +136,14 @@ class Pruner {
 
   async pruneArchivedTable(folder: string, named: readonly MomentPlace[], memory: TableMemory): Promise<PassResult> {
     const { nowMs } = this.#options;
-    // Read the header before listing the copies. A base copy that finishes meanwhile is then either in the listing or after the
-    // horizon.
+    // Read the newest log header before listing the base copies, so that the listing includes every copy that the header refers
+    // to.
+    // A copy that finishes after the listing is too new to be deleted anyway.
     const { log: newest } = await readNewestLog(this.#store, folder, { ...this.#call, nearMs: nowMs });
     const all = await scanBases(this.#store, folder, this.#call);
     keepOnly(memory.logAfterMs, new Set(all.map((base) => base.folder)));
-    // Abandoned copies may be younger than the retention period, so a lock on them is not reported.
+    // Delete incomplete copies that were abandoned. Do not report it if the bucket's object lock refuses.
+    // That is normal here, because these copies may be younger than the retention period.
     const abandoned = all.filter((base) => base.doneBytes === undefined && base.timeMs < nowMs - ABANDONED_AFTER_MS);
     await isRefusedByLock(this.deleter.deleteBases(abandoned));
     if (newest === undefined) return { advanceMs: nowMs - this.#options.horizonMs, isLocked: false };
@@ -186,8 +192,9 @@ class Pruner {
   }
 
   /**
-   * Stores a final log object without windows, and returns whether it did.
-   * Does nothing if the newest object already has no windows. The new object's time postpones the table's deletion.
+   * Marks a formerly archived table as no longer restorable, by storing a last log object that has no windows.
+   * That object has the time `beforeMs`, which delays the table's deletion so that running restores can finish.
+   * Returns false without writing if the newest object is unreadable or already has no windows.
    */
   async #endWindows(
     { folder, newest }: { readonly folder: string; readonly newest: string },
@@ -337,7 +344,7 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
   const pruner = new Pruner(store, options);
   const named = Map.groupBy(await pruner.pruneNamedBackups(memory), ({ folder }) => folder);
   const all = await listTableFolders(store, clusterId, { signal });
-  // A table that is no longer archived stays whole while a named backup needs it.
+  // Skip a table that is no longer archived if a named backup includes it. All its objects stay until that backup is gone.
   const folders = all.filter((folder) => options.archivedFolders.has(folder) || !named.has(folder));
   keepOnly(memory.tables, new Set(folders));
   for (const folder of folders) {

@@ -1,6 +1,7 @@
 /**
- * Finds the entries that a failover has voided or brought back, by walking their chains backwards through the archive. So a reader
- * need not remember any key, and a restart between an entry and the failover loses nothing.
+ * Rereads from the archive the log entries that a failover has undone, or has made valid again.
+ * Readers of changes use this to report those entries' keys again. They therefore need not remember past keys, even across a
+ * restart.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";

@@ -3,11 +3,11 @@
  * It never writes to the store, and continues past damaged and missing objects.
  *
  * Invariants
- * 1. An entry is yielded once, and again if a failover brings it back.
- *    A slot's entries come in the order in which they were archived.
- * 2. An entry waits until all slots are complete up to its time. If more than MAX_WAITING_BYTES wait for a lagging slot, the
- *    oldest entries are yielded anyway, and that slot's entries come late. Memory therefore does not grow with the log.
- * 3. An entry that a failover has voided is left out, or is followed by a `rewind` that covers it.
+ * 1. A slot's entries are yielded in the order in which they were archived.
+ *    An entry is repeated only if one failover undid it and another made it valid again.
+ * 2. An entry is buffered until all slots have been read up to its time. To bound memory, the oldest entries are yielded early
+ *    once the buffer exceeds MAX_WAITING_BYTES. A lagging slot's entries then come out of time order.
+ * 3. An entry that a failover has undone is either never yielded, or is retracted by a later `rewind` event.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";

@@ -16,7 +16,10 @@ import type { LogHeader } from "./objects.ts";
 export type MomentClock = "table" | "store";
 
 export interface TimePlace extends MomentPlace {
-  /** Set if the moment is the checkpoint of the log object. `ends` then has the checkpoint's positions. */
+  /**
+   * Set if the restore includes every entry up to the end of the log object `logKey`.
+   * `ends` then has the positions from its header.
+   */
   readonly isCheckpoint?: true | undefined;
   readonly notes: readonly string[];
 }
@@ -48,7 +51,11 @@ function placeAtCheckpoint(folder: string, log: HeadedLog, note: string): TimePl
   return { folder, timeMs, logKey: log.key, ends: endsOfCheckpoint(log.header), isCheckpoint: true, notes: [note] };
 }
 
-/** @throws OperatingError ClockWrong. */
+/**
+ * Locates the moment for a restore to `timeMs`. If a node's clock went back, it includes the later log objects that have entries
+ * up to that time.
+ * @throws OperatingError ClockWrong if a wrong clock makes the result unreliable.
+ */
 export async function placeAtTime(
   store: ObjectStore,
   { folder, name, timeMs, start, clock }: Wanted & { readonly clock?: MomentClock | undefined },
@@ -99,14 +106,14 @@ export async function placeAtLatest(
 
 export interface StorePlace {
   readonly place: TimePlace;
-  /** Set if an outage puts `place` too long before the requested time. */
+  /** The error to throw if archiving was down before the requested time, so that `place` lacks the writes of that outage. */
   readonly refusal: OperatingError | undefined;
 }
 
 /**
- * Returns the moment that includes everything that the store had of the table at `timeMs`, by the store's clock.
- * Returns undefined if that moment is not restorable. Also returns undefined if nothing was stored since, because an upload may
- * be in flight.
+ * Implements `--clock store`: returns the moment that includes all log objects uploaded by `timeMs`.
+ * Returns undefined if that moment is not restorable.
+ * Also returns undefined if no later object exists yet, because an earlier upload could still be in flight.
  */
 export async function placeByStore(
   store: ObjectStore,

@@ -7,7 +7,10 @@
 import { codeOf } from "../../node/base/errors.ts";
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 
-/** A store answers with `StoreAccessDenied` if the credentials may create objects but not replace them. */
+/**
+ * The error codes with which a store refuses to overwrite an object.
+ * `StoreAccessDenied` occurs if the credentials may create objects but not replace them.
+ */
 const OVERWRITE_REFUSALS: ReadonlySet<string | undefined> = new Set(["ObjectLocked", "StoreAccessDenied"]);
 
 export function createArchiverStore(store: ObjectStore, countUpload: (sizeBytes: number) => void): ObjectStore {

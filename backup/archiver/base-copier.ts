@@ -30,7 +30,10 @@ const LEAST_LOG_BYTES = 1024 * 1024 * 1024;
 const WORKERS = 16;
 const CHAIN_POLL_MS = 50;
 const RETRY_MS = 1000;
-/** This many failed rounds in a row are not reported, because a failover or a move interrupts a copy once or twice. */
+/**
+ * Failing base copies are reported only after more than this many rounds in a row.
+ * An ordinary failover or move causes one or two failures.
+ */
 const QUIET_FAILURES = 2;
 
 export class BaseCopier {

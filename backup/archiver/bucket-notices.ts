@@ -1,4 +1,7 @@
-/** Logs what the retention has learned about the bucket. Each notice appears once in the life of a process. */
+/**
+ * Logs a notice if the bucket's object lock or versioning keeps retention from freeing space.
+ * Each notice is logged once per process.
+ */
 
 import type { Logger } from "../../node/base/log.ts";
 import type { ObjectStore } from "../store/object-store.ts";

@@ -25,11 +25,11 @@ const UNANSWERED_MS = 15_000;
 const FAILING_MS = 5000;
 
 /**
- * What the fetcher requests for a slot. If the leader cannot continue the chain, the steps are tried in this order.
- * - `next`: the entries after the chain's end.
- * - `rewind`: the entries after any known position, since a failover may have voided the last ones.
- * - `followers`: the next entries from each follower, since a leader that began with a snapshot lacks older ones.
- * - `restart`: the end of the leader's log, from which a new chain starts.
+ * The next request for a slot. If the leader cannot continue the archived log, the fetcher tries these steps in order.
+ * - `next`: ask the leader for the entries after the last fetched one.
+ * - `rewind`: offer it earlier positions too, because a failover may have undone the last entries.
+ * - `followers`: ask each follower, because a leader that was filled from a snapshot lacks older entries.
+ * - `restart`: accept a gap, and continue from the end of the leader's log.
  */
 type Step = "next" | "rewind" | "followers" | "restart";
 
@@ -144,8 +144,9 @@ export class LogFetcher {
     const { links, wireTable, backlog, clock } = this.#context;
     const acceptsFollower = polls[0]?.step === "followers";
     let hasMore = false;
-    // Adapt the batch size to the last reply. A node answers only a few slots if they have entries, and the rest of a large batch
-    // would be sent again and again.
+    // Size each request by how many slots the last reply covered.
+    // With many entries to send, a node answers only the first few slots of a request, and asking for all of them each time would
+    // be wasteful.
     let count = MAX_ARCHIVE_SLOTS;
     for (let at = 0; at < polls.length && backlog.sizeBytes < backlog.limitBytes; ) {
       const batch = polls.slice(at, at + count);

@@ -43,7 +43,7 @@ export class LogFollower {
   readonly #requests = new Gate(1);
   readonly #finished = new AbortController();
   readonly #ended = new Map<NodeId, EndedNode>();
-  /** By slot, the newest log end that a node has reported but that could not be fetched. */
+  /** For each slot, the highest log position that a stopping node has reported, but up to which its entries could not be fetched. */
   readonly #missed = new Map<number, LogPosition>();
   /** The slots' assignments in the last topology that had the table. */
   #assignments: readonly SlotAssignment[] = [];
@@ -138,7 +138,7 @@ export class LogFollower {
     while (nodes.some(isAwaited) && clock.monotonicMs() < untilMs) await delay(clock, POLL_MS, signal);
   }
 
-  /** Fetches from the node. Returns answers for a non-empty prefix of `slots`. */
+  /** Sends one fetch request to the node. It may answer for only the first few of `slots`, but for at least one. */
   async #ask(
     node: NodeId,
     slots: readonly number[],
@@ -153,9 +153,9 @@ export class LogFollower {
   }
 
   /**
-   * Fetches from the node until each chain reaches its position in `ends`.
-   * Slots that the node cannot continue are removed from `ends`.
-   * A log that ends in a later term may rewind a chain, just like a new leader's log.
+   * Fetches from the node until each slot reaches its position in `ends`.
+   * If the node cannot supply a slot's next entries, that slot is removed from `ends` and recorded in `#missed`.
+   * If the node's log has a later term, it may replace entries that were already fetched, as after a failover.
    */
   async #readUpTo(node: NodeId, ends: Map<number, LogPosition>, isStoreFailing: () => boolean): Promise<void> {
     const { clock, log, backlog } = this.#context;

@@ -34,7 +34,7 @@ export class LogUploader {
   readonly #context: TableContext;
   readonly #retrier: Retrier;
   readonly #describer: TableDescriber;
-  /** The monotonic time at which the last log object was sealed. */
+  /** The monotonic time at which the last log object was built. */
   #sealedMs = Number.NEGATIVE_INFINITY;
   #isWanted = false;
 

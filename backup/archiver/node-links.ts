@@ -47,7 +47,10 @@ export interface NodeEnding {
 }
 
 export class NodeLinks {
-  /** Counts the links opened so far. A new link may mean that the node has restarted, and has forgotten which log entries to keep. */
+  /**
+   * The number of links opened so far. Callers watch it to detect a reconnection.
+   * A reconnected node may have restarted, and must be told again which log entries to keep.
+   */
   openedCount = 0;
   onEnding: (ending: NodeEnding) => void = ({ release }) => release();
   readonly #clock: Clock;

@@ -64,7 +64,10 @@ export class OrderlyStop {
     }
   }
 
-  /** Resolves once `stop` has aborted, and no node is stopping or likely to stop. */
+  /**
+   * Waits for the archiver's `stop` signal, and then for any nodes that are stopping too, so that their last writes are archived.
+   * The wait for the nodes takes at most STAY_LIMIT_MS.
+   */
   async outlastNodes(stop: AbortSignal, signal: AbortSignal): Promise<void> {
     const { clock, links, tables } = this.#deps;
     if (!stop.aborted) await once(stop, "abort", { signal });

@@ -1,6 +1,6 @@
 /**
- * Requests on a link that the archiver or the replicator has dialled to a node: their ids, and the replies to each.
- * A request fails with `NoLink` when the link closes, and with `NodeSilent` when it has waited too long for a reply.
+ * Matches replies to requests, on a link from the archiver or the replicator to a node.
+ * A request fails with `NoLink` if the link closes, and with `NodeSilent` if it times out.
  */
 
 import type { Clock, Timer } from "../../node/base/clock.ts";
@@ -60,7 +60,7 @@ export class RequestLink<Reply> {
     this.channel = channel;
   }
 
-  /** `run` sends the request with the id that it is given, and reads the replies. */
+  /** Allocates a request id and a reply queue for the duration of `run`. The callback sends the request and reads its replies. */
   async request<T>(run: (id: number, replies: Replies<Reply>) => Promise<T>, signal?: AbortSignal): Promise<T> {
     signal?.throwIfAborted();
     if (!this.channel.isOpen) throw linkLost();

@@ -55,8 +55,8 @@ export class Retention {
   }
 
   /**
-   * Returns the earliest time of the three clocks. The newest log object of any table provides two of them: the nodes' time in
-   * its key, and the store's time in its listing.
+   * Returns the current time according to the slowest of three clocks: this machine's, the nodes' and the store's.
+   * The nodes' time is taken from the key of the newest log object, and the store's from that object's upload time.
    */
   async #readClocks(tables: readonly TableArchiver[], signal: AbortSignal): Promise<number> {
     const [newest] = tables

@@ -28,7 +28,7 @@ export class Retrier {
     this.#fields = fields;
   }
 
-  /** Rejects only with the signal's reason. */
+  /** Calls `task` until it succeeds, and returns its result. Rejects only if the signal aborts. */
   async run<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
     const { clock, logger } = this.#context;
     for (let attempt = 0; ; attempt++) {

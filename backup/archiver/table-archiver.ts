@@ -133,7 +133,8 @@ export class TableArchiver {
     const isSettled = (position: SlotPosition, slot: number): boolean => {
       const chain = log.chains[slot];
       if (chain === undefined || chain.sinceMs === 0) return false;
-      // If the chain has caught up with the leader without reaching the position, a failover has voided the position.
+      // Also stop waiting if the archiver has caught up with the leader without reaching the position.
+      // A failover has then undone it.
       return comparePositions(chain.position, position) >= 0 || chain.caughtUpCount > (counts.get(chain) ?? 0);
     };
     while (!positions.every(isSettled)) await delay(clock, ROUND_PAUSE_MS, signal);
@@ -177,7 +178,10 @@ export class TableArchiver {
     await this.#follower?.readLast(node, isStoreFailing);
   }
 
-  /** Resolves when the newest log object promises no moment before `horizonMs`. */
+  /**
+   * Removes the times before `horizonMs` from the table's windows. Resolves once a log object with the shortened windows is
+   * stored.
+   */
   async clip(horizonMs: number, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#context;
     log.horizonMs = Math.max(log.horizonMs, horizonMs);

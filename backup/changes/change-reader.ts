@@ -41,7 +41,10 @@ export function isStoreFailure(error: unknown): boolean {
   return error instanceof OperatingError && !FINAL_CODES.has(error.code);
 }
 
-/** @param sinceMs undefined for the first moment that can be restored. */
+/**
+ * Creates a cursor for reading a table's changes.
+ * @param sinceMs the time to start from. Defaults to the earliest restorable moment.
+ */
 export async function createCursor(
   store: ObjectStore,
   { folder, table }: CatalogTable,
@@ -79,8 +82,9 @@ export class ChangeReader {
   }
 
   /**
-   * Yields the events up to the present end of the archive, and an empty batch whenever the cursor has moved.
-   * It makes one listing if nothing is new. Two calls must not overlap.
+   * Yields batches of events, up to the current end of the archive. An empty batch signals that `cursor` has advanced and can be
+   * saved.
+   * If there is nothing new, this costs one listing. Calls must not overlap.
    * @throws OperatingError ArchiveTooNew, LogEntryUnknown, or an error of the store.
    */
   async *read(call: StoreCall = {}): AsyncGenerator<readonly ChangeEvent[]> {
@@ -199,7 +203,11 @@ class ObjectWalk {
     if (start.index > 0 && !(isSinceKept && isBeforeBase)) this.#noteGap(slot, sinceMs, untilMs);
   }
 
-  /** Whether the slot's newest base copy is the first of its chain, or is not after `sinceMs`. */
+  /**
+   * Whether the slot's newest base copy is old enough that the reader wants no entries from before it.
+   * That holds if the copy is not later than the cursor's `sinceMs`.
+   * If `sinceMs` is 0, it must be the first copy of the slot's unbroken log.
+   */
   #isFirstBase(slot: number): boolean {
     const checkpoint = this.#log.header.slots[slot];
     const { sinceMs } = this.#cursor;

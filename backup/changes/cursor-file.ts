@@ -5,7 +5,10 @@ import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { replaceFile } from "../../node/base/files/whole-file.ts";
 import { CURSOR_FORMAT, type Cursor, cursorSchema } from "./core/cursor.ts";
 
-/** Undefined if there is no such file. @throws OperatingError `CursorFile` */
+/**
+ * Returns the saved cursor, or undefined if the file does not exist.
+ * @throws OperatingError `CursorFile` if the file is unreadable or invalid.
+ */
 export function readCursorFile(path: string): Cursor | undefined {
   let content: unknown;
   try {

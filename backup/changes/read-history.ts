@@ -27,7 +27,7 @@ export interface TableHistory {
   readonly windows: Spans;
   readonly items: readonly HistoryItem[];
   readonly omissions: readonly Omission[];
-  /** Changes of these spans may be missing, or their moments cannot be restored. */
+  /** The time spans in which changes may be missing from the history, or to which the table cannot be restored. */
   readonly gaps: Spans;
   /** Whether objects are damaged, or are missing inside a window. */
   readonly isDamaged: boolean;

@@ -1,4 +1,4 @@
-/** The archive's part of `pika backup delete`. */
+/** The step of `pika backup delete` that removes the backup's document from the archive. */
 
 import type { BackupDeletion } from "../../operator/cli/backup/delete-verb.ts";
 import { deleteNamedBackup } from "../archive/delete-named-backup.ts";

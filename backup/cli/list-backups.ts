@@ -22,7 +22,10 @@ interface ListedTable extends TableLayout {
   readonly slots: number;
   readonly folder: string;
   readonly windows: ReturnType<typeof spansAsText>;
-  /** The newest copy of each slot, with the time of the oldest of them. Absent until every slot has one. */
+  /**
+   * A summary of the slots' newest base copies: their total sizes, and the earliest of their times.
+   * Absent until every slot has a copy.
+   */
   readonly baseCopy?: { readonly time: string; readonly sizeBytes: number; readonly storedBytes: number };
   /** The uncompressed size of the log since the newest round of base copies began. */
   readonly logBytes: number;

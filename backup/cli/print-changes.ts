@@ -32,7 +32,7 @@ const SHORTEST_PAUSE_MS = 1000;
 const LONGEST_PAUSE_MS = 4000;
 /** How often an idle `--follow` checks whether the table was replaced by another of the same name. */
 const TABLE_CHECK_MS = 60_000;
-/** An archive that lags by more than this is stale. Even an idle table's archive advances twice in this time. */
+/** The archive counts as stale if it ends more than this long ago. In this time, even an idle table gets two log objects. */
 const STALE_MS = 2 * IDLE_SEAL_MS;
 const BACKOFF = { initialMs: 1000, maxMs: 30_000 };
 

@@ -20,7 +20,7 @@ import type { ObjectStore } from "../store/object-store.ts";
 import { findExpiry } from "./expired-moment.ts";
 
 const PASSING = ["StoreUnreachable", "StoreTimeout", "StoreUnavailable", "StoreFailed"];
-/** Before compression a part has about 4 MiB, and a log object up to about 8 MiB. */
+/** How many objects are prefetched. Before compression, a base copy's part has about 4 MiB, and a log object up to about 8 MiB. */
 const PARTS_AHEAD = 6;
 const LOGS_AHEAD = 8;
 const RECENT_MS = IDLE_SEAL_MS + 10_000;
@@ -28,7 +28,7 @@ const RECENT_MS = IDLE_SEAL_MS + 10_000;
 export interface PlannedSlot {
   readonly folder: string;
   readonly base: BaseCopy;
-  /** Where the slot's log ends in the moment's log object. That may be after the moment. */
+  /** The position of the slot's last entry in the log objects to read. It may be later than the moment to restore. */
   readonly last: LogPosition;
   readonly logBytes: number;
 }
@@ -74,7 +74,7 @@ export class ArchiveReader {
     return { moment, slots, logs };
   }
 
-  /** Each slot's entries come in their order, from the one after its base copy on. */
+  /** Downloads and yields the plan's log entries. Each slot's entries are in log order, and begin just after its base copy. */
   async *readLog({ logs }: RestorePlan): AsyncGenerator<LogEntries> {
     const read = async (log: ChainLog) => ({ log, ...(await unpackLog(await this.#read(log.key))) });
     for await (const { log, ...object } of readAhead(logs, LOGS_AHEAD, read)) yield* chainEntries(log, object);

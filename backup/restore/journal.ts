@@ -3,10 +3,10 @@
  * It also acts as a lease, which prevents two restores from running at once.
  *
  * Invariants
- * 1. The journal is written before any key, and only by compare-and-set.
- * 2. Its owner rewrites it every second. The owner sends keys only within PERMIT_MS after the start of a successful journal
- *    write.
- * 3. Another process takes the journal over only if it was released, or has not changed for LEASE_MS.
+ * 1. The journal is created before any key is restored. It is changed only by compare-and-set.
+ * 2. The owning process rewrites it every second. Each successful write allows the owner to send keys for PERMIT_MS, counted from
+ *    the start of that write.
+ * 3. Another process takes over only if the journal was released, or has not changed for LEASE_MS.
  */
 
 import { randomBytes } from "node:crypto";
@@ -150,7 +150,10 @@ export class Journal {
     signal.throwIfAborted();
   }
 
-  /** @throws OperatingError `RestoreRunning` if another process has the journal. So do `release` and `remove`. */
+  /**
+   * Writes the journal to the target, which also renews this process's permission to write keys.
+   * @throws OperatingError `RestoreRunning` if another process owns the journal. `release` and `remove` throw it too.
+   */
   async save(lane: Lane): Promise<void> {
     const startMs = this.#deps.clock.monotonicMs();
     await this.#replace(lane, ["SET", JOURNAL_KEY, this.#encode(this.#owner)]);
@@ -160,7 +163,7 @@ export class Journal {
     this.#renewed = Promise.withResolvers();
   }
 
-  /** Lets the next process resume without waiting. */
+  /** Gives up ownership of the journal, so that the next process can resume without waiting for the lease to expire. */
   async release(lane: Lane): Promise<void> {
     await this.#replace(lane, ["SET", JOURNAL_KEY, this.#encode("")]);
   }

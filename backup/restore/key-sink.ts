@@ -8,7 +8,7 @@ import type { WholeValue } from "../../operator/redis/writer/key-writer.ts";
 import type { LargeValue, Library } from "./stored-value.ts";
 
 export interface KeySink {
-  /** Whether to restore a record that existed at the moment. The internal database holds the function libraries. */
+  /** Whether to restore this record. It is also called for the records of INTERNAL_DATABASE, which hold the function libraries. */
   takes(database: number, record: StoredRecord): boolean;
   /** Called for a key that `takes` accepted but that has expired since the moment. */
   noteExpired?(database: number, key: Buffer): void;

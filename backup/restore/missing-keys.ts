@@ -15,7 +15,7 @@ const MAX_REASON_LENGTH = 200;
 
 export const missingSchema = z.object({
   keyCount: countSchema,
-  /** The keys without an expiry. */
+  /** How many of the refused keys have no expiry. */
   lastingCount: countSchema,
   libraryCount: countSchema,
   /** The names of the first refused keys and libraries, each with its reason. */

@@ -1,6 +1,7 @@
 /**
- * Checks a restore whose target does not exist yet: its moment, its scratch space, and the size of its result.
- * The archive's sizes do not bound that size, because a log entry can delete or create any amount of data. So the slots are replayed.
+ * Checks a restore before its target exists: whether the moment is restorable, whether the scratch space suffices, and how large
+ * the table will be.
+ * Measuring that size requires replaying the slots, because one log entry can delete or create any amount of data.
  */
 
 import type { StoredRecord } from "../../node/commands/keys/stored-key.ts";
@@ -21,7 +22,7 @@ import { sizeOf, sortLog } from "./sort-log.ts";
 
 /** A safety factor for the estimated size of a large value's pages. The target may fill its pages less than the source did. */
 const PAGE_MARGIN = 1.04;
-/** The restore's journal counts towards the target's quota. */
+/** An allowance for the restore's journal, which is a key in the target and counts towards its quota. */
 const JOURNAL_BYTES = 1024;
 
 /**

@@ -37,7 +37,10 @@ export class RestoreSource {
     this.#deps = deps;
   }
 
-  /** Finds the moment and prints it. @param fixed the moment of a restore that is resumed. */
+  /**
+   * Opens the archive, plans the restore, and prints the chosen table and moment.
+   * @param fixed the moment from the journal, when resuming a restore.
+   */
   async open(fixed: FixedMoment | undefined, target: RoutedServer | undefined): Promise<OpenSource> {
     const { clock, output } = this.#deps;
     const { table, backup, clusterId, ownClusterId, patience } = this.#request;

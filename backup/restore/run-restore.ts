@@ -264,8 +264,8 @@ class Restore {
     const status = this.#status;
     const fail = (error: unknown) => this.#stop.abort(error);
     const save = () => this.#insist(journalLane, () => journal.save(journalLane)).catch(fail);
-    // Do not use `lane.attempt`, which looks up the leaders again after a failure.
-    // A report also fails when only the manager is down.
+    // Send progress reports without `lane.attempt`, which would look up the leaders again after each failure.
+    // That would be pointless when a report fails only because the manager is down.
     const send = () => report(reportLane, "REPORT", status.toReport()).catch(() => reportLane.disconnect());
     const saving = every(clock, TICK_MS, save);
     const hideProgress = status.progress.show(output);
@@ -296,8 +296,8 @@ class Restore {
   }
 
   /**
-   * Waits while the table is over its quota and would evict keys once it opens.
-   * The last writes can cause that, because a table evicts nothing during a restore.
+   * Delays opening the table while it is over its quota, because it would at once evict restored keys.
+   * Eviction is off during a restore, so the last writes can leave the table in that state.
    */
   async #checkRoom(lane: Lane): Promise<void> {
     const risk = await this.#insist(lane, async () => {
@@ -356,7 +356,10 @@ class Restore {
     for (const line of missing === undefined ? [] : listMissing(missing)) output.line(line);
   }
 
-  /** @throws OperatingError `KeyRefused` if anything is missing. */
+  /**
+   * Prints the restore's result.
+   * @throws OperatingError `KeyRefused` if the target has refused any key or function library.
+   */
   #conclude(result: Ending): void {
     this.#showResult(result);
     if (result.tally.missing !== undefined) throw incompleteError(result.tally.missing);

@@ -23,7 +23,7 @@ export function scratchError(error: unknown, directory: string): OperatingError 
 }
 
 /**
- * Creates a new directory, and deletes those that killed runs of the same restore have left.
+ * Creates a scratch directory for a restore. First deletes any directories left behind by killed runs with the same `restoreId`.
  * @param parent "" for the system's temporary directory.
  */
 export function createScratchDirectory(parent: string, restoreId: string): string {

@@ -139,8 +139,8 @@ export class ScratchPlane {
   }
 
   /**
-   * Runs `work`, and rejects as soon as the plane fails. A node would wait for room on a full disk, but here the first failure is
-   * final.
+   * Runs `work`, but rejects as soon as the data plane reports a failure.
+   * On a full disk, `work` itself would hang, because a node's code waits for free space.
    */
   async #guard<Result>(work: () => Promise<Result>): Promise<Result> {
     const { signal } = this.#failure;

@@ -12,9 +12,9 @@ export function estimateScratchBytes(slots: readonly PlannedSlot[]): number {
 }
 
 /**
- * Checks the scratch space. It fails only if the log does not fit, because most slots need little or no replay.
+ * Checks that a restore has enough scratch space. The log must fit.
+ * If only the worst-case estimate does not fit, it returns a warning, because most restores need much less.
  * @param givenBytes the user's limit for the directory. Defaults to the free space of its file system.
- * @returns a warning if the log fits, but the upper bound does not.
  * @throws OperatingError ScratchFull, ScratchFailed
  */
 export function checkScratchSpace(

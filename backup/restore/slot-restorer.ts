@@ -151,8 +151,9 @@ export class SlotRestorer {
   }
 
   /**
-   * Writes the inline records that the log does not touch, and returns the entries that the scratch database needs.
-   * Index entries are dropped, because the scratch database neither expires keys nor scans them in order.
+   * Writes a base copy's small values straight to the target, if the log does not touch their keys.
+   * Returns the entries that must go through the scratch database instead.
+   * Entries of the expiry index and the ordered index are dropped, because that database uses neither.
    */
   async #writeUntouched(
     entries: Iterable<SnapshotEntry>,
@@ -295,8 +296,8 @@ export class SlotRestorer {
   }
 
   /**
-   * Adds the key or its hash fields to the tally if they expire between the moment and `untilMs`.
-   * Returns whether the key still exists then.
+   * Counts the key, or its hash fields, as expired if they expire between the restored moment and `untilMs`.
+   * Returns whether the key still exists at `untilMs`.
    */
   #noteExpired(record: StoredRecord, pages: PageSource, untilMs: number): boolean {
     const { tally } = this;

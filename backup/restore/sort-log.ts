@@ -17,7 +17,7 @@ export interface SortJob {
   readonly status: RestoreStatus;
   /** An empty scratch directory. */
   readonly directory: string;
-  /** Whether a slot's entries are kept. */
+  /** Whether this slot is to be restored, so that its log entries must be saved to a scratch file. */
   readonly isNeeded: (slot: number) => boolean;
 }
 

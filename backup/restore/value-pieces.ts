@@ -51,7 +51,7 @@ const TYPES = new Map<number, ValueType>([
 
 interface CollectionForm {
   readonly collection: Collection;
-  /** The parts of the element at a position. Positions come in order, from 0. */
+  /** Returns one element as command arguments, such as a hash field and its value. Call it with 0, 1, 2 and so on, in order. */
   readonly read: (position: number) => readonly Buffer[];
 }
 

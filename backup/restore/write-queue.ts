@@ -24,7 +24,10 @@ import type { LargeValue, Library } from "./stored-value.ts";
 import { clockOf, TABLE_PLAN } from "./target-table.ts";
 
 const LANES = 4;
-/** How often a refused large value is tried. The target may refuse a piece only because a failover has lost an earlier piece. */
+/**
+ * How many refusals it takes to give up a large value or a function library.
+ * A retry can help, because a command may fail just because a failover lost an earlier part of the value.
+ */
 const MAX_REFUSALS = 3;
 const NAME_IN_USE = "the restore's journal has this name; restore the key with --match once the table is open";
 
@@ -69,7 +72,7 @@ export class WriteQueue implements KeySink {
     return !isTemporary && !isJournal(database, record);
   }
 
-  /** Resolves once the batch is in flight. */
+  /** Starts writing the batch on the next lane, without waiting for the reply. `endSlot` waits for it. */
   async write(database: number, batch: readonly WholeValue[]): Promise<void> {
     const values = batch.filter((value) => this.#mayWrite(database, value.key, isLasting(value)));
     if (values.length === 0) return;

@@ -21,8 +21,8 @@ export interface SlotStep {
   /** The slot's position in the cut. */
   readonly last: SourcePosition;
   /**
-   * Yields the bodies of the entries up to and including `last`. They start after the base copy if there is one, and otherwise
-   * after the slot's position. May be called more than once.
+   * Yields the log entries to apply, up to and including `last`. May be called more than once.
+   * They start after `copy.base` if the slot is copied, and otherwise after the slot's current position.
    */
   entries(signal: AbortSignal): AsyncIterable<Buffer>;
 }
@@ -34,7 +34,10 @@ export interface CutPlan {
   readonly timeMs: number;
   /** One step for each slot that changes. Empty if only the time advances. */
   readonly steps: readonly SlotStep[];
-  /** Whether the goal is reached with this cut. A backlog is divided into cuts of a bounded size where the archive allows that. */
+  /**
+   * Whether this cut reaches the goal. If the standby is far behind, it catches up in several cuts, of a bounded size where
+   * possible.
+   */
   readonly isFinal: boolean;
   /**
    * Explains why the archive's newest writes cannot be applied, if so.

@@ -92,7 +92,7 @@ export class Replicator {
       run: this.#run,
       claim: this.#claims.claim,
       tableId: this.#table?.id,
-      // The bounds of a Range table may be large, and the manager needs them only until it has recorded the source.
+      // Send the source's description only until the manager has recorded it. With a Range table's first keys, it can be large.
       source: this.#reply?.source?.folder === undefined ? this.#source : undefined,
       isFilled: view && isFilled(view),
       reachedMs: view?.reached?.timeMs,
@@ -142,7 +142,9 @@ export class Replicator {
     const slotCount = reply.source?.slots ?? this.#source?.slots;
     const id = slotCount === undefined ? undefined : reply.tableId;
     if (id === this.#table?.id) return;
-    // The table id has changed. Either the table has just been given the source's shape, or it was deleted and recreated.
+    // The table id has changed, so reset the state.
+    // Either the manager has just given the standby the source's slot count and hash seed, or the table was deleted and
+    // recreated.
     if (this.#table !== undefined) this.#source = undefined;
     this.#table =
       id === undefined || slotCount === undefined ? undefined : new StandbyTable({ id, slotCount }, { clock, slots });

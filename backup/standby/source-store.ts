@@ -1,4 +1,4 @@
-/** The source's store as a replicator uses it. It belongs to another cluster, so a write is a programming error. */
+/** A read-only wrapper of the source's store. The archive belongs to another cluster, so any attempt to write is a bug. */
 
 import { stat } from "node:fs/promises";
 import { assert } from "../../node/base/assert.ts";

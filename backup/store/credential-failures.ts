@@ -13,7 +13,7 @@ import {
   withProxy,
 } from "./request-failures.ts";
 
-/** A failure to get credentials. Its cause already names any proxy that was used to reach STS. */
+/** A failure to get credentials. Its text already names any proxy used for STS, so callers must not add the store's proxy. */
 export class CredentialFailure extends KnownFailure {}
 
 const STS_REMEDIES: readonly (readonly [code: RegExp, remedy: string])[] = [
@@ -41,7 +41,7 @@ function explainStsReply(error: Error, status: number): S3Failure {
     return { code: "StoreUnavailable", cause, remedy: "check the health and rate limits of STS", isTransient: true };
   }
   const remedy = STS_REMEDIES.find(([code]) => code.test(name))?.[1] ?? "check AWS_ROLE_ARN or the profile's role_arn";
-  // STS could not fetch the issuer's keys, which AWS advises to retry.
+  // IDPCommunicationError means that STS could not reach the identity provider. AWS advises a retry.
   const retry = name.startsWith("IDPCommunication") ? { isTransient: true as const } : {};
   return { code: "StoreCredentialsRefused", cause, remedy, ...retry };
 }

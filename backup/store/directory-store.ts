@@ -13,7 +13,7 @@ import { syncDirectoryInBackground } from "../../node/base/files/whole-file.ts";
 import type { ListCall, ListedObject, ObjectStore, StoreCall } from "./object-store.ts";
 
 const INCOMING = ".incoming";
-/** An older file in `.incoming/` was left by a process that died. */
+/** A temporary file in `.incoming/` is deleted at this age, on the assumption that its writer has died. */
 const ABANDONED_AFTER_MS = 3_600_000;
 const PAGE_SIZE = 256;
 const MAX_KNOWN_DIRECTORIES = 1024;
@@ -74,7 +74,7 @@ export class DirectoryStore implements ObjectStore {
   readonly label: string;
   readonly #root: string;
   readonly #clock: Clock;
-  /** Directories that exist, and whose names are durable up to the root. */
+  /** A cache of the directories that exist and whose parents have all been synced, so that a put can skip those steps. */
   readonly #known = new Set<string>();
   #sweptAtMs = Number.NEGATIVE_INFINITY;
 
@@ -164,7 +164,7 @@ export class DirectoryStore implements ObjectStore {
     return join(this.#root, key);
   }
 
-  /** The names of directories end with `/`, so that they sort as keys do. */
+  /** Lists the names in a folder. A subdirectory's name gets a trailing `/`, so that it sorts like the keys inside it. */
   #namesIn(folder: string, call: StoreCall): Promise<string[]> {
     return this.#run("list", call, async () => {
       const entries = await readdir(this.#pathOf(folder), { withFileTypes: true }).catch(ignoreMissing);

@@ -1,7 +1,8 @@
 /**
- * The port to where an archive is kept: a bucket or a directory. Keys are relative to the archive's URL, with `/` between
- * their parts. An object appears whole or not at all, and is durable once `put` has resolved.
- * Every method rejects with an OperatingError that names the store, the cause and the remedy, or with the signal's reason.
+ * The interface to the bucket or directory that holds an archive. Keys are `/`-separated paths relative to the archive's URL.
+ * An object appears whole or not at all, and is durable once `put` has resolved.
+ * A failed call rejects with an OperatingError that names the store, the cause and the remedy.
+ * An aborted call rejects with the signal's reason.
  */
 
 import type { ProxyEnvironment } from "../../node/base/network/proxy-choice.ts";
@@ -55,7 +56,7 @@ export interface ObjectStore {
   put(key: string, bytes: Buffer, call?: StoreCall): Promise<void>;
   /** The object, or its first `maxBytes`. Undefined if there is no such object. */
   get(key: string, call?: StoreCall & { readonly maxBytes?: number }): Promise<Buffer | undefined>;
-  /** All objects below `folder`, which is "" or ends with `/`, by ascending key. */
+  /** Lists all objects below `folder` recursively, sorted by key. `folder` is "" or ends with `/`. */
   list(folder: string, call?: ListCall): AsyncIterable<ListedObject>;
   /** The names of the folders directly in `folder`, without slashes, in ascending order. A folder may be empty. */
   listFolders(folder: string, call?: StoreCall): Promise<string[]>;

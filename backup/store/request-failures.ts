@@ -1,4 +1,4 @@
-/** What can go wrong with any request of the AWS SDK, whether to the store or to STS: its connection, TLS and the proxy. */
+/** Explains the connection, TLS and proxy failures of the AWS SDK's requests, both to the store and to STS. */
 
 import { codeOf, messageOf } from "../../node/base/errors.ts";
 
@@ -9,7 +9,7 @@ export interface S3Failure {
   readonly isTransient?: true;
 }
 
-/** Carries a failure through the SDK from the place that knows its cause. */
+/** An error that already has its explanation. Our callbacks throw it inside the SDK, which passes it on to the request's caller. */
 export class KnownFailure extends Error {
   readonly failure: S3Failure;
 
@@ -86,7 +86,10 @@ export function statusOfWholeReply(error: unknown): number | undefined {
   return isBroken ? undefined : statusOf(error);
 }
 
-/** For a request without a reply. @param suspects what to check, such as "the endpoint". */
+/**
+ * Explains why a request got no complete reply.
+ * @param suspects the settings that the user should check, such as "the endpoint".
+ */
 export function explainConnection(error: unknown, suspects: string): S3Failure {
   if (error instanceof KnownFailure) return error.failure;
   const code = codeOf(error) ?? "";

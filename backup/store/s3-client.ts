@@ -13,7 +13,10 @@ import type { StoreLocation } from "./object-store.ts";
 import { StoreAgents } from "./store-agents.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Shorter than CONNECT_TIMEOUT_MS, so that it fires first and the error names the proxy. */
+/**
+ * The timeout for opening a tunnel through a proxy. It is below CONNECT_TIMEOUT_MS, so that the error blames the proxy and not
+ * the store.
+ */
 const TUNNEL_TIMEOUT_MS = 8000;
 /** A request fails after this long without a byte in either direction. A slow transfer of a large object may take any time. */
 const IDLE_TIMEOUT_MS = 20_000;
@@ -26,7 +29,7 @@ export interface ClientOptions extends StoreLocation {
 
 export interface BucketClient {
   readonly sdk: S3Client;
-  /** The proxy that leads to the store, without credentials. */
+  /** Returns the URL of the proxy last used to reach the store, without credentials. Used in error messages. */
   readonly proxy: () => string | undefined;
   readonly close: () => void;
 }

@@ -30,7 +30,7 @@ export interface FailedRequest {
 const WRONG_CREDENTIALS = /^(InvalidAccessKeyId|SignatureDoesNotMatch|InvalidToken|InvalidSecurity)$/;
 const WRONG_REGION =
   /^(PermanentRedirect|AuthorizationHeaderMalformed|IllegalLocationConstraintException|InvalidRegion(Name)?)$/;
-/** The codes of Alibaba OSS and Tencent COS. */
+/** The error codes with which Alibaba OSS and Tencent COS refuse path-style URLs. */
 const PATH_STYLE_REFUSED = /^(SecondLevelDomainForbidden|PathStyleDomainForbidden)$/;
 /** The codes of GCS, R2 and OSS for a put or delete that a lock or a retention policy forbids. */
 const LOCKED = /^(RetentionPolicyNotMet|ObjectUnderActiveHold|ObjectLocked(ByBucketPolicy)?|FileImmutable)$/i;
@@ -84,8 +84,8 @@ function explainSettings(error: Error, status: number, request: FailedRequest): 
     const cause = `the server refuses the encryption ${request.sseAlgorithm} (${reply}: ${textOf(error)})`;
     return { code: "EncryptionRefused", cause, remedy: `set up that encryption in the store, or change ${ENCRYPTION}` };
   }
-  // Attribute the reply to the proxy if it lacks the error code that the store would send.
-  // A proxy can answer only plain HTTP requests.
+  // A reply without an S3 error code probably comes from the proxy.
+  // This applies only to http:// endpoints, because a proxy cannot inject a reply into a TLS tunnel.
   if (
     request.proxy !== undefined &&
     /^http:/i.test(request.endpoint ?? "") &&

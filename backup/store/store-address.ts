@@ -1,6 +1,6 @@
 /**
- * Checks the options that locate an archive, and takes its URL apart. An error never repeats a URL, because someone may
- * have put a secret into it.
+ * Validates the options that locate an archive, and parses its URL.
+ * Error messages never include a URL, because it could contain a secret.
  */
 
 import { isIP } from "node:net";
@@ -34,7 +34,7 @@ function parseDirectory(url: string): StoreAddress {
     const directory = resolve(fileURLToPath(url));
     if (!directory.includes("\0")) return { kind: "file", directory };
   } catch {
-    // An escape is invalid, or stands for a slash.
+    // `fileURLToPath` throws for an invalid percent escape and for %2F. The error below reports both.
   }
   throw badUrl("has a '%' that does not encode a character of a file name; write %25 for a percent sign");
 }

@@ -59,7 +59,7 @@ async function* thinOut(
   yield* bisect(0, stretch.length - 1, [await headerAt(0), await headerAt(stretch.length - 1)]);
 }
 
-/** Yields `logs` without the idle objects, but keeps both ends of each idle stretch. `logs` may be oldest first or newest first. */
+/** Yields `logs`, but reduces each long sequence of empty log objects to its first and last. `logs` may be in either time order. */
 export async function* skipIdleLogs(
   store: ObjectStore,
   logs: AsyncIterable<ListedLog>,

@@ -19,7 +19,7 @@ import { problemOf } from "../verify-table.ts";
 import { skipIdleLogs } from "./idle-logs.ts";
 import type { Suspicion } from "./spot-check.ts";
 
-/** Each read may hold an object of 8 MiB in memory, plus its decompressed form. */
+/** How many objects are checked at once. Each can take 8 MiB of memory, plus its decompressed size. */
 const PARALLEL_READS = 3;
 
 export interface ScanOptions extends CatalogTable, StoreCall {

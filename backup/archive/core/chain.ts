@@ -15,7 +15,10 @@ export interface StoredBase {
   readonly copy: BaseCopy;
 }
 
-/** Where a walk may end: a base copy, or a position whose data the reader already has. */
+/**
+ * A log position from which a slot's entries can be replayed, so that a backward search can stop there.
+ * It is the position of a base copy, or one that the reader has already reached.
+ */
 export interface ChainStart {
   readonly copy: Pick<BaseCopy, "position" | "timeMs" | "sizeBytes">;
 }
@@ -26,14 +29,15 @@ interface IndexRange {
 }
 
 /**
- * The runs of one log object that belong to the chains. The form is compact, because a day has 43,000 log objects.
- * `countedRuns` expands it.
+ * Selects the entries to replay from one log object.
+ * It stores only indexes, to save memory, because one day can have 43,000 log objects.
+ * `countedRuns` converts them to ranges of entries.
  */
 export interface ChainLog {
   readonly key: string;
   /** Indexes into the header's runs, ascending. */
   readonly runs: readonly number[];
-  /** For each run that belongs to a chain only in part, the range of entries that belong to it. */
+  /** The range of log indexes to replay, for each of `runs` that is needed only in part. */
   readonly parts: ReadonlyMap<number, IndexRange> | undefined;
 }
 
@@ -130,7 +134,7 @@ export class ChainWalk<Base extends ChainStart = StoredBase> {
     return this.#slots.flatMap(({ base, needed }, slot) => (base === undefined ? [{ slot, needed }] : []));
   }
 
-  /** The visited log objects that have entries of the chains, oldest first. */
+  /** The log objects in which `visit` has found entries to replay, oldest first. */
   get logs(): ChainLog[] {
     return this.#logs.toReversed();
   }

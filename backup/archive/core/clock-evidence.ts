@@ -1,9 +1,8 @@
 /**
- * Detects wrong clocks (docs/decisions/0058-restores-and-clocks.md). Pure.
- * The key of a log object has the table's time at which the object was sealed.
- * The store records the upload time by its own clock.
- * An object is never stored before it is sealed, and a copy of it is stored later still.
- * So a key's time that is later than the stored time proves that a clock was wrong.
+ * Detects wrong clocks from the two times of each log object (docs/decisions/0058-restores-and-clocks.md). Pure.
+ * The object's key has the nodes' time at which it was built. The store records its upload time by its own clock.
+ * An object cannot be uploaded before it is built, and copying the archive only makes the upload time later.
+ * So if the key's time is the later one, a clock was wrong.
  */
 
 import { MAX_CLOCK_OFFSET_MS } from "../../../node/meta/reports/clock-report.ts";
@@ -15,8 +14,9 @@ const EARLIEST_STORED_MS = Date.UTC(2020, 0);
 /** How many log objects before a moment `findBehind` examines, to detect that the nodes' clocks were behind the store's. */
 export const PACED_OBJECTS = 4;
 /**
- * The largest accepted ratio of elapsed store time to elapsed table time.
- * A table's time runs at half speed after its clock was set back, and S3 reports only whole seconds.
+ * `findBehind` blames a wrong clock only if the upload times advance at most this many times as fast as the times in the keys.
+ * A factor of 2 is expected, because a table's time runs at half speed after a clock is set back.
+ * The rest allows for S3's whole seconds.
  */
 const SLOWEST_PACE = 2.5;
 const RESOLUTION_MS = 1000;
@@ -35,7 +35,7 @@ export function leadOf({ timeMs, storedMs = 0 }: TimedLog): number {
   return storedMs < EARLIEST_STORED_MS ? 0 : timeMs - storedMs;
 }
 
-/** Whether the store surely had the object at that time. */
+/** Whether the object was certainly uploaded by `timeMs`. An upload time in whole seconds is taken as the end of that second. */
 export function isStoredBy({ storedMs = 0 }: TimedLog, timeMs: number): boolean {
   const latestMs = storedMs % RESOLUTION_MS === 0 ? storedMs + RESOLUTION_MS - 1 : storedMs;
   return storedMs >= EARLIEST_STORED_MS && latestMs <= timeMs;
@@ -57,9 +57,10 @@ export class ClockEvidence {
   }
 
   /**
-   * Returns a log object that may contain writes made before `timeMs` but stamped with a later time.
-   * @param later the objects from `timeMs` on, oldest first.
-   * @param startKey the key of the first object whose windows cover `timeMs`, if any.
+   * Detects that the nodes' clocks were ahead at `timeMs`, so that a restore could miss earlier writes.
+   * Returns a log object that shows this, or undefined.
+   * @param later the log objects from `timeMs` on, oldest first.
+   * @param startKey the key of the first object whose windows include `timeMs`, if any.
    */
   findAhead(timeMs: number, later: readonly TimedLog[], startKey = ""): TimedLog | undefined {
     const lastStored = later.findLastIndex((log) => isStoredBy(log, timeMs));
@@ -69,9 +70,11 @@ export class ClockEvidence {
   }
 
   /**
-   * Returns a log object that may contain writes made after `timeMs` but stamped with an earlier time.
-   * Two other causes of late objects are ruled out. A slow store never lags by several objects, because each is stored before the
-   * next is sealed. In a copied archive, the stored times do not keep pace with the keys, and the oldest object is late too.
+   * Detects that the nodes' clocks were behind at `timeMs`, so that a restore could include later writes.
+   * The sign is a series of log objects uploaded well after the times in their keys. Returns the last of them, or undefined.
+   * Two harmless causes of late uploads are ruled out:
+   * - A slow store: it cannot lag by several objects, because each is uploaded before the next is built.
+   * - A copied archive: its upload times are not spaced like the keys' times, and even its oldest object is late.
    * @param earlier the last PACED_OBJECTS objects before `timeMs`, oldest first.
    */
   findBehind(timeMs: number, earlier: readonly TimedLog[]): TimedLog | undefined {

@@ -30,8 +30,8 @@ export class Continuity {
   }
 
   /**
-   * Takes the next header. Returns a message if a `promised` moment needs an earlier object that is missing.
-   * Holes left by retention are not reported.
+   * Checks the next log header, and returns a message if a log object or base copy before it is missing.
+   * Only objects that are needed for the times in `promised` count, so deletions by retention are not reported.
    */
   visit(header: LogHeader, promised: Spans): string | undefined {
     const [next] = intersect(promised, [{ fromMs: this.#untilMs + 1, untilMs: Number.MAX_SAFE_INTEGER }]);

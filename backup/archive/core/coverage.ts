@@ -69,8 +69,10 @@ export class CoverageWalk {
   }
 
   /**
-   * Starts the walks for `moments` at `ends`, by default this object's checkpoint.
-   * They replace any walks that a newer object started for the same moments. Call it before `visit`.
+   * Starts a backward search for `moments` in every slot. It begins at `ends`, by default the positions in this log object's
+   * header.
+   * This replaces any search that a newer object started for the same moments, because a restore uses the oldest suitable object.
+   * Call this before passing the same object to `visit`.
    */
   start({ key, header }: CheckedLog, moments: Spans, ends: readonly SlotEnd[] = header.slots): void {
     this.#started = unite(this.#started, moments);

@@ -37,7 +37,7 @@ export function latestEntryMs({ timeMs, ends }: MomentPlace): number {
   return ends === undefined ? timeMs : Number.POSITIVE_INFINITY;
 }
 
-/** The latest time that a base copy of the slot may have. */
+/** Returns the time after which a base copy of the slot is too new for restoring this moment. */
 export function latestBaseMs({ timeMs, ends }: MomentPlace, slot: number): number {
   return ends === undefined ? timeMs : (ends[slot]?.baseMs ?? Number.POSITIVE_INFINITY);
 }

@@ -26,14 +26,14 @@ export interface TableFacts {
 }
 
 export interface PassResult {
-  /** How far the horizon must advance before another pass can delete more. */
+  /** How far the retention's cut-off time must advance before more of this table's objects can be deleted. */
   readonly advanceMs: number;
   /** Whether the bucket's object lock prevented the deletion of an expired object. */
   readonly isLocked: boolean;
 }
 
 export class TableMemory {
-  /** `logAfterMs` of base copies, by their folder. */
+  /** Caches the field `logAfterMs` of each base copy's done.json, keyed by the copy's folder. */
   readonly logAfterMs = new Map<string, number>();
   /** Caches the time of each slot's base copy for a named backup, keyed by the backup's log object. */
   readonly baseTimes = new Map<string, readonly number[]>();
@@ -53,8 +53,8 @@ export class TableMemory {
     if (Math.abs(nowMs - last.nowMs) >= (this.isLocked ? lockedMs : MAX_SKIP_MS)) return true;
     if (this.isLocked) return false;
     if (horizonMs > last.horizonMs && horizonMs >= last.horizonMs + last.advanceMs) return true;
-    // A pass is due if a named backup from before the horizon is gone.
-    // Removing a later backup frees nothing, because the windows need the same objects.
+    // Prune again if a named backup older than the retention period was deleted, because its objects can now go.
+    // Deleting a newer backup frees nothing, because the windows still need its objects.
     const kept = new Set(moments.map(({ logKey }) => logKey));
     return last.moments.some(({ timeMs, logKey }) => timeMs < last.horizonMs && !kept.has(logKey));
   }
@@ -72,7 +72,7 @@ export class PruneMemory {
   /** Whether the bucket's object lock prevented the last retention run from deleting an expired named backup. */
   isBackupLocked = false;
 
-  /** Whether a lock keeps objects that are older than the retention. */
+  /** Whether the bucket's object lock currently prevents the deletion of any expired object. */
   get isLocked(): boolean {
     return this.isBackupLocked || this.tables.values().some(({ isLocked }) => isLocked);
   }

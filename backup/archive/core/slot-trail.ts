@@ -34,7 +34,7 @@ export interface TrailStep {
   readonly rewind?: Rewind;
   /** The range of log entries that a failover has undone. Present if and only if `rewind` is. */
   readonly voided?: EntrySpan;
-  /** Entries that were voided and are valid again. This log object does not contain them. */
+  /** Entries that one failover undid and a later failover has made valid again. They must be read from earlier log objects. */
   readonly revived?: EntrySpan;
   /** Entries from this time on are missing. */
   readonly gapFromMs?: number;
@@ -112,7 +112,7 @@ export function takeObject(
 }
 
 export class SlotTrail {
-  /** Undefined until the slot's first run or checkpoint. */
+  /** The reader's position in the slot's log. Undefined until a log object mentions a position for the slot. */
   state: TrailState | undefined;
 
   constructor(state?: TrailState) {

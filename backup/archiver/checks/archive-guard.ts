@@ -59,8 +59,8 @@ export class ArchiveGuard {
   #checked = new WeakSet<TableGuard>();
   #checkedBackups = new Set<string>();
   /**
-   * The losses of backups that this process has confirmed itself. Other losses in the check record are examined again, because
-   * their objects may be back.
+   * The lost named backups that this process has verified, and need not check again.
+   * Losses recorded by an earlier process are checked once more, because someone may have restored the objects.
    */
   readonly #confirmedLosses = new WeakSet<LostBackup>();
   #hasUnsavedLosses = false;
@@ -218,7 +218,10 @@ export class ArchiveGuard {
     return this.shared.record.content.lostBackups.find((loss) => loss.id === id);
   }
 
-  /** @param found undefined if the backup can be restored again. */
+  /**
+   * Records that the named backup `id` is lost, and saves the record.
+   * @param found the cause of the loss. Pass undefined to clear an earlier loss, if the backup is restorable again.
+   */
   async #recordLoss(id: string, found: LostBackup | undefined, signal: AbortSignal): Promise<void> {
     const { content } = this.shared.record;
     const added = found === undefined ? [] : [{ ...found, id }];
@@ -228,7 +231,7 @@ export class ArchiveGuard {
     await this.#saveLosses(signal);
   }
 
-  /** If the store refuses the save, the next probe tries again. */
+  /** Saves the list of lost named backups if it has changed. After a failure, the next call tries again. */
   async #saveLosses(signal: AbortSignal): Promise<void> {
     if (!this.#hasUnsavedLosses) return;
     this.#hasUnsavedLosses = false;

@@ -25,7 +25,11 @@ const tableDamageSchema = z.object({
 });
 export type TableDamage = z.infer<typeof tableDamageSchema>;
 
-/** A lost named backup that no TableGuard has recorded. Either its table is no longer archived, or its own document is lost. */
+/**
+ * A named backup that can no longer be restored, because it has lost its document or objects of a table that is no longer
+ * archived.
+ * Losses in a table that is still archived are recorded in TableDamage instead.
+ */
 const lostBackupSchema = z.object({
   reason: z.string(),
   /** The folder of the table that has lost objects. */

@@ -60,7 +60,10 @@ export interface GuardContext {
   readonly record: CheckRecord;
   /** Limits how many tables have their whole archived log verified at the same time. */
   readonly walks: Gate;
-  /** By table, the end of the windows that an earlier archiver has reported. A guard checks and removes its entry when it starts. */
+  /**
+   * For each table, the time up to which the previous archiver process reported it as archived.
+   * At startup, the table's guard checks that the archive really reaches that time, and removes the entry.
+   */
   readonly reportedMs: Map<TableId, number>;
 }
 
@@ -77,7 +80,7 @@ export async function readBackupsOf(store: ObjectStore, clusterId: string, call:
 }
 
 export class TableGuard {
-  /** True once the guard knows the state in which this process found the table's archive. */
+  /** True once the startup is complete: the end of the archived log was checked, and the earlier findings were loaded. */
   isStarted = false;
   isRunning = false;
   readonly #context: TableContext;
@@ -98,7 +101,7 @@ export class TableGuard {
   #round = 0;
   /** The keys of the objects that the last spot check found. */
   #witnesses: readonly string[] = [];
-  /** The value of `#copiedMs` at the last spot check. */
+  /** The value of `#copiedMs` at the last spot check. If the two differ, there are new base copies, and another spot check is due. */
   #witnessedMs = 0;
   /**
    * These two fields serve to detect that the newest log objects were deleted.
@@ -194,7 +197,7 @@ export class TableGuard {
     );
   }
 
-  /** Call it after each log object that the uploader has stored. */
+  /** Remembers the newly uploaded log object, so that `checkNewLogs` verifies that it still exists. Call this after each upload. */
   noteStored(): void {
     const { key, header } = this.#parts.uploader.stored as StoredLog;
     if (header.runs.length > 0 && this.#unlistedKeys.length < MAX_UNLISTED_KEYS) this.#unlistedKeys.push(key);
@@ -275,7 +278,7 @@ export class TableGuard {
     return this.#isExamining || this.#next !== undefined;
   }
 
-  /** The time of the oldest among the slots' newest base copies. It changes when a round of copies is complete. */
+  /** The time since which every slot has had a new base copy. It changes when a round of copies is complete. */
   get #copiedMs(): number {
     const slots = this.#parts.uploader.stored?.header.slots ?? [];
     return slots.reduce((least, { base }) => Math.min(least, base.timeMs), slots[0]?.base.timeMs ?? 0);
@@ -354,7 +357,8 @@ export class TableGuard {
     if (description !== undefined) await this.#parts.uploader.describeAgain(signal);
     const { key: logKey, window } = await this.#storeLog(signal);
     if (window === undefined) {
-      // Without a window, there is no moment to confirm. Some slots may have lost their first base copy, so restart all chains.
+      // The table has no restorable moment that could be checked yet.
+      // The base copies made so far may be among the lost objects, so make every slot start over with a new copy.
       if (suspicions.length > 0) this.#restartChains();
       return description;
     }
@@ -431,7 +435,8 @@ export class TableGuard {
     // If there are too many damaged keys to record, give up the lost moments permanently.
     // A later check rereads only the recorded objects, so it could wrongly declare those moments restorable again.
     damage.withdrawn = damagedKeys.length > MAX_DAMAGED_KEYS ? [] : [...found.withdrawn];
-    // If the list of damaged keys is full, lost backups stay lost. The list may lack the object that caused their loss.
+    // If the list of damaged keys is full, do not clear any backup's loss.
+    // The object that caused the loss may be missing from the list, in which case it was not checked again.
     const unjudged = damagedKeys.length >= MAX_DAMAGED_KEYS ? damage.lostBackups : [];
     damage.lostBackups = [...new Set([...unjudged, ...found.lostBackups.map(({ id }) => id)])];
   }

@@ -51,7 +51,10 @@ export class RetentionTime {
     );
   }
 
-  /** Records that all stored windows are now clipped to `horizonMs`. Returns the time before which objects may be deleted. */
+  /**
+   * Records that no stored window begins before `horizonMs` any more.
+   * Returns the time before which objects may be deleted, which is the `horizonMs` of at least GRACE_MS ago.
+   */
   noteClipped(horizonMs: number, monotonicMs: number): number {
     const isOver = (clip: Sample): boolean => monotonicMs - clip.monotonicMs >= GRACE_MS;
     this.#deletableMs = this.#clips.findLast(isOver)?.timeMs ?? this.#deletableMs;

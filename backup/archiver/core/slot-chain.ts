@@ -24,7 +24,7 @@ export class SlotChain {
   base = NO_BASE;
   /** How many fetches have caught up with the end of the leader's log. */
   caughtUpCount = 0;
-  /** Positions on the chain, newest first. */
+  /** The last fetched position, followed by a sample of earlier ones to which a failover can rewind the chain. */
   #known: LogPosition[];
   /**
    * The position of the newest base copy. It is always offered as a rewind target, unlike the thinned-out positions in `#known`.

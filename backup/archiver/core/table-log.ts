@@ -38,7 +38,7 @@ export interface SealedLog {
 }
 
 export class TableLog {
-  /** The chains, indexed by slot. A chain is undefined until the slot's leader has answered. */
+  /** How far each slot's log is archived. An element is undefined until the archive or the slot's leader has supplied a position. */
   readonly chains: (SlotChain | undefined)[];
   /** The size of the fetched entries that are not packed into a log object yet. */
   pendingBytes = 0;
@@ -115,8 +115,8 @@ export class TableLog {
   }
 
   /**
-   * Removes `lost` from the windows of the next log object, and adds `regained`.
-   * If the open window loses its end, the caller must also restart the chains.
+   * Removes the time spans `lost` from the windows, and adds `regained`. The next log object stores the result.
+   * If `lost` includes the newest moment, the caller must also call `restart` for every slot.
    */
   reviseWindows({ lost, regained }: { readonly lost: Spans; readonly regained: Spans }): void {
     this.#windows = unite(subtract(this.#windows, lost), regained);

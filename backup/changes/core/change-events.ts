@@ -24,7 +24,7 @@ export interface KeysEvent extends CommandEvent {
 
 export interface TableEvent extends CommandEvent {
   readonly type: "flush" | "swap";
-  /** Empty means all databases. */
+  /** The affected databases. An empty list means all of them, as for FLUSHALL. */
   readonly databases: readonly number[];
 }
 
@@ -52,7 +52,10 @@ export function headerOf(entry: Buffer): EntryHeader {
   return header;
 }
 
-/** One event for each command and each database that it changes. @throws OperatingError LogEntryUnknown */
+/**
+ * Converts a log entry to events, one for each command. A command that changes keys in two databases, such as MOVE, gives two.
+ * @throws OperatingError LogEntryUnknown
+ */
 export function readEvents(
   entry: { readonly buf: Buffer; readonly header: EntryHeader },
   { hasArguments, isVoided }: { readonly hasArguments: boolean; readonly isVoided: boolean },

@@ -24,7 +24,7 @@ export interface TableChange {
   readonly effect: "flush" | "swap";
   /** The command's name in lower case. */
   readonly command: string;
-  /** Empty for all databases. */
+  /** The affected databases. An empty list means all of them, as for FLUSHALL. */
   readonly databases: readonly number[];
 }
 
@@ -139,7 +139,10 @@ function isExpiredAtOnce(command: string, nowMs: number): boolean {
   return atMs > 0 && atMs <= nowMs;
 }
 
-/** Whether the option is followed by a time that has passed. */
+/**
+ * Whether the current command has the option, such as EXAT, with a time at or before `now`.
+ * The search starts at argument `first`.
+ */
 function hasPassed(option: string, first: number, now: number): boolean {
   const at = findOption(option, first);
   return at !== undefined && at + 1 < argv.count && Number(argv.text(at + 1)) <= now;

@@ -14,7 +14,10 @@ const slotSchema = z.object({
   newestMs: countSchema,
   completeMs: z.int(),
   archiver: z.string().max(16),
-  /** The slot has reached `sinceMs`. From then on no entry is skipped, even if a new leader's clock is behind. */
+  /**
+   * True once the slot's log has reached `sinceMs`.
+   * All further entries are then reported, even if a new leader with a slow clock gives them earlier times.
+   */
   hasBegun: z.boolean(),
 });
 

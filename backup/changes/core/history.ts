@@ -10,7 +10,10 @@ import { type EntryPlace, isVoided, type Rewind } from "../../archive/core/slot-
 import type { TailEntry } from "../../archive/tail.ts";
 import type { Change, KeyChange, TableChange } from "./changes.ts";
 
-/** The parts of one command on different nodes lie at most this far apart, including the offsets of their clocks. */
+/**
+ * The largest expected difference between the times at which different slots log the same flush or swap.
+ * It allows for clock skew.
+ */
 export const PARTS_APART_MS = 2000;
 const KEPT_KEYS = 10;
 

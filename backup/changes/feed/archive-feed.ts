@@ -72,7 +72,7 @@ export class ArchiveFeed implements ChangeFeed {
   /** Whether a failover can lose writes that the import has read. False for a consistent table. Once true, it stays true. */
   #canLoseWrites = false;
   #isScanning = false;
-  /** What each unfinished call of `#trackWait` waits for. */
+  /** The current reason for waiting of each running `#trackWait` call. */
   readonly #causes = new Map<symbol, string>();
   readonly #polls = new SerialQueue();
   readonly #checks = new SerialQueue();
@@ -230,7 +230,7 @@ export class ArchiveFeed implements ChangeFeed {
   }
 
   async #readNew({ reader, listener }: Started): Promise<void> {
-    // Report at most one reset for each log object, because a flush is logged once in every slot.
+    // Call `onReset` at most once for each log object. One FLUSHALL would otherwise cause a call for every slot.
     let reason: string | undefined;
     for await (const events of reader.read({ signal: this.#stopping.signal })) {
       for (const event of events) {
@@ -248,14 +248,18 @@ export class ArchiveFeed implements ChangeFeed {
     this.#noteTerms("assigned", this.#readAssignedTerms(topology, (this.#started as Started).table));
   }
 
-  /** @throws OperatingError `SourceLost` */
+  /**
+   * Returns the terms of the source table's slots as one string, which changes with every change of leader.
+   * @throws OperatingError `SourceLost` if the table was deleted or is no longer archived.
+   */
   #readAssignedTerms({ clusterId, tables, assignments }: Topology, { name, folder }: SourceTable): string {
     const table = tables.values().find((one) => tableFolder(clusterId, one) === folder);
     if (table?.isArchived !== true) {
       const fate = table === undefined ? "was deleted" : "is no longer archived";
       throw new OperatingError("SourceLost", `the source's table ${name} ${fate}; the target is left as it is`);
     }
-    // The table has become asynchronous, possibly before some reads that were not tracked. Record that their keys are unknown.
+    // The table was changed from consistent to asynchronous, so a failover can now lose writes.
+    // Reads were not tracked until now, and some may have come after the change. Record that their keys are unknown.
     if (table.consistency !== "Consistent" && !this.#canLoseWrites && this.isIntact) this.#reads.noteUnnamed();
     this.#canLoseWrites ||= table.consistency !== "Consistent";
     return (assignments.get(table.id) ?? []).map(({ term }) => term).join();
@@ -313,7 +317,10 @@ export class ArchiveFeed implements ChangeFeed {
   }
 }
 
-/** @throws OperatingError `Unfit` */
+/**
+ * Finds the table that the import's login belongs to.
+ * @throws OperatingError `Unfit` if the source is not a node of this cluster, or if the table is not archived.
+ */
 function findSourceTable({ clusterId, nodes, tables }: Topology, source: SourceIdentity): SourceTable {
   if (!nodes.keys().some((id) => source.nodeName.startsWith(id))) {
     const remedy = "name the source's cluster with --source-manager, or --source-data-dir and --source-cluster";
@@ -334,8 +341,9 @@ function listArchivedTerms({ slots }: Cursor): string {
 }
 
 /**
- * Whether the reader has seen each slot up to its position in `end`.
- * If that position is behind the cursor `before`, the reader must also have noticed the rewind.
+ * Whether the reader has seen each slot's log up to its position in `end`.
+ * If that position is lower than in the older cursor `before`, a failover has undone entries.
+ * The reader's position must then have changed too.
  */
 function hasReached(cursor: Cursor, { end, before }: { readonly end: LogEnd; readonly before: Cursor }): boolean {
   return end.header.slots.every(({ position }, slot) => {

@@ -14,7 +14,10 @@ export class RecentReads {
   #round = 0;
   #sizeBytes = 0;
   #roundBytes = 0;
-  /** The last round with a read whose key is not in `#keys`. That happens during a full scan, and once MAX_BYTES is reached. */
+  /**
+   * The last round in which a key was read without being recorded in `#keys`.
+   * Keys go unrecorded during a full scan, and when the map has reached MAX_BYTES.
+   */
   #unnamedRound: number | undefined;
 
   noteKey(key: Buffer): void {

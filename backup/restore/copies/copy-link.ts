@@ -94,7 +94,7 @@ export class CopyLink {
     }
   }
 
-  /** Resolves once the leader has all full chunks. */
+  /** Sends the chunks that `add` has filled, and waits until the leader has acknowledged all of them. */
   async drain(): Promise<void> {
     await this.send();
     for (const sent of this.#inFlight.splice(0)) await sent;

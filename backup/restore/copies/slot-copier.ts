@@ -1,13 +1,13 @@
 /**
- * Restores slots by sending copies to their leaders, for as long as the target accepts them.
- * The caller writes the remaining slots key by key.
- * A slot's "rest" is the entries that its copy leaves out (slot-splitter.ts).
+ * Restores slots by sending each one to its leader in bulk, as a "copy".
+ * If the target refuses that, the caller writes the remaining slots key by key.
+ * Some entries cannot be part of a copy. They are the slot's "rest" (slot-splitter.ts).
  *
  * Invariants
- * 1. A copy replaces all data of its slot. So the copy of the journal's slot includes the journal, and a slot's rest is written
- *    after its copy.
- * 2. A slot is finished only after its followers have had time to get the copy, under the leader that accepted it.
- *    They get it while the next copy is sent.
+ * 1. A copy replaces all data in its slot. The rest is therefore written afterwards, and the copy of the slot that holds the
+ *    journal includes the journal.
+ * 2. A slot counts as finished only after its followers have had time to replicate the copy, with no change of leader.
+ *    Meanwhile, the next slot's copy is sent.
  * 3. Slots are finished in order. Restoring a slot again replaces anything that a failed copy has left.
  */
 
@@ -36,7 +36,10 @@ import { SlotSplitter } from "./slot-splitter.ts";
 
 /** The pauses before the retries of one slot. Together they outlast a hand-over, a failover and most restarts. */
 const RETRY_MS = [100, 400, 1500, 3000, 5000];
-/** A SlotRest larger than this is written before the next copy begins, so that two large ones never use scratch space at once. */
+/**
+ * The entries that a slot's copy leaves out normally wait in a scratch file while the next slot is sent.
+ * Above this size they are written first, so that there are never two large files at once.
+ */
 const MAX_WAITING_REST_BYTES = 32 * 1024 * 1024;
 /** How long to wait for the followers to get a copy: `leastMs`, plus `factor` times the time that the leader took. */
 const CONFIRM = { leastMs: 10_000, factor: 4 };
@@ -73,7 +76,7 @@ export class SlotCopier {
   /** The SlotRests that may still have a scratch file. */
   readonly #rests = new Set<SlotRest>();
   #hasBegun = false;
-  /** The scan of the next slot's log. It runs while the leader stores the end of the current slot's copy. */
+  /** The scan of the next slot's log. It is started early, to overlap with the wait for the current slot's last chunks. */
   #next: { readonly slot: number; readonly survey: Promise<Overwrites | TouchedKeys> } | undefined;
 
   constructor(deps: SlotCopierDeps) {
@@ -171,7 +174,7 @@ export class SlotCopier {
   }
 
   /**
-   * Splits the slot into its copy, which is streamed to the leader, and its SlotRest.
+   * Streams the slot's data to its leader, and saves the entries that cannot be sent that way in `slot.rest`.
    * @param slot.endBytes the value of `status.doneBytes` once the slot is done.
    */
   async #split(

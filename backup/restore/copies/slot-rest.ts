@@ -1,4 +1,7 @@
-/** Keeps the entries that a slot's copy leaves out in a scratch file, until the copy is applied and they can be written. */
+/**
+ * A scratch file for the entries that cannot be part of a slot's bulk copy.
+ * They are written key by key after the copy is applied.
+ */
 
 import { nextTurn } from "../../../node/base/clock.ts";
 import type { SnapshotEntry } from "../../../node/shard/replica/replica-log.ts";

@@ -29,7 +29,10 @@ import { KIND } from "../slot-restorer.ts";
 
 const GENERATION_BYTES = 8;
 const TREE_ID_BYTES = 6;
-/** Bounds the memory for the ids of copied trees. Further trees are left out of the copy and written key by key. */
+/**
+ * The most B+trees of large values in one slot's copy, which bounds the memory of `#copiedTrees`.
+ * Further values are written key by key.
+ */
 const MAX_TREES = 1_000_000;
 
 export interface SlotSplitterDeps {
@@ -41,7 +44,7 @@ export interface SlotSplitterDeps {
   readonly goneUntilMs: () => number;
   /** Whether the key may be sent as part of the slot's copy. Special keys, such as the restore's journal, go to `toRest` instead. */
   readonly isOrdinary: (database: number, record: StoredRecord) => boolean;
-  /** Adds an item to the copy. restore-copies.ts defines `tag`. */
+  /** Adds an item to the slot's copy. `tag` is the database number of a record, or PAGE_TAG for a page. */
   readonly toCopy: (tag: number, item: SnapshotEntry) => void;
   readonly toRest: (entry: SnapshotEntry) => void;
 }

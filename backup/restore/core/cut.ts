@@ -41,14 +41,17 @@ interface SlotLog extends SlotSpan {
   readonly termStarts: { readonly term: number; readonly index: number }[];
 }
 
-/** Returns the header and the group link of a transaction's entry, as input for `Cut.lower`. Returns undefined for other entries. */
+/**
+ * Extracts the bytes that `Cut.lower` needs from a log entry: its header, and its link to the next entry of the same transaction.
+ * Returns undefined unless the entry belongs to a transaction across several slots.
+ */
 export function linkOf(body: Buffer): Buffer | undefined {
   if (body[0] !== KIND_COMMANDS || !isGrouped(body)) return undefined;
   return Buffer.concat([body.subarray(0, ENTRY_HEADER_BYTES), body.subarray(-GROUP_LINK_BYTES)]);
 }
 
 export class Cut {
-  /** Whether an entry was kept without the rest of its transaction (invariant 2). */
+  /** Whether the restore includes a partial transaction, because a failover had left it in the source table (invariant 2). */
   hasPartialTransaction = false;
   readonly #timeMs: number;
   readonly #slots: readonly SlotLog[];
@@ -86,9 +89,10 @@ export class Cut {
   }
 
   /**
-   * Cuts the log before a transaction's entry if the entry that it links to is not kept, and returns whether it did.
-   * The entries of a transaction link to each other in a ring.
-   * After the last `take`, call it with the `linkOf` of every needed entry. Repeat until nothing is cut.
+   * Leaves out a transaction's entry if the transaction is incomplete, by ending the slot's log before it.
+   * Returns true if it did.
+   * Each entry of a transaction links to the next, in a ring. This call checks only whether that next entry is restored.
+   * So after the last `take`, call it with `linkOf` of every needed entry, and repeat until all calls return false.
    */
   lower(link: Buffer): boolean {
     readHeaderOf(link, this.#header);
@@ -115,7 +119,7 @@ export class Cut {
     return (this.#slots[slot] as SlotLog).read;
   }
 
-  /** The number of entries up to the moment that are cut. */
+  /** How many entries from before the moment are left out to avoid restoring a partial transaction. */
   get droppedCount(): number {
     return this.#slots.reduce((sum, { dueIndex, endIndex }) => sum + dueIndex - endIndex, 0);
   }

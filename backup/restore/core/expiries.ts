@@ -48,7 +48,10 @@ export function estimateLeftMs(run: {
   return (Math.max(0, run.leftBytes) * (run.elapsedMs + 1000)) / (run.doneBytes + ASSUMED_BYTES_PER_SECOND);
 }
 
-/** Returns a warning if shifted expiries have been running for longer than MAX_SHIFT_LOSS_MS when the table opens. */
+/**
+ * With `--expiries shift`, TTLs count down from the time at which the table was expected to open.
+ * Returns a warning if it actually opens more than MAX_SHIFT_LOSS_MS later.
+ */
 export function describeLateOpening(earliestShiftMs: number | undefined, opensMs: number): string | undefined {
   const lateMs = opensMs - (earliestShiftMs ?? opensMs);
   if (lateMs <= MAX_SHIFT_LOSS_MS) return undefined;

@@ -13,9 +13,10 @@ export function describeMissingUsers({ dynamicUsers }: Pick<ArchivedTable, "dyna
 }
 
 /**
- * A warning if the target's clock and this machine's differ.
+ * Returns a warning if the target's clock differs too much from this machine's.
  * @param leadMs the target's clock minus this machine's.
- * @throws OperatingError ClockWrong if the moment was counted back from this machine's clock.
+ * @throws OperatingError ClockWrong instead of warning if `--time` is relative, because the moment then depends on this machine's
+ * clock.
  */
 export function checkTargetClock(leadMs: number, { isRelative }: { readonly isRelative: boolean }): string | undefined {
   if (Math.abs(leadMs) <= MAX_CLOCK_OFFSET_MS) return undefined;

@@ -66,12 +66,15 @@ export class Overwrites {
     });
   }
 
-  /** Whether the log sets or deletes the key, so that its record in the base copy is void. */
+  /** Whether the log sets or deletes the key, which makes its value in the base copy obsolete. */
   has(database: number, key: Buffer): boolean {
     return this.#counts.has(database, { buf: key, start: 0, end: key.length });
   }
 
-  /** The second pass, over the same entries. Calls `take` for each string that no later write replaces or deletes. */
+  /**
+   * Processes one log entry in the second pass, after `noteEntry` has seen the whole log.
+   * Calls `take` for each value that is final, because no later entry replaces or deletes it.
+   */
   takeEntry(body: Buffer, take: (database: number, record: StoredRecord) => void): void {
     const isKnown = this.#visit(body, ({ key, value, expireAtMs }, argv) => {
       const count = this.#counts.add(argv.database, rangeOf(argv, key), -1);

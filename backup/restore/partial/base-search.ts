@@ -1,6 +1,6 @@
 /**
- * Finds the selected records of one base copy, and the pages of their trees. A copy's entries are sorted by their keys
- * (docs/formats/keys.md), so a binary search over its parts skips those that cannot hold any.
+ * Finds the keys of a partial restore in one base copy, including the B+tree pages of large values.
+ * The copy's entries are sorted (docs/formats/keys.md), so a binary search avoids downloading the parts that cannot contain them.
  */
 
 import { hash32 } from "../../../node/base/bytes/hash.ts";
@@ -29,7 +29,7 @@ export class BaseSearch {
     this.#readPart = readPart;
   }
 
-  /** Yields the records first, and then their pages. */
+  /** Yields the base copy's records whose keys are selected, and then the B+tree pages of their values. */
   async *find(selection: Selection, table: ArchivedTable): AsyncGenerator<SnapshotEntry[]> {
     const treeIds: number[] = [];
     for await (const entries of this.#scan(this.#listRecordPrefixes(selection, table))) {

@@ -17,7 +17,10 @@ export interface LiveTableDeps {
   readonly outcomes: Outcomes;
 }
 
-/** A key is given up after this many cancelled transactions or lost pieces. */
+/**
+ * The most attempts to write one key. An attempt fails if its transaction is cancelled, or if the target loses part of a large
+ * value.
+ */
 export const MAX_TRIES = 20;
 /** UNKNOWN and UNSTEADY are reasons that the user sees for a key that was not restored. */
 export const UNKNOWN =
@@ -96,7 +99,10 @@ export class LiveTable {
     });
   }
 
-  /** Runs one transaction until its outcome is known. */
+  /**
+   * Writes the keys in one transaction. If the connection breaks, it reconnects to find out whether the transaction ran.
+   * @param form how to name the work key that proves this. Without a form, the outcome may be `unknown`.
+   */
   async commit<Write extends KeyWrite>(
     request: Pick<GuardedRequest<Write>, "database" | "writes" | "verify">,
     form: WorkKeyForm | undefined,

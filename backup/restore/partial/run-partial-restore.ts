@@ -126,7 +126,10 @@ class PartialRestore {
     await tryBriefly(lane.target, (other) => workKeys.clear(other));
   }
 
-  /** Returns the number of hash fields that have expired since the moment. */
+  /**
+   * Restores the selected keys, slot by slot. Returns the number of hash fields that were skipped because they have expired
+   * since.
+   */
   async #copy({ archive, plan }: OpenSource): Promise<number> {
     const { clock, output } = this.#deps;
     const [selection, status] = [this.#selection, this.#status];

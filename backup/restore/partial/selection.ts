@@ -62,12 +62,15 @@ export class Selection {
     return [...this.#unmatched].map(({ text }) => text);
   }
 
-  /** Whether a name is selected, in any database. */
+  /** Whether the key matches any of the patterns. The database is not considered. */
   matches(key: Buffer): boolean {
     return this.#patterns.some((pattern) => isMatch(pattern, key));
   }
 
-  /** Returns whether a key that existed at the moment is selected, and marks the patterns that it matches. */
+  /**
+   * Returns whether the key is selected. If so, removes the patterns that match it from `unmatched`.
+   * Call it only for keys that existed at the restored moment.
+   */
   take(database: number, key: Buffer): boolean {
     if (!this.databases.includes(database) || !this.matches(key)) return false;
     for (const pattern of this.#unmatched) if (isMatch(pattern, key)) this.#unmatched.delete(pattern);

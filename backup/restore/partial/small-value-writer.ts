@@ -40,7 +40,7 @@ export class SmallValueWriter {
     this.#table = table;
   }
 
-  /** Resolves once the outcome of each value is noted. */
+  /** Writes the values in small transactions, and records each key's result in the table's `outcomes`. */
   async write(database: number, batch: readonly WholeValue[]): Promise<void> {
     for (let at = 0; at < batch.length; at += TRANSACTION_KEYS) {
       const values = await this.#table.dropSettled(database, batch.slice(at, at + TRANSACTION_KEYS));
@@ -107,7 +107,10 @@ export class SmallValueWriter {
     return halve(values);
   }
 
-  /** @param reply undefined if it was lost. */
+  /**
+   * Records a key's outcome after its transaction has run. If its command failed with a temporary error, writes the key again.
+   * @param reply the command's reply, or undefined if the reply was lost.
+   */
   async #noteWritten(value: WholeValue, reply: Result | undefined, attempt: Try): Promise<void> {
     const { outcomes, patience } = this.#table;
     const { database } = attempt;

@@ -18,7 +18,10 @@ const PARTS_AHEAD = 4;
  */
 export const BATCH_BYTES = 384 * 1024;
 
-/** The entries are views of their part. @throws OperatingError ArchiveDamaged, the store's errors, and the signal's reason. */
+/**
+ * Yields the entries of a base copy in batches. They share memory with the downloaded part.
+ * @throws OperatingError ArchiveDamaged, the store's errors, and the signal's reason.
+ */
 export async function* readBase(
   store: ObjectStore,
   { folder, copy }: StoredBase,

@@ -20,13 +20,16 @@ const REMEDIES = {
   FollowersBehind: "The promotion waits for them. If one cannot catch up, stop its node, or set acceptLoss in promote.",
 };
 
-/** These problems can block a promotion forever, although the table could be opened at the moment that it has reached. */
+/** The problems that can block a promotion forever. Their messages get a hint on how to open the table with the data that it has. */
 const BLOCKING_REASONS: ReadonlySet<string> = new Set(["NoRoom", "EntryTooNew", "BadEntries", "ArchiveUnreadable"]);
 const WAY_OUT = "To open the table at the moment that it has reached, promote with acceptLoss and no backup or time.";
 const OPENS_ANYWAY =
   "If this lasts for 15 s, the table opens at the moment that it has reached, without the later writes.";
 
-/** A long cause is shortened, so that the remedy fits. */
+/**
+ * Builds a problem whose message is the cause followed by the remedy for `reason`.
+ * A long cause is truncated so that the remedy fits.
+ */
 export function describeProblem(reason: keyof typeof REMEDIES, cause: string): StandbyProblem {
   return { reason, message: joinSentences(cause, REMEDIES[reason]) };
 }
@@ -59,7 +62,10 @@ export function describeUnreadRest(reachedMs: number, cause: string | undefined)
   };
 }
 
-/** @param cause as in `describeUnreadRest`. */
+/**
+ * Returns the shortfall of a promotion that could not apply the archived entries after `reachedMs`.
+ * @param cause why not. Undefined if another process began the promotion.
+ */
 export function describeLeftOut(reachedMs: number, cause: string | undefined): StandbyProblem {
   return {
     reason: "WritesLeftOut",

@@ -46,7 +46,10 @@ export const NO_DIGEST = Buffer.alloc(16);
 
 export type SealDecision = { readonly seal: CutMark } | { readonly problem: StandbyProblem };
 
-/** Why a promotion ends before its goal. `unread`: the archive cannot be read. `short`: its rest cannot be applied. */
+/**
+ * Why a promotion stops short of its goal.
+ * `unread` means that the archive cannot be read. `short` means that its remaining entries cannot be applied.
+ */
 export interface Loss {
   readonly outcome: "unread" | "short";
   readonly cause: string;
@@ -66,8 +69,8 @@ export function goalOf({ promote, delaySeconds }: StandbySpec): Goal {
 }
 
 /**
- * Returns the goal to follow while the promotion's backup or time cannot be reached.
- * Either the archive lacks that moment, or the standby has passed it.
+ * Returns how far the standby may keep following its source while a promotion cannot reach its backup or time.
+ * That is the case if the archive lacks that moment, or if the standby is already past it.
  * @param reachedMs the time of the standby's last cut.
  */
 export function findInterimGoal({ promote, delaySeconds }: StandbySpec, reachedMs: number): Goal {
@@ -90,8 +93,9 @@ export function findPromotionLimitMs({ promote }: StandbySpec): number {
 }
 
 /**
- * Returns how to treat the expiries after the seal, or undefined to skip that step.
- * @param ageMs the age of the moment at which the table is sealed.
+ * Returns the mode of the promotion's pass over all expiries, or undefined if no pass is needed.
+ * If the user gave no mode, a promotion to a time or an old backup uses "keep", which only counts the expired keys.
+ * @param ageMs how long ago the promoted moment was.
  */
 export function chooseRetiming({ backup, timeMs, expiries }: Promotion, ageMs: number): ExpiryMode | undefined {
   const goesBack = timeMs !== undefined || (backup !== undefined && ageMs >= SWITCH_MS);

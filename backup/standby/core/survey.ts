@@ -1,6 +1,7 @@
 /**
  * Derives the state of a standby table from the statuses of its slots (docs/decisions/0071-standby-tables.md).
- * The slots are at a cut if and only if the hash of their positions equals the digest in that cut's mark.
+ * Each cut is stored with a digest of the log positions that all slots have after it.
+ * The table is at that cut if and only if the slots' current positions hash to that digest.
  */
 
 import type { CutMark, SourcePosition, StandbySlotStatus } from "../../../node/meta/tables/standby.ts";
@@ -17,7 +18,7 @@ export interface Part {
 
 export interface TableView {
   readonly positions: Positions;
-  /** The cut at which all slots are, if there is one. */
+  /** The cut that all slots have reached. Undefined if their positions do not match any one cut. */
   readonly reached: CutMark | undefined;
   /** The time of `reached`. Without `reached`, the time of the latest cut that any slot has applied. 0 if there is none. */
   readonly timeMs: number;
@@ -28,9 +29,9 @@ export interface TableView {
 }
 
 export type Verdict =
-  /** These parts complete a cut. Apply them, and survey again. */
+  /** An interrupted cut can be finished. The caller must apply these staged parts, and then call `surveySlots` again. */
   | { readonly kind: "finish"; readonly parts: readonly Part[] }
-  /** Nothing is left to apply. `leftovers` are the staged parts that complete no cut. */
+  /** No staged cut can be finished. `leftovers` are the staged parts that the caller must discard. */
   | { readonly kind: "settled"; readonly view: TableView; readonly leftovers: readonly Part[] };
 
 export interface SurveyOptions {

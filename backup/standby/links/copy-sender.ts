@@ -21,7 +21,7 @@ export class CopySender implements CopyStager {
   readonly #link: NodeLink;
   readonly #copy: number;
   readonly #onEnd: () => void;
-  /** Oldest first. `written` never rejects. */
+  /** The chunks that await the node's reply, oldest first. `written` never rejects, because errors are saved in `#failure`. */
   readonly #inFlight: { readonly sizeBytes: number; readonly written: Promise<unknown> }[] = [];
   #inFlightBytes = 0;
   #chunkCount = 0;
@@ -35,7 +35,10 @@ export class CopySender implements CopyStager {
     this.#onEnd = onEnd;
   }
 
-  /** Waits until the node's other copies have ended. The caller must end this one with `finish` or `abort`. */
+  /**
+   * Begins sending a slot's copy, after waiting for any other copy to the same node.
+   * The caller must end it with `finish` or `abort`.
+   */
   static begin(link: NodeLink, begin: MessageOf<"standbyCopyBegin">): Promise<CopySender> {
     const { promise, resolve, reject } = Promise.withResolvers<CopySender>();
     const send = async (): Promise<void> => {
@@ -84,7 +87,10 @@ export class CopySender implements CopyStager {
     this.#inFlightBytes += sizeBytes;
   }
 
-  /** Waits for the oldest chunks. @throws the first failure of any chunk. */
+  /**
+   * Awaits the replies to the chunks in flight, oldest first, until `mustWait` returns false.
+   * @throws the first failure of any chunk.
+   */
   async #waitWhile(mustWait: () => boolean): Promise<void> {
     while (this.#failure === undefined && mustWait()) {
       const oldest = this.#inFlight.shift();

@@ -1,4 +1,4 @@
-/** The replicator's link to one node. Calls wait here, in their order, while the node has its limit of calls or bytes in flight. */
+/** The replicator's link to one node. It limits the calls and bytes in flight, and queues further calls in order. */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -10,7 +10,7 @@ import type { MessageName, MessageOf } from "../../../node/wire/messages.ts";
 import { MAX_STANDBY_BYTES, MAX_STANDBY_CALLS, type StandbyConfirmed } from "../../../node/wire/replication/standby.ts";
 import { RequestLink } from "../../archiver/request-link.ts";
 
-/** What each kind of reply carries. `id` is that of the call. */
+/** The payload of each kind of reply. `done` has only the id of the call that it answers. */
 interface Results {
   readonly done: { readonly id: number };
   readonly status: StandbySlotStatus;

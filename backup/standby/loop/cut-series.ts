@@ -75,7 +75,7 @@ export class CutSeries {
       const writer = new CutWriter({ plan, view, signal }, { ...this.#deps, table });
       const { progress } = writer;
       if (progress !== undefined && this.#copy === undefined) logger.info({ ...progress }, "copying slots");
-      // Carry the byte count over, because the first fill takes several plans.
+      // Keep the byte count of the previous plan, because the initial fill of a standby can take several plans.
       if (progress?.cause === "Fill") progress.copiedBytes = this.#copy?.copiedBytes ?? 0;
       this.#copy = progress;
       this.#writingTimeMs = plan.timeMs;

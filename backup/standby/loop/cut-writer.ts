@@ -23,14 +23,14 @@ import type { GuardedArchive } from "./guarded-archive.ts";
 import { Setback } from "./setback.ts";
 import { lostPart, type StandbyTable } from "./standby-table.ts";
 
-/** Each slot that stages entries holds one piece in memory. */
+/** How many slots are sent their log entries at once. Each needs a buffer of up to MAX_PIECE_BYTES. */
 const CONCURRENT_STAGES = 16;
 const CONCURRENT_BASES = 4;
 /** How many slots are replayed and copied at once. The number is low because each replay needs a scratch database. */
 const CONCURRENT_REPLAYS = 2;
 /**
- * A repair, which copies slots again, is retried this many times in a row before its staged copies are given up.
- * That takes about half a minute.
+ * How often a cut that copies whole slots is retried without progress, which takes about half a minute.
+ * After that, the cut is abandoned, together with the copies already sent.
  */
 const MAX_REPAIR_RETRIES = 8;
 const REPAIR_BACKOFF = { initialMs: 500, maxMs: 5000 };
@@ -44,7 +44,7 @@ export interface CutWriterDeps {
 }
 
 interface PlannedPart extends Part {
-  /** Absent if the slot only takes the cut's mark. */
+  /** The slot's new data. Undefined if there is none, and the slot only records that it has reached the cut. */
   readonly step: SlotStep | undefined;
 }
 
@@ -88,7 +88,10 @@ export class CutWriter {
     return view;
   }
 
-  /** A plan of time 0 has only base copies, and reaches no cut. */
+  /**
+   * Returns the table's state after a plan that only loaded base copies.
+   * The slots then have data, but are not at a common cut yet.
+   */
   #viewAfterFill(): TableView {
     assert(this.#fills.size === this.#plan.steps.length && !this.#plan.isFinal, "a plan without a time only fills");
     return { ...this.#view, positions: this.#positions };

@@ -23,7 +23,10 @@ const QUIET_MS = 2000;
  */
 const PROBE_TIMEOUT_MS = 5000;
 const LATE_PROBE_MS = 120_000;
-/** Caps the probe timeout. Otherwise a probe that lasted through an outage would raise the timeout enough to hide the next outage. */
+/**
+ * The upper limit of the probe timeout, which adapts to the last probe's duration.
+ * Without it, one probe that hung through an outage would raise the timeout so much that the next outage went unnoticed.
+ */
 const MAX_PROBE_TIMEOUT_MS = 20_000;
 const PROBE_PAUSE_MS = 500;
 const SETTINGS_PAUSE_MS = 60_000;
@@ -110,7 +113,7 @@ export class GuardedArchive {
   /** Iterates over the entries of a step or the batches of a copy, and stops as soon as the signal aborts. */
   async *read<T>(items: AsyncIterable<T>, signal: AbortSignal): AsyncGenerator<T> {
     const iterator = items[Symbol.asyncIterator]();
-    // One listener serves all items, since there may be millions.
+    // Register one abort listener for the whole iteration. One for each item would be too costly, because there may be millions.
     let interrupt: ((reason: unknown) => void) | undefined;
     const abort = (): void => interrupt?.(signal.reason);
     signal.addEventListener("abort", abort, { once: true });

@@ -1,7 +1,8 @@
 /**
- * Decides when a promotion gives up its goal, and opens the table at the moment that it has reached.
- * Invariant: only a promotion with neither a backup nor a time gives up. It does so if the archive is lost.
- * With `acceptsLoss`, it also does so if the standby does not advance.
+ * Decides when a promotion stops trying to catch up, so that the table opens with the data that it has.
+ * That happens if the archive stays unreadable or, with `acceptsLoss`, if the standby makes no progress.
+ *
+ * Invariant: a promotion to a given backup or time never gives up.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -14,7 +15,7 @@ import type { GuardedArchive } from "./guarded-archive.ts";
 import type { ProblemTracker } from "./problem-tracker.ts";
 import type { StandbyTable } from "./standby-table.ts";
 
-/** How long a promotion with `acceptsLoss` waits for its next cut, and for followers. */
+/** How long a promotion with `acceptsLoss` tolerates a stalled standby or lagging followers before it proceeds anyway. */
 const PATIENCE_MS = 15_000;
 
 export interface LossJudgeDeps {
@@ -96,8 +97,8 @@ export class LossJudge {
   }
 
   /**
-   * Returns a loss if `acceptsLoss` is set and the standby has stalled for PATIENCE_MS, for example on a refusal or a long
-   * repair.
+   * Returns the reason to give up if the promotion has `acceptsLoss`, and the standby has not advanced for PATIENCE_MS.
+   * For example, a node may keep refusing a cut, or copying a slot may take long.
    */
   #findStall({ reached, timeMs }: TableView, { promote }: StandbySpec): Loss | undefined {
     if (!promote?.acceptsLoss || this.#deps.clock.monotonicMs() - this.#stalledSinceMs < PATIENCE_MS) return undefined;

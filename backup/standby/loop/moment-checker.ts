@@ -11,7 +11,7 @@ import type { GuardedArchive } from "./guarded-archive.ts";
 const ANSWER_MS = 1000;
 
 export class MomentChecker {
-  /** The moment that the manager currently asks about. */
+  /** The backup or time that `pika promote` wants checked, as relayed by the manager. */
   moment: PromotionMoment | undefined;
   answer: StandbyReport["checked"];
   readonly #clock: Clock;

@@ -7,7 +7,10 @@ import type { StandbyProblem } from "../../../node/meta/api/standby-api.ts";
 
 /** `SlotUnavailable` is reported only after this long, so that an ordinary failover raises no problem. */
 const FAILOVER_MS = 5000;
-/** A problem is no longer reported once the next attempt has run this long without failing, as during a long copy. */
+/**
+ * A problem is no longer reported after this long without a new failure.
+ * Waiting for a success would be too slow, because an attempt that copies slots can take very long.
+ */
 const STALE_MS = 30_000;
 const FIRST_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 2000;
@@ -33,7 +36,7 @@ export class ProblemTracker {
     return this.#clock.monotonicMs() - lastMs < STALE_MS ? problem : undefined;
   }
 
-  /** Whether attempts keep failing for one reason, other than a slot that does not answer. */
+  /** Whether at least two attempts in a row have failed for the same reason. `SlotUnavailable` does not count. */
   get isLasting(): boolean {
     return (this.#failure?.count ?? 0) > 1 && (this.problem?.reason ?? "SlotUnavailable") !== "SlotUnavailable";
   }

@@ -31,7 +31,7 @@ export class Reporter {
     this.#deps = deps;
   }
 
-  /** Undefined while no manager answers. */
+  /** The manager's reply to the last report. Undefined if that report failed. */
   get reply(): StandbyReply | undefined {
     return this.#reply;
   }

@@ -109,8 +109,9 @@ export class StandbyTable {
   }
 
   /**
-   * Claims the slots, finishes a cut that is completely staged, and discards all other parts.
-   * @param limitMs as in `SurveyOptions`.
+   * Claims the slots, cleans up after any interrupted cut, and returns the table's state.
+   * A cut that all its slots have staged is applied. Other staged parts are discarded.
+   * @param limitMs the latest time to which the standby may advance. See `SurveyOptions`.
    */
   async survey(statuses: StandbySlotStatus[], limitMs: number): Promise<TableView> {
     this.beginChange();
@@ -160,7 +161,10 @@ export class StandbyTable {
     return unstaged;
   }
 
-  /** Applies staged parts. It cannot be interrupted, because the slots are not at a common cut until all parts are applied. */
+  /**
+   * Makes each slot apply its staged part. It takes no abort signal, because stopping midway would leave the slots at different
+   * cuts.
+   */
   apply(parts: readonly Part[], onApplied?: (slot: number, status: StandbySlotStatus) => void): Promise<void> {
     return runLimited(parts, CONCURRENT_CALLS, async ({ slot, cut, last }) => {
       this.#expected.delete(slot);
@@ -272,7 +276,7 @@ export class StandbyTable {
     await runLimited(this.#allSlots.slice(1), CONCURRENT_CALLS, store);
   }
 
-  /** Returns the slots that have a follower which is still behind. */
+  /** Waits up to CONFIRM_TIMEOUT_MS for the slots' followers to catch up. Returns the slots in which a follower still lags. */
   async #confirm(slots: readonly number[]): Promise<number[]> {
     const deadlineMs = this.#clock.monotonicMs() + CONFIRM_TIMEOUT_MS;
     const lagging: number[] = [];
@@ -284,7 +288,10 @@ export class StandbyTable {
     return lagging;
   }
 
-  /** Throws unless every slot is at the view's position, on its leader and its followers. */
+  /**
+   * Waits for the followers, and returns the slots' statuses. Throws if any slot is not at its position in `view`.
+   * Unless `acceptsLag` is set, it also throws if a follower still lags.
+   */
   async #confirmView(view: TableView, acceptsLag: boolean): Promise<StandbySlotStatus[]> {
     const lagging = await this.#confirm(this.#allSlots);
     if (lagging.length > 0 && !acceptsLag) {

@@ -37,8 +37,8 @@ export interface CutRequest {
   readonly place: MomentPlace;
   readonly positions: Standing["positions"];
   /**
-   * Set if more cuts follow this one. Finds the last moment that the goal allows, if the slots can reach it.
-   * A cut that must copy slots may jump straight to that moment.
+   * Returns the latest moment to which the standby may advance, or undefined if the slots cannot reach it.
+   * A cut that must copy slots anyway may jump straight there. Set only if the standby is more than one cut behind.
    */
   readonly findLast?: ((breaks: Breaks) => Promise<MomentPlace | undefined>) | undefined;
 }
@@ -80,7 +80,7 @@ export class CutMaker {
     this.#gapMs = undefined;
   }
 
-  /** A step of the first fill: the base copies of the slots that have no position, without entries. */
+  /** Plans the first step of filling a new standby: loading a base copy into each empty slot. The plan has no log entries. */
   async fill({ place, positions }: CutRequest, signal: AbortSignal): Promise<CutPlan> {
     const slots = positions.flatMap((position, slot) => (position === undefined ? slot : []));
     const bases = await findFill(this.#log, { place, slots }, { signal });
@@ -149,8 +149,8 @@ export class CutMaker {
       const chains = await orDamage(findRepair(log, query, call));
       if (!(chains instanceof OperatingError)) return { ...query, chains };
     }
-    // Recheck a gap if the later moment's chain begins earlier, as a second archiver's chain may.
-    // Keep the other breaks, which spares their slots a long walk.
+    // Search again for a slot's missing entries only if the later log object claims an unbroken log that reaches further back.
+    // That can happen if a second archiver wrote it. All other slots in `breaks` are copied without another long search.
     const [here, there] = await Promise.all([query.place, last].map(({ logKey }) => log.cache.header(logKey, call)));
     const sinceOf = (header: LogHeader | undefined, slot: number) => header?.slots[slot]?.sinceMs ?? 0;
     const lasting = [...query.breaks].filter(

@@ -74,7 +74,8 @@ export class CutPlanner {
     if (this.#cache.moveTo(standing)) this.#maker.forgetGap();
     if (goal.kind === "follow" || goal.backup !== undefined || goal.timeMs !== undefined)
       return this.#planPastDamage(standing, goal, signal);
-    // Read the newest object before planning, so that entries archived during the planning do not count as left out.
+    // A promotion to the latest moment must report any archived writes that it leaves out.
+    // Read the newest log object before planning, so that writes archived during the planning are not reported.
     const newest = (await this.#log.end.read({ signal })).log;
     const replaced = await this.#watch.findReplacement({ signal });
     const plan = await this.#planPastDamage(standing, goal, signal);

@@ -84,8 +84,8 @@ async function preferRestorable(
 
 /**
  * Detects that the source table was replaced or has left the archive.
- * It asks the store only at a promotion and while the source's log is quiet.
- * It reads table descriptions only if the archive's folders have changed.
+ * To save requests, it checks only during a promotion, or when no new log objects have arrived for a while.
+ * It reads the tables' descriptions only if the list of folders has changed.
  */
 export class SourceWatch {
   readonly #source: CatalogTable;
@@ -134,8 +134,8 @@ export class SourceWatch {
     if (folders.join() !== this.#folders) {
       const { tables } = await readCatalog(store, call);
       this.#namesakes = tables.filter((one) => one.table.name === table.name);
-      // Remember only the folders with a description. The others are read again next time, because the archiver may be about to
-      // store one.
+      // Leave out folders that have no table.json yet, so that the next check reads the catalog again.
+      // An archiver may be about to store that file.
       this.#folders = tables.map((one) => one.folder).join();
     }
     this.#isMissing = !folders.includes(folder);

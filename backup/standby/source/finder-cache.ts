@@ -1,6 +1,7 @@
 /**
- * Keeps a MomentFinder from one plan to the next, so that a standby reads each header of the archive once.
- * Invariant: a finder is kept only while the standby stays where it is, or goes to the moment that this finder chose.
+ * Reuses a MomentFinder from one plan to the next, so that a standby reads each log header only once.
+ *
+ * Invariant: the finder is discarded if the standby moves anywhere other than to the moment that the finder chose.
  */
 
 import { isSamePosition } from "../../archive/core/chain.ts";

@@ -39,7 +39,7 @@ export class GoalPlaces {
     this.#log = log;
   }
 
-  /** The newest moment up to the limit that can be restored. */
+  /** Returns the newest restorable moment at or before `limitMs`. If there is none, returns the reason for waiting. */
   async findNewest(limitMs: number, call: StoreCall): Promise<MomentPlace | Waiting> {
     const windows = (await this.#log.end.read(call)).log?.header.windows ?? [];
     const [first] = windows;

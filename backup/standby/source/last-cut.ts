@@ -1,6 +1,6 @@
 /**
- * Plans the last cut of a promotion. The cut ends exactly where a restore would, which need not be one of the MomentFinder's
- * moments.
+ * Plans the last cut of a promotion. Unlike earlier cuts, it must end exactly where a restore of the same backup, time or latest
+ * moment would.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -78,8 +78,9 @@ export async function planEnd(poll: Poll, end: MomentPlace): Promise<Plan> {
   const { log, standing, finder, signal } = poll;
   const { ends } = end;
   const call = { signal };
-  // Find the slots that may be past the end. A position that is voided, or on an older branch of the log than the backup, does
-  // not count. Such a slot is copied instead.
+  // Select the slots that may have advanced past the promotion's moment.
+  // For a backup, leave out slots at or before its positions. Also leave out slots whose position a failover has undone, because
+  // they are copied again anyway.
   const suspects = standing.positions.map((own, slot) => {
     const last = ends?.[slot]?.position;
     const isOther = own && last && (comparePositions(own, last) <= 0 || finder.voids.isVoid(slot, own));

@@ -30,9 +30,12 @@ export interface LaterQuery {
 }
 
 export interface LaterEntries {
-  /** Each slot's position before its later entries. A slot without later entries keeps the identical position object. */
+  /**
+   * Each slot's position, moved back to before any entries that are later than the moment.
+   * A slot without such entries keeps the same object as in the query, so callers can compare with `===`.
+   */
   readonly positions: Standing["positions"];
-  /** The latest time of any later entry, or 0 if there is none. */
+  /** The time of the newest entry found after the moment, or 0 if there is none. */
   readonly lastMs: number;
   readonly wanted?: { readonly slot: number; readonly timeMs: number };
 }
@@ -46,9 +49,9 @@ export function hasCommands(_: Buffer, { kind }: EntryHeader): boolean {
 }
 
 /**
- * Whether the entry has commands other than the expiry of hash fields.
- * A leader logs such an expiry as one HDEL, even in a read-only table.
- * Below feature level 5 the entry has no EXPIRY_MARK, so every lone HDEL counts as an expiry.
+ * Whether the log entry is a client's write.
+ * An HDEL with which the leader removes expired hash fields does not count. Even a read-only table logs those.
+ * From feature level 5 on, EXPIRY_MARK identifies them. Below that level, any entry that is just one HDEL is taken for an expiry.
  */
 export function isNoExpiry(buf: Buffer, header: EntryHeader): boolean {
   if (!hasCommands(buf, header)) return false;

@@ -22,7 +22,10 @@ export interface LeftOutQuery {
   readonly newest: { readonly key: string; readonly header: LogHeader };
 }
 
-/** Returns a message that says what is left out and why. Undefined if the later entries are known to have no client write. */
+/**
+ * Returns a message that names the slots whose archived writes the promotion leaves out, and the cause.
+ * Returns undefined if the archive certainly has no client writes after `reached`.
+ */
 export async function findLeftOut(log: SourceLog, query: LeftOutQuery, call: StoreCall): Promise<string | undefined> {
   const { reached, newest } = query;
   const { slots } = newest.header;

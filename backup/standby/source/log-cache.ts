@@ -57,7 +57,10 @@ export class LogCache {
     });
   }
 
-  /** The header of an object whose entries will be needed soon. Undefined if it is damaged or missing. */
+  /**
+   * Returns a log object's header, and prefetches its entries if the cache has room.
+   * Returns undefined if the object is damaged or missing.
+   */
   async headerAhead({ key, sizeBytes }: ListedObject, call: StoreCall): Promise<LogHeader | undefined> {
     if (!this.#objects.has(key) && this.#sizeBytes + sizeBytes <= AHEAD_BYTES) {
       this.#sizeBytes += sizeBytes;

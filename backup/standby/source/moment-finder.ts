@@ -38,7 +38,7 @@ export class MomentFinder {
     log.restartAt(timeMs);
   }
 
-  /** The key of the first log object whose checkpoint is not behind the standby. */
+  /** The key of the oldest queued log object. It reaches at least the standby's position in every slot. */
   get firstKey(): string | undefined {
     return this.#queue.firstKey;
   }

@@ -18,10 +18,7 @@ import type { CutPlan, SlotStep } from "../ports.ts";
 import type { LogCache } from "./log-cache.ts";
 import type { Breaks, RouteStart } from "./routes.ts";
 
-/**
- * A cut up to this size stays in memory. That suffices for a cut of CUT_BYTES, plus the one log object by which it may exceed
- * that limit.
- */
+/** A cut up to this size stays in memory. A normal cut fits, because it exceeds CUT_BYTES by at most one log object. */
 const MEMORY_BYTES = 48 * 1024 * 1024;
 /** How many log objects are prefetched. Each has up to about 8 MiB before compression. */
 const LOGS_AHEAD = 4;

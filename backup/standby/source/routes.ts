@@ -36,7 +36,10 @@ export interface RouteStart extends ChainStart {
 }
 
 export interface Route {
-  /** Undefined if a slot has a break. Its `logs` leave out the objects that have only entries after the moment. */
+  /**
+   * The log entries to apply in each slot. Undefined if any slot must be copied instead.
+   * `chains.logs` omits the log objects whose entries are all after the moment.
+   */
   readonly chains: Chains<RouteStart> | undefined;
   readonly breaks: Breaks;
 }
@@ -83,7 +86,10 @@ async function walk(
   return { chains: chains && { ...chains, logs: chains.logs.filter(({ key }) => !laterKeys.has(key)) }, breaks };
 }
 
-/** Returns the chains from the standby's positions to the moment. If any slots need a copy, returns only their breaks. */
+/**
+ * Finds the log entries that lead from the standby's positions to the moment.
+ * If any slot must be copied instead, `chains` is undefined, and `breaks` lists those slots.
+ */
 export async function findRoute(
   log: SourceLog,
   { place, positions, breaks: known }: RouteQuery,
@@ -104,7 +110,8 @@ export async function findRoute(
 function requireCopiesAfterGaps(place: MomentPlace, { slots }: LogHeader, breaks: Breaks): void {
   const bare = [...breaks].filter(([slot, { missing }]) => {
     const { position, base } = slots[slot] as SlotCheckpoint;
-    // Require the same term, because after a failover the chain may no longer contain the missing entry.
+    // The slot cannot be rebuilt if the missing entry lies between its newest base copy and its last position.
+    // This is certain only within one term, because a failover may have replaced that entry.
     return missing?.term === position.term && base.index < missing.index && missing.index <= position.index;
   });
   if (bare.length > 0)

@@ -23,7 +23,7 @@ export class SourceLog implements LogObjects {
   readonly end: ArchiveEnd;
   readonly #forward: ForwardLog;
   #mark: LogMark = { floorMs: 0, archivers: {} };
-  /** The newest of the objects that were listed, ascending. */
+  /** The most recent log objects that `listMore` has returned, sorted by key. At most MAX_LISTED are kept. */
   #listed: ListedLog[] = [];
 
   constructor(

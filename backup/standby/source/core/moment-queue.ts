@@ -19,12 +19,15 @@ const MAX_MARKS = 4096;
  */
 const LEAST_STEP_MS = 1000;
 
-/** The moments that one log object adds. */
+/** One entry of the queue: the time span that one log object newly makes restorable. */
 interface Mark {
   readonly logKey: string;
   readonly fromMs: number;
   readonly untilMs: number;
-  /** `sizeBytes` and `followsBreak` cover all log objects since the previous mark. */
+  /**
+   * `sizeBytes` is the total size of the log objects since the previous Mark.
+   * `followsBreak` is true if there is a gap among them.
+   */
   readonly sizeBytes: number;
   readonly followsBreak: boolean;
   /** True if a failover has undone some of this log object's last entries. The standby then skips the object's moments. */
@@ -37,7 +40,7 @@ export interface CutMoment {
 }
 
 export interface Choice extends CutMoment {
-  /** The range has later moments, which are left to the next cut. */
+  /** True if the standby may advance beyond this moment, and needs another cut to do so. */
   readonly hasMore: boolean;
 }
 
@@ -80,7 +83,8 @@ export class MomentQueue {
     unmarked.sizeBytes += header.runs.reduce((sum, { sizeBytes }) => sum + sizeBytes, OBJECT_BYTES);
     unmarked.followsBreak ||= news.followsBreak;
     const window = header.windows.at(-1);
-    // Ignore an object of a lagging archiver. Any earlier entries that it adds were voided by a failover.
+    // Ignore an object whose window ends before the moments already queued, because it comes from a second archiver that lags.
+    // If it has entries that no other object has, a failover has undone them.
     if (window === undefined || window.untilMs < this.coveredMs) return;
     if (header.slots.some(({ sinceMs }) => sinceMs === 0)) return;
     const chainsMs = header.slots.reduce((most, { sinceMs }) => Math.max(most, sinceMs), window.fromMs);
@@ -130,7 +134,7 @@ export class MomentQueue {
     this.#marks = this.#marks.filter((mark) => mark.logKey !== logKey);
   }
 
-  /** Drops the marks before this log object. Call it when the standby has reached one of the object's moments. */
+  /** Removes the queue's entries before this log object. Call it once the standby has reached a moment in that object. */
   forgetBefore(logKey: string): void {
     const at = this.#marks.findIndex((mark) => mark.logKey === logKey);
     if (at > 0) this.#marks.splice(0, at);

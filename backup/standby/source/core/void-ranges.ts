@@ -1,7 +1,8 @@
 /**
- * Remembers which log positions a failover has voided, and checks the checkpoints of log objects against them.
- * The SlotTrails get no archiver id, so they detect a rewind only by its time.
- * This is cautious, because a false detection would make the standby copy the slot again.
+ * Remembers which log positions the source's failovers have undone, so that the standby does not advance to them.
+ * A slot's position that moves backwards counts as a failover only if its time moves forwards.
+ * Other readers also use the archiver's id as evidence. This one is stricter, because a false alarm would make the standby copy
+ * the slot again.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -18,7 +19,7 @@ const MAX_LOSSES_OF_SLOT = 64;
 interface Loss {
   readonly kept: SlotPosition;
   readonly last: SlotPosition;
-  /** The new leader's time when the archive first showed the failover. */
+  /** The approximate time of the failover: the first time that the archive has from the new leader. */
   readonly foundMs: number;
   /**
    * A log header that ends in this range is outdated if the slot's time in it is before `staleMs`.
@@ -29,9 +30,9 @@ interface Loss {
 
 /** Describes how a log object's entries relate to those of the objects read before it. */
 export interface ObjectNews {
-  /** True if entries that precede the object's runs were never seen. */
+  /** True if the log has a gap before this object, in at least one slot. */
   readonly followsBreak: boolean;
-  /** The earliest time of its new entries, or Infinity. */
+  /** The time of the earliest new entry in the log object, or Infinity if it has none. */
   readonly firstMs: number;
 }
 
@@ -84,7 +85,7 @@ export class VoidRanges {
     return { followsBreak, firstMs };
   }
 
-  /** Whether a later object has shown that this one ends in void entries. */
+  /** Whether this log object's last entries in any slot were undone by a failover, as far as the objects read so far show. */
   hasVoidEntries({ slots }: LogHeader): boolean {
     return slots.some((checkpoint, slot) => this.#hasVoidEnd(slot, checkpoint));
   }
@@ -94,9 +95,10 @@ export class VoidRanges {
   }
 
   /**
-   * Whether the header's checkpoint is behind any of `positions`.
-   * If a failover has voided a position, the checkpoint counts as behind until all its slots are complete up to that failover.
-   * Otherwise one slot could still have its part of a transaction that another slot has lost.
+   * Whether this log object is too old for the standby's next cut, because it ends before one of the standby's `positions`.
+   * If a failover has undone such a position, the rule is different: the object is too old until all its slots reach the time of
+   * that failover.
+   * An earlier cut could keep a transaction in one slot that another slot has lost.
    */
   isBehind({ slots }: LogHeader, positions: Standing["positions"]): boolean {
     const leastMs = slots.reduce((least, { timeMs }) => Math.min(least, timeMs), Number.POSITIVE_INFINITY);
