@@ -26,7 +26,7 @@ import { lostPart, type StandbyTable } from "./standby-table.ts";
 /** How many slots are sent their log entries at once. Each needs a buffer of up to MAX_PIECE_BYTES. */
 const CONCURRENT_STAGES = 16;
 const CONCURRENT_BASES = 4;
-/** How many slots are replayed and copied at once. The number is low because each replay needs a scratch database. */
+/** How many whole slots a cut copies at once. The number is low because a copy may need a replay in a scratch database. */
 const CONCURRENT_REPLAYS = 2;
 /**
  * How often a cut that copies whole slots is retried without progress, which takes about half a minute.
