@@ -264,7 +264,7 @@ export interface SlotMap {
   readonly lagEntries: readonly number[] | null;
 }
 
-/** A table's share of a node's thread. `name` is the table's or the node's, depending on the list. */
+/** One table's share of one node's command thread. On a node's page, `name` is the table. On a table's page, it is the node. */
 export interface ThreadShareView {
   readonly name: string;
   /** The fraction of the thread's time, from 0 to 1. Null if the node does not report it. */
@@ -457,7 +457,7 @@ export interface Preview {
   readonly blockers: readonly string[];
   /** The same action in a shell. */
   readonly command: string;
-  /** A change to make in the manifests, instead of the action or in addition to it. */
+  /** YAML that the user can put in the manifests, as an alternative or a complement to the action. Null if there is none. */
   readonly manifest: Manifest | null;
   /** A single-use token that confirms exactly this preview. null if there is a blocker, or the console is read-only. */
   readonly confirmation: string | null;

@@ -26,7 +26,7 @@ export interface OtherFinding {
 }
 
 const MAX_OTHER_FINDINGS = 100;
-/** Keys with findings are remembered, because a scan may list a key twice. Beyond this limit, a key may be counted twice. */
+/** How many reported keys are remembered, to avoid a second report if SCAN lists a key twice. Further keys may be counted twice. */
 const MAX_REMEMBERED_KEYS = 100_000;
 
 export class Findings {

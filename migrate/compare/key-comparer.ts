@@ -43,7 +43,7 @@ export type KeyVerdict =
 type Depth = "value" | "outline";
 
 interface ComparerOptions {
-  /** How far two expiries may be apart. */
+  /** A key's expiries in the source and the target count as equal if they differ by at most this much. */
   readonly expiryToleranceMs?: number;
   /** Leaves out the consumer groups of streams. */
   readonly skipsGroups?: boolean;
@@ -82,7 +82,10 @@ export class KeyComparer {
     this.#dumps = new DumpShortcut(ends, this.#budget);
   }
 
-  /** Returns the first difference that it finds. Rejects with `Interrupted` and with permanent errors, as a Server does. */
+  /**
+   * Compares the key on both servers, and stops at the first difference.
+   * Rejects with `Interrupted` after a temporary failure, such as a broken connection. Permanent server errors are passed on too.
+   */
   compare(key: Buffer): Promise<KeyVerdict> {
     return this.#judge(key, "value");
   }
@@ -121,7 +124,10 @@ export class KeyComparer {
     return difference ?? (await this.#compareExpiries(key, source.type)) ?? { kind: "equal" };
   }
 
-  /** Returns the key's type if a cheap check has found the values equal. */
+  /**
+   * Tries to prove cheaply that the values are equal, with one GETRANGE or DUMP on each side.
+   * Returns the key's type if that succeeds, or undefined if a full comparison is needed.
+   */
   async #tryShortcuts(key: Buffer): Promise<ValueType | undefined> {
     const ends = this.#ends;
     // The original Pika can store several types under one key, and TYPE reports only one. So the shortcuts prove nothing there.

@@ -38,7 +38,10 @@ export const SIDES = ["source", "target"] as const;
 const MAX_PLAIN_NAME_BYTES = 64;
 const MAX_HEAD_BYTES = 1024;
 
-/** @param values the differing values in full, if `text` may have shortened them. */
+/**
+ * Creates a Difference, with a fingerprint that shows whether a later comparison finds the same one.
+ * @param values the complete differing values, for the fingerprint. Pass them if `text` may have shortened them.
+ */
 export function differ(
   aspect: Difference["aspect"],
   text: string,

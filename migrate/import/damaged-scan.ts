@@ -11,7 +11,10 @@ import type { Names } from "./pika-keys.ts";
 const HASHES = 2 ** 32;
 /** A cursor past the last slot of any table. */
 const END_CURSOR = 2 ** 46;
-/** Probes move away from the failure slowly, so that they do not jump over intact data between two damaged blocks. */
+/**
+ * The distances from a failed cursor at which SCAN is tried again. They grow slowly, so that the search does not jump over intact
+ * data between two damaged blocks.
+ */
 const PROBE = { firstStep: 4096, growth: 1.125 };
 
 /** @throws OperatingError `Refused` for an error reply. */
@@ -23,8 +26,9 @@ export interface SalvagedPage extends Names {
 }
 
 /**
- * Makes progress from a cursor at which a SCAN of `count` keys was refused: it returns some keys before the damage, or
- * skips the damage. @throws `refusal` if the source refuses every SCAN.
+ * Continues a scan after SCAN has failed at `cursor` because of damaged data. It first retries with smaller counts, to return the
+ * keys before the damage. If that fails, it returns a cursor after the damage.
+ * @throws `refusal`, the original error, if SCAN fails at every cursor.
  */
 export async function scanAroundDamage(
   scan: Scan,

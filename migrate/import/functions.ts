@@ -10,7 +10,7 @@ import { findMasters, isAtLeast, readInfo, type ServerFacts } from "../../operat
 import type { Ends, Plan } from "./preflight.ts";
 
 export interface FunctionsOutcome {
-  /** Libraries that the target now has with the source's code. */
+  /** The number of the source's libraries that the target now has with identical code. */
   readonly copiedCount: number;
   /** Names of the libraries that the target already had with other code. */
   readonly kept: readonly string[];

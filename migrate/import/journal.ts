@@ -122,7 +122,8 @@ export class Journal {
 
   /** Saves the position, replacing the file atomically. @throws OperatingError `StateFile` */
   write(given: Position): void {
-    // A resumed run checks the finished databases again. Meanwhile, keep the saved position in the later database.
+    // Never move the saved position back to an earlier database. A run that resumes in database 3 first checks databases 0 to 2
+    // again, and must not lose its progress in database 3 meanwhile.
     const position = given.database < this.#position.database ? this.#position : given;
     this.#position = position;
     writeStateFile(this.path, { version: 1, job: this.#job, position, losses: this.losses });

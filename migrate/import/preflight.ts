@@ -44,7 +44,7 @@ export const OLDEST_RDB_VERSION = 6;
 /** MEMORY USAGE is exact up to this many elements. */
 export const MEMORY_SAMPLES = 1000;
 
-/** Random, so that neither end has a key of this name. */
+/** The key for test commands. Its name is random, so that it exists in neither the source nor the target. */
 const PROBE_KEY = Buffer.from(`pika-import:probe:${randomUUID()}`);
 /** Matches the ACL error for a user who may run the command, but not on that key. */
 const KEY_DENIED = /^NOPERM .*to access .*key/;

@@ -135,7 +135,10 @@ function readMembers(stream: StreamKey, group: Group, lastId: StreamId): Omit<So
   };
 }
 
-/** Pages through rows that begin with their ids, up to `lastId`. Only the items of a page stay in memory, not its reply. */
+/**
+ * Pages through XRANGE or XPENDING up to `lastId`, and yields the rows of each page, converted by `toItem`.
+ * The raw reply is not kept in memory while the caller processes a page.
+ */
 async function* readByIds<Item>(
   source: Server,
   lastId: StreamId,

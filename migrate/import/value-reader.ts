@@ -177,8 +177,8 @@ export class ValueReader {
   }
 
   /**
-   * Reads a Kvrocks string with one GET, and yields it in pieces. Its GETRANGE reads the whole string each time, and does not
-   * work on bitmaps.
+   * Reads a Kvrocks string with one GET, and yields it in pieces.
+   * GETRANGE is avoided, because Kvrocks reads the whole string for each call, and does not support it on bitmaps.
    */
   async *#readAtOnce(key: Buffer): AsyncGenerator<Elements> {
     const value = await this.#source.call(["GET", key], LARGEST_REPLY_BYTES);
@@ -191,8 +191,8 @@ export class ValueReader {
   }
 
   /**
-   * Reads a sorted set of the original Pika with one ZSCAN. Its ZRANGE skips members with the score -inf, and pads the reply with
-   * members of the next sorted set.
+   * Reads a sorted set with one ZSCAN. This works around two bugs in the ZRANGE of the original Pika: it skips members with the
+   * score -inf, and it pads the reply with members of another sorted set.
    */
   async #scanWhole(key: Buffer, maxBytes: number): Promise<Elements | undefined> {
     const [next, items] = itemsOf(await this.#source.call(["ZSCAN", key, 0, "COUNT", MAX_PIECE_ELEMENTS], maxBytes));

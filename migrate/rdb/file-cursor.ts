@@ -65,7 +65,7 @@ export class FileCursor {
     return this.#window.readBigInt64LE(this.#field(8));
   }
 
-  /** The id of a stream's entry, as 16 bytes. */
+  /** Reads a stream entry id that is stored as 16 raw bytes. */
   rawId(): bigint {
     const at = this.#field(16);
     return (this.#window.readBigUInt64BE(at) << 64n) | this.#window.readBigUInt64BE(at + 8);

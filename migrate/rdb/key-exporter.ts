@@ -38,7 +38,7 @@ export interface ExporterDeps {
 
 /** The memory budget for all of the source's replies in flight. It also limits the size of a single DUMP. */
 const BUDGET_BYTES = 64 * 1024 * 1024;
-/** A payload may be twice its MEMORY USAGE estimate, plus this many bytes. */
+/** The size limit of a DUMP reply is twice the key's MEMORY USAGE, plus this many bytes. */
 const SPARE_BYTES = 16 * 1024;
 /** The limit for a value that is read by its type in one command. */
 const SMALL_VALUE_BYTES = 256 * 1024;

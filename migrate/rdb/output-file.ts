@@ -44,7 +44,10 @@ export class OutputFile {
     return this.#version;
   }
 
-  /** Writes the header, or raises its RDB version. The checksum then starts over, because it covers the header. */
+  /**
+   * Makes the file's header state at least this RDB version. If the header changes, the checksum is computed again from the
+   * start.
+   */
   requireVersion(version: number): void {
     if (version <= this.#version) return;
     const header = Buffer.from(`${MAGIC}${String(version).padStart(4, "0")}`);

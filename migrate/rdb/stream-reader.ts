@@ -51,8 +51,8 @@ function readGroup(cursor: FileCursor, version: number): SourceGroup {
   for (const _ of readPendingIds(cursor)) unownedCount++;
   const ownersStart = cursor.offset;
   /**
-   * Yields each consumer, and then NO_CONSUMER for the entries that XNACK has released.
-   * At each yield, the cursor is at that owner's pending ids.
+   * Yields each owner of pending entries, and leaves the cursor at that owner's list of ids.
+   * The owners are the group's consumers, followed by NO_CONSUMER for the entries that XNACK has released.
    */
   function* readOwners(): Generator<{ readonly consumer: Buffer; readonly count: number }> {
     cursor.offset = ownersStart;

@@ -1,6 +1,6 @@
 /**
- * The contents of a gzip file. An import reads at any offset, so they are unpacked into a temporary file first. That file
- * has no name, and disappears with the process.
+ * Provides random access to a gzipped RDB file, by unpacking it into a temporary file first.
+ * The temporary file is unlinked, so it disappears with the process.
  */
 
 import { tmpdir } from "node:os";

@@ -81,7 +81,8 @@ function* readElements(cursor: FileCursor, layout: CollectionLayout, type: numbe
 
 /** Splits a collection into batches. Each batch is a complete value in the same encoding. */
 function* readBatches(cursor: FileCursor, { hasTime, decodeAs, skipItem }: CollectionLayout): Generator<Buffer> {
-  // The default base time for field expiries is 1. That decodes the absolute times that release candidates of Redis 7.4 wrote.
+  // Field expiries are stored as `expiry - base + 1`. The release candidates of Redis 7.4 wrote absolute times and no base.
+  // A default base of 1 lets the same decoder read those.
   const time = Buffer.alloc(TIME_BYTES);
   time[0] = 1;
   if (hasTime) {

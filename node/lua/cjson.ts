@@ -42,8 +42,8 @@ function read(lua: LuaMachine, name: SettingName): number {
 }
 
 /**
- * Creates a Lua function with one optional argument for each named setting.
- * It applies the given values, and returns all the named settings.
+ * Creates a configuration function, such as `cjson.encode_max_depth`. The function takes one optional argument for each setting
+ * in `names`. It stores the arguments that are given, and returns the current values of those settings.
  */
 function configuring(...names: SettingName[]): HostFunction {
   return (lua) => {

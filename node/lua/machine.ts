@@ -23,7 +23,7 @@ import {
 } from "./interpreter-module.ts";
 import { FIRST_UPVALUE, type LuaApi, TYPE } from "./lua-api.ts";
 
-/** The number of loop iterations between two calls of `wantsPause`. They take a fraction of a millisecond. */
+/** The interpreter runs this many loop iterations before it asks `wantsPause` again. That takes a fraction of a millisecond. */
 const FUEL = 50_000;
 /** Just under V8's maximum string length. */
 const MAX_TEXT_LENGTH = 2 ** 29 - 32;

@@ -1,4 +1,7 @@
-/** Bytes that a host function collects for one Lua string. They count as memory of the script. */
+/**
+ * A growing buffer in which JavaScript code, such as `cjson.encode`, builds a Lua string.
+ * It counts towards the script's memory limit.
+ */
 
 import { copyRange } from "../base/bytes/bytes.ts";
 import type { LuaMachine } from "./machine.ts";

@@ -37,7 +37,10 @@ const CALLBACK = 2;
 const MAX_FUNCTIONS = 2_000;
 const MAX_TEXT_BYTES = 8 * 1024;
 
-/** @param functions undefined while no library is being loaded. */
+/**
+ * Implements `redis.register_function`.
+ * @param functions receives the new function. It is undefined if no library is being loaded, and the call is then an error.
+ */
 export function registerFunction(lua: LuaMachine, functions: RegisteredFunctions | undefined): number {
   if (functions === undefined) return raise(lua, `${NAME} can only be called on FUNCTION LOAD command`);
   if (lua.top < 1 || lua.top > 2) return raise(lua, `wrong number of arguments to ${NAME}`);

@@ -29,7 +29,7 @@ export class ReplyFromLua {
     this.#start = reply.length;
   }
 
-  /** Writes the value at an index from the bottom of the stack, and leaves the stack as it is. */
+  /** Writes the Lua value at stack position `index`, which must be positive, to the reply. The stack stays unchanged. */
   write(index: number, depth = 0): void {
     const lua = this.#lua;
     const reply = this.#reply;

@@ -129,7 +129,7 @@ function unpack(lua: LuaMachine): number {
   return lua.top - base;
 }
 
-/** The length of a field `c0` is the value that was unpacked before it. */
+/** Pops the previously unpacked value, and returns it as a length. The format `c0` means a string of that length. */
 function popSize(lua: LuaMachine, base: number): number {
   if (lua.top === base || !lua.api.lua_isnumber(lua.state, -1)) throw new LuaError("format 'c0' needs a previous size");
   const sizeBytes = Math.trunc(lua.number(-1));

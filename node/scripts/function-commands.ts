@@ -24,8 +24,8 @@ import { readLibraryName } from "./shebang.ts";
 import { LOAD_TIMEOUT, type SlicedLoads } from "./sliced-loads.ts";
 
 /**
- * The time limit for loading a stored library. It exceeds LOAD_MS, because an accepted library must also load on a slower or
- * busier node.
+ * The time limit for loading a library that FUNCTION LOAD has already accepted.
+ * It is higher than LOAD_MS, so that the library also loads on a slower or busier node.
  */
 const RELOAD_MS = 2 * LOAD_MS;
 /** FUNCTION runs in slot 0, which a transaction of another slot cannot reach. */

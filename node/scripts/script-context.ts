@@ -20,10 +20,10 @@ import { KeptWrites, requireScriptMemory } from "./limits.ts";
 
 export const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 const READ_ONLY = "ERR Write commands are not allowed from read-only scripts.";
-/** How many denials of one script run are added to ACL LOG. A script can catch them, and so cause any number. */
+/** One script run adds at most this many entries to ACL LOG. A script could otherwise flood the log by catching denials in a loop. */
 const MAX_LOGGED_DENIALS = 16;
 
-/** The calling script, as a session command sees it. */
+/** The interface through which a non-data command, such as PUBLISH, accesses the script that called it. */
 export interface CallingScript {
   readonly table: number;
   /** The ACL user that runs the script. Undefined for a table's own login and for the administrator. */
@@ -34,7 +34,7 @@ export interface CallingScript {
   callData(argv: Argv, reply: ReplyWriter): void;
 }
 
-/** A session command that scripts may call. */
+/** A command that scripts may call and that the node handles outside any slot, such as PUBLISH. */
 export interface NodeCommand {
   /** Whether the command has side effects, as PUBLISH does. A read-only script may not call it. */
   readonly hasEffect?: boolean;

@@ -1,4 +1,4 @@
-/** A long list, one page at a time. */
+/** A hook that paginates a long list. */
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";

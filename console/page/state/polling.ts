@@ -9,7 +9,7 @@ import { DISCONNECTED, request } from "./server.ts";
 const INTERVAL_MS = 1000;
 const LEAST_PAUSE_MS = 250;
 
-/** The newest reply of any view. */
+/** The fields that all views share, such as the cluster's name and the server's time, from the latest successful poll. */
 export const frame = signal<Frame | null>(null);
 export const isDisconnected = signal(false);
 

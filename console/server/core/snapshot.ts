@@ -1,4 +1,4 @@
-/** What the console knows about a cluster at one moment, and which cluster that is. Pure. */
+/** The types for the cluster that the console shows (Target), and for that cluster's state at one moment (Snapshot). Pure. */
 
 import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import type { LiveReply } from "../../../node/meta/api/insight-api.ts";

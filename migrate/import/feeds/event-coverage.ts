@@ -1,7 +1,7 @@
 /**
- * Finds out whether a master's keyspace events cover its writes, without reading its configuration. Pure.
- * `notify-keyspace-events` switches events on by class. One event proves that its class is on, and the command statistics show
- * which classes the writes have needed.
+ * Checks whether a master sends keyspace events for all its writes, without using CONFIG GET. Pure.
+ * `notify-keyspace-events` enables events by class, such as `h` for hashes. Receiving one event proves that its class is enabled.
+ * INFO commandstats shows which write commands have run, and thus which classes must be enabled.
  */
 
 import type { Info } from "./master-state.ts";

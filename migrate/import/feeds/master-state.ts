@@ -90,8 +90,8 @@ export function findChange(before: readonly MasterState[], now: readonly MasterS
 }
 
 /**
- * Returns a lower bound on the clients' changes between two polls. An RDB save resets the counter, and so hides some changes.
- * Returns undefined if a master has no such counter.
+ * Counts the writes between two polls, from `rdb_changes_since_last_save`. Returns undefined if a master lacks that counter.
+ * The result can be too low, because an RDB save resets the counter.
  */
 export function countChanges(before: readonly MasterState[], now: readonly MasterState[]): number | undefined {
   let count = 0;
@@ -112,7 +112,7 @@ export function findLoss(before: readonly MasterState[], now: readonly MasterSta
     if (hasLostData(former, state)) return { who: `the source at ${state.name}`, before: former, now: state };
     removed.delete(former);
   }
-  // The keys of a master that has left the cluster must have arrived at the others.
+  // If masters have left the cluster, check that the other masters have gained their keys. Otherwise those keys are lost.
   const [had, has, moved] = [sumOf(before), sumOf(now), sumOf([...removed])];
   const arrived = {
     keyCount: Math.max(Math.min(1, has.keyCount), moved.keyCount + has.keyCount - had.keyCount),

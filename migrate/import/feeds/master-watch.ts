@@ -119,7 +119,8 @@ export class MasterWatch {
   }
 
   /**
-   * Returns the master's state. By then, every change that was acknowledged before the call has been announced, or shows in that
+   * Reads the master's state, and waits for pending change notifications.
+   * Afterwards, every write from before the call has either been passed to the callbacks, or is detectable from the returned
    * state.
    */
   async poll(): Promise<MasterState> {

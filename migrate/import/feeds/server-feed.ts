@@ -233,7 +233,10 @@ class ServerFeed implements ChangeFeed {
     this.finalPassReason = watches.map(({ gap }) => gap).find(Boolean);
   }
 
-  /** Returns the reason for a full pass, if the states show one. */
+  /**
+   * Compares the masters' states with those of the previous poll. If changes may have been missed, as after a restart, returns
+   * the reason why all keys must be copied again.
+   */
   #compare(states: readonly MasterState[]): string | undefined {
     if (this.#kind !== "table") {
       refuseLoss(findLoss(this.#states, states));

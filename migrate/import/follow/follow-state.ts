@@ -9,8 +9,8 @@ import { writeStateFile } from "../journal.ts";
 export const DEFAULT_STATE_FILE = "pika-import-follow.json";
 
 /**
- * The state file is written before the first key is copied. It is written only if the import may delete keys that only the
- * target has.
+ * The schema of the state file. The file is written after the startup checks, and before the first key is copied.
+ * So its existence shows that the import was allowed to delete the keys that only the target has.
  */
 const stateSchema = z.object({
   kind: z.literal("follow"),

@@ -100,7 +100,10 @@ export class FollowStatus {
     return `following: ${parts.join(", ")}, expected pause ${(pauseMs / 1000).toFixed(1)} s`;
   }
 
-  /** Prints newly known data that cannot be copied. The user must learn of it before stopping the writers for `finish`. */
+  /**
+   * Prints a warning as soon as some data is known to be impossible to copy.
+   * The user should see that before stopping the application's writes for `pika import finish`.
+   */
   #sayLosses(): void {
     const { follower, feed, keyspaces, output } = this.#deps;
     const lines = [...keyspaces.losses, ...follower.gaps, ...follower.losses].map((loss) => `not copied: ${loss}`);

@@ -63,7 +63,7 @@ export class Follower implements FeedListener {
   gaps: readonly string[] = [];
   /** Messages about data that the final steps are already known to be unable to copy. */
   losses: readonly string[] = [];
-  /** Set once the target has evicted keys. */
+  /** A message for the user, set once the target has evicted keys. */
   eviction: string | undefined;
   /** An unexplained difference that `finish` has found. It stays set if that `finish` fails, until the next full pass begins. */
   suspicion: string | undefined;

@@ -15,7 +15,7 @@ export interface CopyResult {
   readonly lifeMs?: number | undefined;
   /** Why the target lacks the value or a part of it. */
   readonly failure: string | undefined;
-  /** The target has the value, except for the part that `failure` names. */
+  /** True if the value was written to the target. If `failure` is set too, it describes a part that is missing. */
   readonly isWritten: boolean;
 }
 

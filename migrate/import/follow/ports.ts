@@ -36,7 +36,10 @@ export interface ChangeFeed {
   readonly finalPassReason?: string | undefined;
   /** Set if ordinary writes may go unannounced. A phrase for the user. */
   readonly silentWriteReason?: string | undefined;
-  /** A count of the clients' writes in all databases, as of the last barrier. It may miss some writes, but never counts expiries. */
+  /**
+   * The number of client writes to the source, in all databases, as of the last call of `barrier`.
+   * It may miss some writes, but never includes expiries.
+   */
   readonly changeCount?: number | undefined;
   /** Resolves when every later change will reach the listener, as keys or as a reset. @throws OperatingError `Unfit` */
   start(listener: FeedListener): Promise<void>;
@@ -69,7 +72,7 @@ export interface CopyObserver {
 export interface FinalOutcome {
   /** Keys that differ and must be copied again, after which the final steps are repeated. */
   readonly differing: readonly { readonly key: Buffer; readonly database: number }[];
-  /** The keys of a sample that differ although the target has not failed over. They must be copied again too. */
+  /** Sampled keys that differ between source and target, with no failover of the target to explain it. They must be copied again. */
   readonly unequal?: FinalOutcome["differing"];
   /** A message, set if the target has evicted keys. It is printed like an entry of `losses`. */
   readonly eviction?: string | undefined;

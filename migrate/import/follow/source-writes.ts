@@ -67,7 +67,8 @@ export class SourceWrites {
       if (logged?.isComplete) return undefined;
     }
     if (this.#mayHoldForeignNames) return undefined;
-    // Each expiry lowers the key count. If more keys vanished than the count fell, clients have created and deleted keys.
+    // Keys that were reported as changed and no longer exist may simply have expired, but then the key count must have fallen by
+    // as many. Any surplus consists of keys that clients have created and deleted again.
     const unexplainedCount = this.#vanished.size - Math.max(0, this.#firstKeyCount - keyspaces.sourceKeyCount);
     return unexplainedCount > 0 ? `${formatKeys(unexplainedCount)} came and went` : undefined;
   }
@@ -137,7 +138,7 @@ export class SourceWrites {
     return new Map(await Promise.all(names.map(read)));
   }
 
-  /** Whether a held name may belong to a database that is not imported. */
+  /** Whether a key that was reported as changed may be in a database that is not imported. CLIENT TRACKING omits the database. */
   get #mayHoldForeignNames(): boolean {
     return !this.#deps.keyspaces.isWholeSource && this.#deps.follower.hasOmittedDatabase;
   }

@@ -77,8 +77,8 @@ export async function checkStart(
     rival !== undefined || isTargetEmpty ? { writes: rival } : await findTargetWrites(keyspaces, deps);
   const laterWrites = isResumed && !isTargetEmpty && (await findWritesSinceStop(saved, keyspaces));
   const lostMarker = isResumed && sample.lacksMarker && "it has keys, and the import's marker is gone";
-  // When resuming, ignore changes that may be expiries of hash fields.
-  // The copied fields keep expiring, and the import must resume unattended.
+  // When resuming, do not suspect another writer if the target's only changes may be expiring hash fields.
+  // The fields that the earlier run copied keep expiring, and a restarted import must continue without the user's help.
   const doubt = isResumed && use.mayBeExpiry ? undefined : use.doubt;
   const victim = {
     name: target,

@@ -1,8 +1,9 @@
 /**
- * The names of the keys that were written to the target, oldest first. Each has the round of TargetWatch in which its write was
- * acknowledged. The names are packed into chunks, because the first copy adds tens of thousands a second.
+ * Remembers the keys that the import recently wrote, so that it can copy them again if the target loses writes.
+ * Each key is stored with its round: the number of the last TargetWatch check before the write was acknowledged.
  *
- * A record is the round, the database and the key's length, each in 4 bytes, and then the key.
+ * The records are packed into buffers, oldest first, because the initial copy adds tens of thousands a second.
+ * A record has the round, the database and the key's length, each in 4 bytes, and then the key.
  */
 
 export interface KeyName {
@@ -62,7 +63,10 @@ export class RecentNames {
     }
   }
 
-  /** Returns the names from `round` onwards, with duplicates. Returns undefined if some of them were dropped. */
+  /**
+   * Returns the keys that were written in `round` or later, with duplicates.
+   * Returns undefined if the list would be incomplete, because some of those names were dropped to free memory.
+   */
   listSince(round: number): KeyName[] | undefined {
     if (round <= this.#droppedRound) return undefined;
     return this.#chunks.flatMap((chunk) => (chunk.lastRound < round ? [] : readChunk(chunk, round)));

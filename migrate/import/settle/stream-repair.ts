@@ -19,7 +19,7 @@ import { LARGEST_REPLY_BYTES } from "../value-reader.ts";
 import { settleAll } from "./target-markers.ts";
 
 export interface Repair {
-  /** The entries differ, so the stream must be copied whole. */
+  /** True if the stream's entries differ. A repair cannot fix that, so the whole stream must be copied again. */
   readonly hasOtherEntries: boolean;
   /**
    * A digest of the changes that the target needed, or "" if it needed none.

@@ -25,7 +25,7 @@ export interface StreamFindings {
 }
 
 interface Walk extends StreamFindings {
-  /** When the final steps began, in monotonic ms. */
+  /** When `settle` was called, in monotonic ms. A consumer that reads after this time counts as still active. */
   readonly startMs: number;
   /** The latest time at which a consumer may have read. */
   lastReadMs: number;
@@ -112,7 +112,7 @@ export class StreamSettler {
     // Run the other work even if streams differ. A stream may never become equal, and must not block the other steps.
     await meanwhile();
     if (walk.differing.length >= MAX_FINDINGS) return findings;
-    // Clear the list, because the second walk finds the differing streams again.
+    // Clear the list to avoid duplicates. The second pass over the streams finds the differing ones again.
     walk.differing.length = 0;
     const leftMs = Math.min(QUIET_MS, walk.lastReadMs + QUIET_MS - this.#clock.monotonicMs());
     if (leftMs > 0) await delay(this.#clock, leftMs);

@@ -85,7 +85,7 @@ export class Backlog {
     return names;
   }
 
-  /** Marks a name from a scan as in flight. Returns false if it is already in flight or waiting. */
+  /** Marks a key that a scan has listed as being copied. Returns false if the key is already queued or being copied. */
   acquire(name: KeyName): boolean {
     if (this.#inFlight.has(name) || this.#waiting.has(name)) return false;
     this.#inFlight.add(name);
@@ -98,8 +98,9 @@ export class Backlog {
   }
 
   /**
-   * Delays the next copy of a large key in proportion to its size. The delay stays under half of the key's TTL, so that an
-   * extended expiry reaches the target in time.
+   * Records the cost of a copy. For a large key, it delays the next copy in proportion to the key's size.
+   * The delay stays under half of the key's TTL. Otherwise the key could expire in the target, although a client has extended its
+   * TTL in the source.
    */
   noteCost(name: KeyName, cost: CopyCost, nowMs: number): void {
     if (this.#large.size > 0) this.#large.delete(name);
