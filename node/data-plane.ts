@@ -34,7 +34,7 @@ import { nodeOptions } from "./options/node-options.ts";
 import { EngineSlotCopies } from "./shard/copies/slot-copies.ts";
 import { DiskRoom } from "./shard/disk/room.ts";
 import { FieldReaper } from "./shard/field-reaper.ts";
-import { LogKeeper } from "./shard/log-keeper.ts";
+import { LogTrimmer } from "./shard/log-trimmer.ts";
 import { replayAtStart } from "./shard/replay/start-replay.ts";
 import { LogHistory } from "./shard/replica/log-history.ts";
 import { SlotHost } from "./shard/replica/slot-host.ts";
@@ -130,7 +130,7 @@ export class DataPlane implements Service {
   #log: Binlog | undefined;
   #shards: Shards | undefined;
   #host: SlotHost | undefined;
-  #keeper: LogKeeper | undefined;
+  #logTrimmer: LogTrimmer | undefined;
   #expiryClock: ExpiryClock | undefined;
   #starting: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | undefined;
@@ -193,8 +193,8 @@ export class DataPlane implements Service {
   }
 
   /** The component that deletes old binlog segments. */
-  get keeper(): LogKeeper {
-    return present(this.#keeper, "a started data plane's log keeper");
+  get logTrimmer(): LogTrimmer {
+    return present(this.#logTrimmer, "a started data plane's log trimmer");
   }
 
   get report(): StartReport {
@@ -277,7 +277,7 @@ export class DataPlane implements Service {
     await host.dropLeftovers();
     this.#room.start();
     this.engine.start();
-    this.#keeper?.start();
+    this.#logTrimmer?.start();
     const replayedCount = await replayAtStart(
       { node, shards, clock },
       {
@@ -310,13 +310,13 @@ export class DataPlane implements Service {
     await this.#starting.catch(() => undefined);
     this.#room.stop();
     this.#expiryClock?.stop();
-    await this.#keeper?.stop();
+    await this.#logTrimmer?.stop();
     this.#shards?.endTurn();
     await this.#shards?.close();
     try {
       await this.engine.close();
       // Everything is flushed, so trim the log now. The next start then has little to read.
-      await this.#keeper?.keep();
+      await this.#logTrimmer?.trim();
     } finally {
       await this.#stopLog();
     }
@@ -398,7 +398,7 @@ export class DataPlane implements Service {
     });
     const copies: SlotCopies = new EngineSlotCopies(
       { engine, store, node, shards, room },
-      () => this.keeper.limits.copyBytes,
+      () => this.logTrimmer.limits.copyBytes,
     );
     const host = new SlotHost({
       engine,
@@ -426,7 +426,7 @@ export class DataPlane implements Service {
     this.#gate.shards = shards;
     this.#shards = shards;
     this.#host = host;
-    this.#keeper = new LogKeeper(
+    this.#logTrimmer = new LogTrimmer(
       {
         followerBytes: this.#options.followerLogBytes ?? nodeOptions.followerLogBytes.default,
         copyBytes: this.#options.copyLogBytes ?? nodeOptions.copyLogBytes.default,

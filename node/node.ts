@@ -306,10 +306,7 @@ class PikaNode implements RunningNode {
         segmentBytes,
         followerLogBytes,
         copyLogBytes,
-        reserveLimitBytes: Math.max(
-          LEAST_RESERVE_BYTES,
-          RESERVE_MEMTABLES * this.#limits.memory.rocks.writeBufferBytes,
-        ),
+        reserveLimitBytes: Math.max(LEAST_RESERVE_BYTES, RESERVE_MEMTABLES * this.#limits.memory.rocks.memtableBytes),
         ...(diskWatermarkBytes === 0 ? {} : { watermarkBytes: diskWatermarkBytes }),
         hashKeyOf: (table) => hashKeyOf(topology(), table),
         hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
@@ -341,7 +338,7 @@ class PikaNode implements RunningNode {
     await this.#wait.until("its data to be recovered", this.#run(plane));
     directory.noteData();
     this.#plane = plane;
-    for (const keeper of storage.keepers(plane)) await this.#run(keeper);
+    for (const service of storage.services(plane)) await this.#run(service);
     return plane;
   }
 

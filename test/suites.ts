@@ -14,7 +14,7 @@ const SLOW = [
   "backup/restore/{partial-restore,run-restore}",
   "console/server/cluster-views",
   "fuzz/{http,peer}",
-  "node/calls/{forwarding/answerer,multi-slot/large-values,replies/reply-gate,scripts/sliced-call}",
+  "node/calls/{forwarding/forwarding-server,multi-slot/large-values,replies/reply-gate,scripts/sliced-call}",
   "node/clients/{client-limits,connection/client-memory,io/existing-suites,leaderless-slots}",
   "node/commands/{keys/dump-room,many-arguments}",
   "node/engine/{ordered/key-scan,store/disk-store,trees/list-tree}",

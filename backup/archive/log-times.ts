@@ -252,12 +252,12 @@ function isForced(log: TimedLog, previous: TimedLog | undefined): boolean {
  */
 function listSuspects(logs: readonly TimedLog[]): TimedLog[] {
   const runs = new Set<string | undefined>();
-  const followsTrouble = logs.map((log, at) => {
+  const followsFault = logs.map((log, at) => {
     const [previous = log, runCount] = [logs[at - 1], runs.size];
     const pauseMs = Math.max(log.timeMs - previous.timeMs, (log.storedMs ?? 0) - (previous.storedMs ?? 0));
     return runs.add(parseStamp(log.key)?.run).size > runCount || isForced(log, previous) || pauseMs > 2 * IDLE_SEAL_MS;
   });
   return logs.filter(
-    (_, at) => at < FIRST_SUSPECTS || followsTrouble[at - 1] || followsTrouble[at] || (followsTrouble[at + 1] ?? true),
+    (_, at) => at < FIRST_SUSPECTS || followsFault[at - 1] || followsFault[at] || (followsFault[at + 1] ?? true),
   );
 }

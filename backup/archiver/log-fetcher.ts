@@ -111,7 +111,7 @@ export class LogFetcher {
   }
 
   /** Makes the next round poll all slots. */
-  hurry(): void {
+  pollAllNow(): void {
     for (const poll of this.#polls) poll.dueMs = Number.NEGATIVE_INFINITY;
   }
 

@@ -61,13 +61,13 @@ export class LogFollower {
         if (!(await this.#round(giveUp))) await delay(clock, ROUND_PAUSE_MS, stop).catch(() => undefined);
       }
       await this.#awaitDeletion(giveUp);
-      this.#fetcher.hurry();
+      this.#fetcher.pollAllNow();
       await this.#round(giveUp);
       // Clients may still be writing, so fetch only up to the time that the leaders have just reported.
       const lastMs = log.most((chain) => chain.nowMs);
       for (let hasMore = true; hasMore && log.least((chain) => chain.timeMs) < lastMs; ) {
         await delay(clock, 1, giveUp);
-        this.#fetcher.hurry();
+        this.#fetcher.pollAllNow();
         hasMore = (await this.#round(giveUp)) || backlog.sizeBytes >= backlog.limitBytes;
       }
     } finally {
@@ -85,7 +85,7 @@ export class LogFollower {
     const noticedMs = clock.monotonicMs();
     const ended = { openedCount: links.openedCount, linked: links.linkedNodes, refused: new Set<number>() };
     try {
-      this.#fetcher.hurry();
+      this.#fetcher.pollAllNow();
       await this.#round(signal);
       // Skip the slots that this node has handed over. The regular polls fetch those from their new leaders.
       const slots = this.#listSlotsOn(node).filter((slot) => {

@@ -72,7 +72,7 @@ export class LogUploader {
   }
 
   /** Makes the next log object due at once. */
-  hurry(): void {
+  uploadNow(): void {
     this.#isWanted = true;
   }
 

@@ -116,7 +116,7 @@ export class TableArchiver {
   async findCurrentMs(signal: AbortSignal): Promise<number> {
     const { clock, log } = this.#context;
     const askedMs = clock.monotonicMs();
-    this.#fetcher?.hurry();
+    this.#fetcher?.pollAllNow();
     while (!this.#fetcher?.hasHeardAllSince(askedMs)) await delay(clock, ROUND_PAUSE_MS, signal);
     return log.most((chain) => chain.nowMs);
   }
@@ -139,7 +139,7 @@ export class TableArchiver {
     };
     while (!positions.every(isSettled)) await delay(clock, ROUND_PAUSE_MS, signal);
     const { sealedMs } = log;
-    this.#uploader.hurry();
+    this.#uploader.uploadNow();
     for (; ; await delay(clock, ROUND_PAUSE_MS / 2, signal)) {
       const { stored } = this;
       if (stored !== undefined && (parseStamp(stored.key)?.timeMs ?? 0) > sealedMs) return stored;
@@ -156,7 +156,8 @@ export class TableArchiver {
       const { stored } = this;
       if (stored?.window && stored.window.untilMs >= timeMs) return { log: stored, fromMs: stored.window.fromMs };
       const { window } = log;
-      if (window !== undefined) (window.untilMs >= timeMs ? this.#uploader : this.#fetcher)?.hurry();
+      if (window !== undefined && window.untilMs >= timeMs) this.#uploader.uploadNow();
+      else if (window !== undefined) this.#fetcher?.pollAllNow();
       await delay(clock, ROUND_PAUSE_MS, signal);
     }
   }
@@ -186,7 +187,7 @@ export class TableArchiver {
     const { clock, log } = this.#context;
     log.horizonMs = Math.max(log.horizonMs, horizonMs);
     while (this.stored?.header.windows.some(({ fromMs }) => fromMs < horizonMs)) {
-      this.#uploader.hurry();
+      this.#uploader.uploadNow();
       await delay(clock, ROUND_PAUSE_MS, signal);
     }
   }
@@ -208,7 +209,7 @@ export class TableArchiver {
 
   async #copy(signal: AbortSignal): Promise<void> {
     for (;;) {
-      if (await this.#copier.round(signal)) this.#uploader.hurry();
+      if (await this.#copier.round(signal)) this.#uploader.uploadNow();
       else await delay(this.#context.clock, ROUND_PAUSE_MS, signal);
     }
   }

@@ -166,8 +166,8 @@ class ChangePrinter {
     this.#isStale = isStale;
     const extent = endMs === 0 ? "does not have all slots yet" : `is complete only up to ${formatTime(endMs)}`;
     const remedy = "check that spec.backup includes the table, and that pika status shows no problem";
-    const news = isStale ? `${extent}, so later changes may be missing; ${remedy}` : "is up to date again";
-    this.#warn(`the archive of table ${table} ${news}`);
+    const status = isStale ? `${extent}, so later changes may be missing; ${remedy}` : "is up to date again";
+    this.#warn(`the archive of table ${table} ${status}`);
   }
 
   async #print(events: readonly ChangeEvent[]): Promise<void> {

@@ -27,7 +27,7 @@ import { isDiskFull, removeScratch, scratchError } from "./scratch-directory.ts"
 const MIB = 1024 * 1024;
 const CACHE_BYTES = 64 * MIB;
 const SEGMENT_BYTES = 16 * MIB;
-const BUFFERS = { writeBufferBytes: 16 * MIB, blockCacheBytes: 8 * MIB };
+const BUFFERS = { memtableBytes: 16 * MIB, blockCacheBytes: 8 * MIB };
 const OPEN_FILES = 256;
 /** How long `close` waits for a failed data plane to stop. The plane may otherwise wait for its disk forever. */
 const FAILED_STOP_MS = 2000;

@@ -5,11 +5,11 @@ import { andMore } from "../../node/base/text/list-some.ts";
 import { describePlan } from "../../node/meta/safety/step-plan.ts";
 import {
   type Check,
+  type CopyVerdict,
   checkNone,
   describeVerdict,
   isComplete,
   notMade,
-  type Verdict,
 } from "../../node/meta/safety/verdict.ts";
 import type { Address } from "../../operator/redis/address.ts";
 import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
@@ -36,7 +36,7 @@ export interface DatabaseImport extends Omit<PassDeps, "clock"> {
 }
 
 /** The checks at the end of an import. `values` passes if no key was copied only in part. */
-export type ImportVerdict = Verdict<"keys" | "values" | "functions" | "evictions" | "databases">;
+export type ImportVerdict = CopyVerdict<"keys" | "values" | "functions" | "evictions" | "databases">;
 
 export interface DatabaseOutcome {
   readonly hasAllKeys: boolean;

@@ -1,6 +1,6 @@
 /**
  * Assembles the path from the sources of commands to the slots' executors. Client connections get their lanes from `Calls`, and
- * peer links use its `asker` and `answerer`. It starts before the client server and the peer links, and stops after them.
+ * peer links use its `forwardingClient` and `forwardingServer`. It starts before the client server and the peer links, and stops after them.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -25,8 +25,8 @@ import { SpreadWait, type SpreadWaitDeps } from "./blocking/spread-wait.ts";
 import { Bus } from "./bus.ts";
 import { findDeposed } from "./core/takeovers.ts";
 import { FollowerReads } from "./follower-reads.ts";
-import { Answerer } from "./forwarding/answerer.ts";
-import { Asker } from "./forwarding/asker.ts";
+import { ForwardingClient } from "./forwarding/forwarding-client.ts";
+import { ForwardingServer } from "./forwarding/forwarding-server.ts";
 import { PeerRequests } from "./forwarding/peer-requests.ts";
 import { Lane } from "./lane.ts";
 import { LocalSlots } from "./local-slots.ts";
@@ -75,10 +75,10 @@ export class Calls implements Service {
   readonly blocked: BlockedCalls;
   readonly split: SplitCalls;
   readonly waits: ReplicaWaits;
-  readonly asker: Asker;
+  readonly forwardingClient: ForwardingClient;
   readonly held: HeldReplies;
   readonly followerReads: FollowerReads;
-  readonly answerer: Answerer;
+  readonly forwardingServer: ForwardingServer;
   readonly scripting: Scripting;
   readonly #world: CallWorld;
   readonly #lookouts: Lookouts;
@@ -123,7 +123,7 @@ export class Calls implements Service {
       ...ofScripts,
     });
     const longRuns = new LongRuns({ clock, backlog, blocked, holds: scripting.holds, rests: account.rests });
-    const asker = new Asker(clock, turn, () => routes.brokenLinkCount++);
+    const forwardingClient = new ForwardingClient(clock, turn, () => routes.brokenLinkCount++);
     const world = {
       clock,
       log,
@@ -134,7 +134,7 @@ export class Calls implements Service {
       blocked,
       longRuns,
       scripting,
-      asker,
+      forwardingClient,
       held,
       watchLimit: new WatchLimit(this.tables),
       abandoned: new AbandonedCalls<OpenCall>(),
@@ -154,12 +154,12 @@ export class Calls implements Service {
     this.account = account;
     this.backlog = backlog;
     this.blocked = blocked;
-    this.asker = asker;
+    this.forwardingClient = forwardingClient;
     this.held = held;
     this.followerReads = new FollowerReads(world, executors);
     this.split = new SplitCalls(world, new Prng(deps.seed), this.#openCursors());
     this.waits = new ReplicaWaits(world, deps.waitFollowers);
-    this.answerer = new Answerer({ world, tables: this.tables, requests: new PeerRequests(this) });
+    this.forwardingServer = new ForwardingServer({ world, tables: this.tables, requests: new PeerRequests(this) });
   }
 
   async start(): Promise<void> {
@@ -217,7 +217,7 @@ export class Calls implements Service {
       blocked.serve();
       routes.noteChange();
       held.noteChange();
-      this.asker.wake();
+      this.forwardingClient.wake();
     });
   }
 
@@ -242,7 +242,7 @@ export class Calls implements Service {
     const fromMs = isContended ? clock.monotonicMs() : 0;
     const error = executors.endTurn();
     if (isContended) this.backlog.noteAppend(clock.monotonicMs() - fromMs);
-    this.answerer.flush();
+    this.forwardingServer.flush();
     return error;
   }
 
@@ -269,8 +269,8 @@ export class Calls implements Service {
     this.account.keepTables((table) => topology.tables.has(table as TableId));
     for (const { id, weight } of this.tables.all()) this.account.shares.of(id).weight = weight / DEFAULT_WEIGHT;
     const deposed = this.routes.table === undefined ? undefined : findDeposed(this.routes.topology, topology);
-    this.asker.apply(topology.leases, this.routes.update(topology));
-    if (deposed !== undefined) this.asker.giveUpOn(deposed);
+    this.forwardingClient.apply(topology.leases, this.routes.update(topology));
+    if (deposed !== undefined) this.forwardingClient.giveUpOn(deposed);
     // Run a turn so that the next one starts at the new epoch. Held replies are judged by the epoch at which their turn began,
     // which could be very old on an idle node.
     if (this.routes.hasFailover) this.turn.schedule();

@@ -268,7 +268,7 @@ export class Lane implements CallLane, Pace {
 
   wireNumber(): number {
     const { origin } = this;
-    const numbers = origin === undefined || origin.peer !== undefined ? this.world.asker : origin;
+    const numbers = origin === undefined || origin.peer !== undefined ? this.world.forwardingClient : origin;
     if (this.window.count === 0) this.#wireNumber = numbers.newLaneNumber();
     return this.#wireNumber;
   }

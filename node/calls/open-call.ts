@@ -32,7 +32,7 @@ import type { PopClient } from "./blocking/offer.ts";
 import { fixStart, startIn, startReply } from "./blocking/read-start.ts";
 import type { SocketPoll } from "./blocking/socket-poll.ts";
 import type { AskedCall } from "./forwarding/asked-runs.ts";
-import type { Asker } from "./forwarding/asker.ts";
+import type { ForwardingClient } from "./forwarding/forwarding-client.ts";
 import type { SendWindow } from "./forwarding/send-window.ts";
 import type { Attempt, LocalSlots, Pace } from "./local-slots.ts";
 import { dependencyOf, NO_DEPENDENCY } from "./replies/dependencies.ts";
@@ -81,7 +81,7 @@ export interface CallWorld {
   readonly blocked: BlockedCalls;
   readonly longRuns: LongRuns;
   readonly scripting: Scripting;
-  readonly asker: Asker;
+  readonly forwardingClient: ForwardingClient;
   readonly held: HeldReplies;
   readonly watchLimit: WatchLimit;
   readonly abandoned: AbandonedCalls<OpenCall>;
@@ -270,16 +270,16 @@ export class OpenCall implements AskedCall, SharedRead {
 
   /**
    * Hands the call back, unless it has already been executed. A task that is running on this node is asked to finish now
-   * (`hurry`). Such a task still gives its own reply, unless it is a data read.
+   * (`finishNow`). Such a task still gives its own reply, unless it is a data read.
    */
   cancel(): void {
     const { call } = this;
     if (this.state === "done") return;
     if (this.recall !== undefined) this.recall();
     else if (this.state === "sent" && isShareable(call) && this.#lane.onlyCall === this) {
-      const { routes, asker } = this.#lane.world;
+      const { routes, forwardingClient } = this.#lane.world;
       const node = routes.table?.peerOf(call.table.id, call.slot);
-      if (node !== undefined) asker.find(node, call.table.isConsistent)?.cancelReads(this.laneNumber);
+      if (node !== undefined) forwardingClient.find(node, call.table.isConsistent)?.cancelReads(this.laneNumber);
     }
     if (call.kind !== "task" || this.state !== "parked" || isDataRead(call)) this.#answer(HANDED_BACK);
   }
@@ -517,7 +517,7 @@ export class OpenCall implements AskedCall, SharedRead {
     const { call } = this;
     const { routes } = this.#lane.world;
     const node = call.kind === "task" ? call.node : routes.table?.peerOf(call.table.id, call.slot);
-    if (this.#lane.holds(call)) routes.lookAgain(this.#lane.suspend());
+    if (this.#lane.holds(call)) routes.scheduleRetry(this.#lane.suspend());
     else if (!this.#lane.mayForward || (call.kind === "task" && this.epoch !== routes.epoch)) this.#answer(HANDED_BACK);
     else if (!call.table.exists) this.fail(noTableText(call.table.name));
     else if (node === undefined) this.#awaitRoute(NOT_SERVED);
@@ -526,8 +526,8 @@ export class OpenCall implements AskedCall, SharedRead {
 
   #send(node: NodeId): void {
     const lane = this.#lane;
-    const { asker, routes } = lane.world;
-    const peer = asker.find(node, this.call.table.isConsistent);
+    const { forwardingClient, routes } = lane.world;
+    const peer = forwardingClient.find(node, this.call.table.isConsistent);
     if (peer?.hasRoomFor(this.call)) {
       if (this.#blocking !== undefined) {
         this.#blocking.sentTo = node;
@@ -540,7 +540,7 @@ export class OpenCall implements AskedCall, SharedRead {
       peer.sendOutputLimit(lane.outputLimitBytes);
       peer.send(this);
     } else if (peer === undefined && this.#isOverdue()) this.fail(UNREACHABLE);
-    else asker.lookAgain(lane.suspend());
+    else forwardingClient.scheduleRetry(lane.suspend());
   }
 
   /**
@@ -550,15 +550,16 @@ export class OpenCall implements AskedCall, SharedRead {
    */
   #awaitTakeover(why: string, sinceMs: number): void {
     if (this.state !== "sent") return;
-    const { routes, asker, clock } = this.#lane.world;
+    const { routes, forwardingClient, clock } = this.#lane.world;
     const { table, slot } = this.call;
     const { sentTo, released, endMs } = this.#blocking as BlockingWait;
     const nowMs = clock.monotonicMs();
-    const hasLived = routes.table?.peerOf(table.id, slot) !== sentTo || asker.find(sentTo as NodeId) !== undefined;
+    const hasLived =
+      routes.table?.peerOf(table.id, slot) !== sentTo || forwardingClient.find(sentTo as NodeId) !== undefined;
     const isLate = (released !== undefined || nowMs >= endMs) && nowMs >= sinceMs + routes.waitMs;
     if (released === HANDED_BACK || routes.takeoverEpoch(table.id, slot) > this.epoch) this.onRefused();
     else if (hasLived || isLate) this.#failInDoubt(why);
-    else asker.lookAgain(() => this.#awaitTakeover(why, sinceMs));
+    else forwardingClient.scheduleRetry(() => this.#awaitTakeover(why, sinceMs));
   }
 
   /**
@@ -607,7 +608,7 @@ export class OpenCall implements AskedCall, SharedRead {
   /** Retries the call soon, or fails it with `text` if its deadline has passed. */
   #awaitRoute(text: string): void {
     if (this.#isOverdue()) this.fail(text);
-    else this.#lane.world.routes.lookAgain(this.#lane.suspend());
+    else this.#lane.world.routes.scheduleRetry(this.#lane.suspend());
   }
 
   #isOverdue(): boolean {
@@ -689,7 +690,7 @@ export class OpenCall implements AskedCall, SharedRead {
 
   #awaitTask(task: RunningTask): void {
     this.#become("parked");
-    this.recall = task.hurry;
+    this.recall = task.finishNow;
     if (this.call.isWrite) this.#lane.noteWrite(this.epoch);
     void task.reply.then(
       (bytes) => this.state === "parked" && this.#answer([bytes]),

@@ -20,7 +20,7 @@ import { type CallTarget, LED_SLOTS } from "./slot-call.ts";
  * The polling interval of calls that wait for a leader. Events normally wake them.
  * Polling checks their deadlines, and retries a peer that refused a call without a new epoch.
  */
-const LOOK_AGAIN_MS = 50;
+const RECHECK_MS = 50;
 /** How long a call waits for a leader in a cluster without failover: a node restarts in that time. */
 const RESTART_WAIT_MS = 5_000;
 /**
@@ -48,7 +48,7 @@ export class Routes {
   constructor(self: NodeId, clock: Clock) {
     this.self = self;
     this.#patience = new Patience(clock, HOLD_MS);
-    this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
+    this.#waiters = new Waiters(clock, RECHECK_MS);
   }
 
   get topology(): Topology {
@@ -111,7 +111,7 @@ export class Routes {
   }
 
   /** Calls `again` once, after the next change or a short while. */
-  lookAgain(again: () => void): void {
+  scheduleRetry(again: () => void): void {
     this.#waiters.add(again);
   }
 }

@@ -68,7 +68,7 @@ export interface RunningTask {
   /** Resolves with the reply, once all changes that it reports are in the log. */
   readonly reply: Promise<Buffer>;
   /** Makes the task stop waiting and reply now with its result so far. */
-  readonly hurry?: () => void;
+  readonly finishNow?: () => void;
 }
 
 /** Work for one node that is not a single command on a single slot. A task calls several slots, or waits for followers. */

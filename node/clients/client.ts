@@ -14,7 +14,7 @@ import type { ClientSession, PushReceiver } from "./state/session.ts";
  * - `whenEmpty`: the command did not run. Dispatch it again when the queue is empty.
  * - `retry`: the command did not run. Dispatch it again when `wake` is called.
  */
-export type Verdict = "done" | "later" | "stall" | "whenEmpty" | "retry";
+export type DispatchResult = "done" | "later" | "stall" | "whenEmpty" | "retry";
 
 /** What CLIENT LIST shows of a connection's buffers. */
 export interface BufferUse {

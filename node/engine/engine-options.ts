@@ -24,7 +24,7 @@ const MIN_CHUNKS = 256;
  * LevelDB's own memory, which does not depend on the cache size. It has two memtables of 16 MiB, since large memtables mean fewer
  * compactions. Its block cache has only 8 MiB, because hot records are in the record cache.
  */
-export const LEVEL_WRITE_BUFFER_BYTES = 16 * MIB;
+export const LEVEL_MEMTABLE_BYTES = 16 * MIB;
 export const LEVEL_BLOCK_CACHE_BYTES = 8 * MIB;
 
 /**

@@ -25,7 +25,7 @@ export class View {
    * A prefetch hint for the next `readPage`: the reader will first access the byte this far before the page's end.
    * 0 means no hint.
    */
-  lookBeforeEnd = 0;
+  accessBeforeEnd = 0;
 }
 
 const EMPTY = Buffer.alloc(0);

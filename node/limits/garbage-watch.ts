@@ -10,14 +10,14 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 import { quietly } from "../base/process/quietly.ts";
 
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 /**
  * The most buffer memory outside the cache that is tolerated without a collection.
  * It covers socket input, replies and encoded pages.
  */
 const MAX_GARBAGE_BYTES = 64 * 1024 * 1024;
 /** The number of checks to skip after a collection. Buffers that survived it are still in use. */
-const REST_LOOKS = 10;
+const PAUSE_POLLS = 10;
 
 export interface GarbageWatchDeps {
   readonly clock: Clock;
@@ -34,30 +34,30 @@ export class GarbageWatch implements Service {
   readonly #deps: GarbageWatchDeps;
   #timer: Timer | undefined;
   #wasMuch = false;
-  #restLooks = 0;
+  #pausePolls = 0;
 
   constructor(deps: GarbageWatchDeps) {
     this.#deps = deps;
   }
 
   async start(): Promise<void> {
-    this.#timer = every(this.#deps.clock, LOOK_MS, () => this.#look());
+    this.#timer = every(this.#deps.clock, POLL_MS, () => this.#poll());
   }
 
   async stop(): Promise<void> {
     this.#timer?.cancel();
   }
 
-  #look(): void {
-    if (this.#restLooks > 0) {
-      this.#restLooks--;
+  #poll(): void {
+    if (this.#pausePolls > 0) {
+      this.#pausePolls--;
       return;
     }
     const { bufferBytes, knownBytes, collect, garbageBytes = MAX_GARBAGE_BYTES } = this.#deps;
     const isMuch = bufferBytes() - knownBytes() > Math.min(MAX_GARBAGE_BYTES, garbageBytes);
     if (isMuch && this.#wasMuch) {
       collect();
-      this.#restLooks = REST_LOOKS;
+      this.#pausePolls = PAUSE_POLLS;
     }
     this.#wasMuch = isMuch && !this.#wasMuch;
   }

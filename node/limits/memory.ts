@@ -7,20 +7,20 @@
 
 import { IO_THREAD_BYTES } from "../base/process/io-threads.ts";
 import { cacheBytesFor, cacheFloorFor, DEFAULT_CACHE_BYTES } from "../base/process/memory-limit.ts";
-import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../engine/engine-options.ts";
+import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_MEMTABLE_BYTES } from "../engine/engine-options.ts";
 
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
 
 export interface MemoryBudget {
   readonly cacheBytes: number;
-  /** LevelDB's write buffer, of which it has two, and its cache of blocks. */
-  readonly writeBufferBytes: number;
+  /** LevelDB's memtable, of which it has two, and its cache of blocks. */
+  readonly memtableBytes: number;
   readonly blockCacheBytes: number;
   /** The memory for the indexes of LevelDB's open SST files. */
   readonly indexBytes: number;
-  /** RocksDB's counterparts of `writeBufferBytes` and `indexBytes`. Its indexes may also borrow from the cache. */
-  readonly rocks: { readonly writeBufferBytes: number; readonly indexBytes: number };
+  /** RocksDB's counterparts of `memtableBytes` and `indexBytes`. Its indexes may also borrow from the cache. */
+  readonly rocks: { readonly memtableBytes: number; readonly indexBytes: number };
   /** The limit for the process and its socket buffers, checked when a client needs more memory. The rest is left to the kernel. */
   readonly processBytes: number;
   /** The limit for all buffers outside a full cache: client buffers, and data that is being executed, logged or flushed. */
@@ -39,10 +39,10 @@ export interface MemoryBudget {
  * They still count against `processBytes`, which is checked by measurement.
  */
 const RUNTIME_BYTES = 116 * MIB;
-const LEAST_WRITE_BUFFER_BYTES = 4 * MIB;
-const CACHE_BYTES_A_WRITE_BUFFER_BYTE = 16;
-/** LevelDB's peak memory, in write buffers: two buffers, plus the overlap while one is written out and a third starts. */
-const WRITE_BUFFERS = 2.5;
+const LEAST_MEMTABLE_BYTES = 4 * MIB;
+const CACHE_BYTES_PER_MEMTABLE_BYTE = 16;
+/** LevelDB's peak memory, in memtables: two of them, plus the overlap while one is written out and a third starts. */
+const PEAK_MEMTABLES = 2.5;
 /** Redis's client-query-buffer-limit. */
 const MAX_COMMAND_BYTES = GIB;
 /** By default, a client with more pending output than this is disconnected (client-output-buffer-limit). */
@@ -51,7 +51,7 @@ const MAX_REPLY_BYTES = GIB;
 const OTHER_BUFFER_BYTES = 16 * MIB;
 /** Enough for the indexes of 50,000 SST files, the most that LevelDB keeps open. */
 const MAX_INDEX_BYTES = 13 * GIB;
-const MAX_ROCKS_BUFFER_BYTES = 64 * MIB;
+const MAX_ROCKS_MEMTABLE_BYTES = 64 * MIB;
 /** RocksStore's own JavaScript thread. */
 const STORE_THREAD_BYTES = 12 * MIB;
 const PROCESS_SHARE = 0.82;
@@ -79,13 +79,13 @@ function shareOut(limitBytes: number, chosenCacheBytes: number): MemoryBudget {
   const fittingBytes = cacheBytesFor(limitBytes);
   const cacheBytes = chosenCacheBytes === 0 ? Math.min(DEFAULT_CACHE_BYTES, fittingBytes) : chosenCacheBytes;
   const countedBytes = Math.min(cacheBytes, fittingBytes);
-  // Size the write buffer by the largest cache that would fit. A smaller configured cache does not imply fewer writes.
-  const writeBufferBytes = between(
-    LEAST_WRITE_BUFFER_BYTES,
-    fittingBytes / CACHE_BYTES_A_WRITE_BUFFER_BYTE,
-    LEVEL_WRITE_BUFFER_BYTES,
+  // Size the memtable by the largest cache that would fit. A smaller configured cache does not imply fewer writes.
+  const memtableBytes = between(
+    LEAST_MEMTABLE_BYTES,
+    fittingBytes / CACHE_BYTES_PER_MEMTABLE_BYTE,
+    LEVEL_MEMTABLE_BYTES,
   );
-  const leftBytes = limitBytes - RUNTIME_BYTES - WRITE_BUFFERS * writeBufferBytes - countedBytes;
+  const leftBytes = limitBytes - RUNTIME_BYTES - PEAK_MEMTABLES * memtableBytes - countedBytes;
   const bufferBytes = Math.max(8 * LEAST_COMMAND_BYTES, Math.floor((3 * leftBytes) / 4));
   const workBytes = leftBytes + countedBytes - cacheFloorFor(countedBytes);
   const commandBytes = Math.max(
@@ -94,10 +94,10 @@ function shareOut(limitBytes: number, chosenCacheBytes: number): MemoryBudget {
   );
   return {
     cacheBytes,
-    writeBufferBytes,
-    blockCacheBytes: Math.min(LEVEL_BLOCK_CACHE_BYTES, writeBufferBytes / 2),
+    memtableBytes,
+    blockCacheBytes: Math.min(LEVEL_BLOCK_CACHE_BYTES, memtableBytes / 2),
     indexBytes: between(0, leftBytes / 8, MAX_INDEX_BYTES),
-    rocks: rocksBudget(leftBytes / 4, writeBufferBytes, cacheBytes),
+    rocks: rocksBudget(leftBytes / 4, memtableBytes, cacheBytes),
     processBytes: Math.max(limitBytes * PROCESS_SHARE, limitBytes - LEAST_KERNEL_BYTES),
     bufferBytes,
     clientBytes: Math.max(2 * LEAST_COMMAND_BYTES, Math.floor(leftBytes / 5)),
@@ -111,11 +111,11 @@ function shareOut(limitBytes: number, chosenCacheBytes: number): MemoryBudget {
  * They are kept small if the cache is small, because that setting asks for a small process.
  * @param spareBytes the memory that is left after the budget for buffers.
  */
-function rocksBudget(spareBytes: number, countedBufferBytes: number, cacheBytes: number): MemoryBudget["rocks"] {
+function rocksBudget(spareBytes: number, countedMemtableBytes: number, cacheBytes: number): MemoryBudget["rocks"] {
   const wantedBytes = Math.min(0.4 * spareBytes, cacheBytes / 2);
-  const writeBufferBytes = between(countedBufferBytes, wantedBytes, MAX_ROCKS_BUFFER_BYTES);
-  const extraBytes = 2 * writeBufferBytes - WRITE_BUFFERS * countedBufferBytes + STORE_THREAD_BYTES;
-  return { writeBufferBytes, indexBytes: between(0, spareBytes - extraBytes, Number.MAX_SAFE_INTEGER) };
+  const memtableBytes = between(countedMemtableBytes, wantedBytes, MAX_ROCKS_MEMTABLE_BYTES);
+  const extraBytes = 2 * memtableBytes - PEAK_MEMTABLES * countedMemtableBytes + STORE_THREAD_BYTES;
+  return { memtableBytes, indexBytes: between(0, spareBytes - extraBytes, Number.MAX_SAFE_INTEGER) };
 }
 
 function between(least: number, value: number, most: number): number {

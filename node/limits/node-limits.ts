@@ -42,7 +42,7 @@ export function findLimits(chosen: ChosenLimits, place: Place, log: Logger): Nod
     );
   }
   log.info(
-    { memoryLimit, ...memory, openFileLimit: place.openFiles, cores: place.cores, ioThreads },
+    { memoryLimit, ...toLogFields(memory), openFileLimit: place.openFiles, cores: place.cores, ioThreads },
     "resource limits",
   );
   return {
@@ -51,5 +51,14 @@ export function findLimits(chosen: ChosenLimits, place: Place, log: Logger): Nod
     memoryLimit,
     memory,
     ioThreads,
+  };
+}
+
+/** Returns the budget under its released log field names, which call a memtable's size `writeBufferBytes`. */
+function toLogFields({ memtableBytes, rocks, ...rest }: MemoryBudget): Record<string, unknown> {
+  return {
+    ...rest,
+    writeBufferBytes: memtableBytes,
+    rocks: { writeBufferBytes: rocks.memtableBytes, indexBytes: rocks.indexBytes },
   };
 }

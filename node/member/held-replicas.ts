@@ -10,7 +10,7 @@ import type { SlotHost } from "../shard/replica/slot-host.ts";
 import type { SlotReplica } from "../shard/replica/slot-replica.ts";
 import type { Peering } from "./peering.ts";
 
-const LOOK_EVERY_MS = 100;
+const POLL_EVERY_MS = 100;
 
 export interface HeldReplicasDeps {
   readonly clock: Clock;
@@ -35,21 +35,21 @@ export class HeldReplicas {
     if (undialled.length > 0) return `the links to ${undialled.map(({ name }) => name).join(", ")}`;
     const inSync = new Set<ReplicaId>();
     for (const { replica, isInSync, isLearner } of peering.following()) if (isInSync || isLearner) inSync.add(replica);
-    const isAway = (one: SlotReplica) => this.#missing.has(one.replica) && !isBack(one, inSync);
-    const away = [...host.all()].filter(isAway);
-    this.#missing = new Set(away.map(({ replica }) => replica));
-    const [first] = away;
+    const isMissing = (one: SlotReplica) => this.#missing.has(one.replica) && !isBack(one, inSync);
+    const recovering = [...host.all()].filter(isMissing);
+    this.#missing = new Set(recovering.map(({ replica }) => replica));
+    const [first] = recovering;
     if (first === undefined) return undefined;
     const lacks = { follower: "is not in sync", leader: "is replaying its log", recovering: "has no role" }[first.role];
     const { slot, table } = first;
-    return `${away.length} replicas to recover: the replica of slot ${slot}, table ${table}, ${lacks}`;
+    return `${recovering.length} replicas to recover: the replica of slot ${slot}, table ${table}, ${lacks}`;
   }
 
   /** Resolves when nothing is missing, or after `limitMs`; rejects with the signal's reason. */
   async back(limitMs: number, signal: AbortSignal | undefined): Promise<void> {
     const { clock } = this.#deps;
     const deadlineMs = clock.monotonicMs() + limitMs;
-    while (this.missing() !== undefined && clock.monotonicMs() < deadlineMs) await delay(clock, LOOK_EVERY_MS, signal);
+    while (this.missing() !== undefined && clock.monotonicMs() < deadlineMs) await delay(clock, POLL_EVERY_MS, signal);
   }
 }
 

@@ -37,15 +37,15 @@ export class LeadershipCalls implements ManagerPort {
   }
 
   get kept(): Topology | undefined {
-    return this.#agent.keeper.kept;
+    return this.#agent.topologySaver.kept;
   }
 
   onKept(changed: () => void): () => void {
-    return this.#agent.keeper.onKept(changed);
+    return this.#agent.topologySaver.onKept(changed);
   }
 
-  hurry(): void {
-    this.#agent.hurry();
+  heartbeatNow(): void {
+    this.#agent.heartbeatNow();
   }
 
   async askGrant(epoch: number): Promise<number> {

@@ -39,10 +39,10 @@ import { applyDelta } from "../meta/topology/delta.ts";
 import { forgetUnheld, keepDisplaced, listDisplaced } from "../meta/topology/displaced-tables.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { Topology, TopologyNode } from "../meta/topology/topology.ts";
+import { ManagerErrorLog } from "./manager-error-log.ts";
 import { type ManagerCaller, ManagerLink, type ManagerLinkOptions } from "./manager-link.ts";
-import { ManagerTroubles } from "./manager-troubles.ts";
 import { readTopologyFile, writeTopologyFile } from "./topology-file.ts";
-import { TopologyKeeper } from "./topology-keeper.ts";
+import { TopologySaver } from "./topology-saver.ts";
 
 export interface ManagerAgentOptions extends ManagerLinkOptions, Omit<TopologyNode, "id" | "state"> {
   readonly dataDirectory: string;
@@ -110,7 +110,7 @@ const NOT_ADMITTED = "NameInUse";
 const FATAL_CODES: readonly string[] = ["WrongCluster", "ProtocolVersion"];
 
 export class ManagerAgent implements Service, TopologySource {
-  readonly keeper: TopologyKeeper;
+  readonly topologySaver: TopologySaver;
   /** Called after each heartbeat while somebody watches the cluster. */
   onWatched: (() => void) | undefined;
   /** The zone label of this node's machine, as a manager last reported it. */
@@ -135,7 +135,7 @@ export class ManagerAgent implements Service, TopologySource {
   #confirmedEpoch: number | undefined;
   readonly #admitted = Promise.withResolvers<void>();
   /** Ends the wait for the next heartbeat. */
-  #hurried = new AbortController();
+  #heartbeatPause = new AbortController();
   readonly #wait = { isLogged: false };
   #heartbeatMs = DEFAULT_HEARTBEAT_MS;
   #poll = new AbortController();
@@ -161,7 +161,7 @@ export class ManagerAgent implements Service, TopologySource {
       read: () => readTopologyFile(dataDirectory, options.clusterId),
       write: (topology) => writeTopologyFile(dataDirectory, topology),
     };
-    this.keeper = new TopologyKeeper({ ...deps, write: this.#file.write, signal: this.#stopping.signal });
+    this.topologySaver = new TopologySaver({ ...deps, write: this.#file.write, signal: this.#stopping.signal });
   }
 
   current(): Topology | undefined {
@@ -186,9 +186,9 @@ export class ManagerAgent implements Service, TopologySource {
   }
 
   /** Sends the next heartbeat as soon as the last one is answered. */
-  hurry(): void {
+  heartbeatNow(): void {
     // Pass a reason, or `abort` would create an exception with a stack trace on each call.
-    this.#hurried.abort("hurried");
+    this.#heartbeatPause.abort("a heartbeat is due");
   }
 
   /** Base URLs of all managers that are known. */
@@ -205,7 +205,7 @@ export class ManagerAgent implements Service, TopologySource {
   async start(): Promise<void> {
     try {
       const kept = await this.#file.read();
-      this.keeper.kept = kept;
+      this.topologySaver.kept = kept;
       this.#topology = kept && forgetUnheld(kept);
       this.#displaced = kept === undefined ? [] : listDisplaced(kept);
       this.#received = kept && this.#topology === kept && this.#displaced.length === 0 ? kept : undefined;
@@ -222,9 +222,9 @@ export class ManagerAgent implements Service, TopologySource {
 
   async stop(): Promise<void> {
     this.#stopping.abort(new OperatingError("Stopping", "the node stops"));
-    this.hurry();
+    this.heartbeatNow();
     await this.#loops;
-    await this.keeper.idle();
+    await this.topologySaver.idle();
     this.#link.close();
   }
 
@@ -235,18 +235,18 @@ export class ManagerAgent implements Service, TopologySource {
   async #repeat(step: () => Promise<void>): Promise<void> {
     const { clock, logger } = this.#deps;
     const { signal } = this.#stopping;
-    const troubles = new ManagerTroubles(clock, logger, this.#wait);
+    const errorLog = new ManagerErrorLog(clock, logger, this.#wait);
     let failureCount = 0;
     while (!signal.aborted && !this.#isEnded) {
       try {
         await step();
         failureCount = 0;
-        troubles.end();
+        errorLog.end();
       } catch (error) {
         if (signal.aborted) return;
-        troubles.add(error);
+        errorLog.add(error);
         // Send a heartbeat at once. A broken poll is the first sign of a new leading manager, which waits for heartbeats.
-        if (failureCount === 0) this.hurry();
+        if (failureCount === 0) this.heartbeatNow();
         const retry = failureCount < QUICK_RETRY_COUNT ? QUICK_RETRY : SLOW_RETRY;
         await delay(clock, backoffMs(retry, failureCount++, Math.random()), signal).catch(() => undefined);
       }
@@ -258,8 +258,8 @@ export class ManagerAgent implements Service, TopologySource {
     await this.#registered();
     if (this.#isEnded) return;
     const { clock, report } = this.#deps;
-    const { kept } = this.keeper;
-    this.#hurried = new AbortController();
+    const { kept } = this.topologySaver;
+    this.#heartbeatPause = new AbortController();
     const isFull = this.#wantsFull;
     const positions = this.#changedPositions(isFull);
     const request: HeartbeatRequest = {
@@ -293,13 +293,13 @@ export class ManagerAgent implements Service, TopologySource {
     this.#wantsFull = reply.wantsFull;
     // Keep the known zone if the reply has none. A process never changes its machine.
     this.machineZone = reply.machineZone ?? this.machineZone;
-    if (reply.wantsFull && !isFull) this.hurry();
+    if (reply.wantsFull && !isFull) this.heartbeatNow();
     this.#link.learn(reply.managers, reply.leaderUrl);
     if (reply.state === "retired") this.#fail("NodeRetired", this.#retiredText());
     if (reply.mustRegister) this.#registering = undefined;
     if (reply.isWatched) this.onWatched?.();
     this.#watchPoll(reply.epoch);
-    await delay(clock, this.#heartbeatMs, this.#hurried.signal).catch(() => undefined);
+    await delay(clock, this.#heartbeatMs, this.#heartbeatPause.signal).catch(() => undefined);
   }
 
   /**
@@ -391,7 +391,7 @@ export class ManagerAgent implements Service, TopologySource {
     this.#received = decoded.value;
     this.#topology = keepDisplaced(known, decoded.value, this.#options.nodeId);
     this.#noteDisplaced(this.#topology);
-    this.keeper.keep({ ...this.#topology, managers: this.#link.managers });
+    this.topologySaver.keep({ ...this.#topology, managers: this.#link.managers });
     this.#notify();
   }
 

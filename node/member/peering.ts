@@ -25,7 +25,7 @@ import type { FollowerLag } from "../replication/streams/leader.ts";
 import { ALL_TABLES } from "../wire/replication/archive.ts";
 
 /** How often a starting node checks whether its peers have sent their state on the bus. */
-const GREETING_LOOK_MS = 5;
+const GREETING_POLL_MS = 5;
 
 export interface PeeringOptions {
   readonly identity: PeerIdentity;
@@ -38,7 +38,10 @@ export interface PeeringOptions {
 }
 
 export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles" | "onSkipped"> {
-  readonly calls: Pick<Calls, "asker" | "answerer" | "held" | "followerReads" | "bus" | "noteRoles" | "turn">;
+  readonly calls: Pick<
+    Calls,
+    "forwardingClient" | "forwardingServer" | "held" | "followerReads" | "bus" | "noteRoles" | "turn"
+  >;
   /** The certificate to present to peers, and the CA to verify them with. If undefined, links use plain TCP. */
   readonly tls?: TlsSource | undefined;
   /** Checks whether a silent peer is only busy. Without this probe, a silent peer never counts as busy. */
@@ -64,8 +67,8 @@ export class Peering implements Service {
       onSkipped: (node) => this.#endSilence(node),
     });
     const { dialled, accepted } = this.replication;
-    const dialBack = { onOpen: (link: PeerLink) => this.#pool.hurry(link.peer as NodeId), onClose() {} };
-    const { asker, answerer, held, bus } = deps.calls;
+    const dialBack = { onOpen: (link: PeerLink) => this.#pool.dialNow(link.peer as NodeId), onClose() {} };
+    const { forwardingClient, forwardingServer, held, bus } = deps.calls;
     held.followers = this.replication.leader;
     const { follower, grants, consensus } = this.replication;
     deps.calls.followerReads.freshness = new Freshness({ clock, follower, heardMs: (node) => grants.watch(node) });
@@ -85,17 +88,17 @@ export class Peering implements Service {
       // The commands that are forwarded in a turn are sent together, after all of the turn's sockets have been read.
       atTurnEnd: setImmediate,
       handlers: {
-        ...asker.handlers,
+        ...forwardingClient.handlers,
         ...dialled.handlers,
         ...bus.dialled.handlers,
         heartbeatReply: (link, id, message) => {
-          asker.noteHeard(link);
+          forwardingClient.noteHeard(link);
           bus.noteHeard(link);
           consensus.blocked.forget(link.peer as NodeId);
           dialled.handlers.heartbeatReply(link, id, message);
         },
       },
-      listeners: [asker, ...dialled.listeners, bus.dialled],
+      listeners: [forwardingClient, ...dialled.listeners, bus.dialled],
     });
     this.#server = new PeerServer(
       { ...linkOptions, host: options.host, port: options.port },
@@ -105,8 +108,8 @@ export class Peering implements Service {
         // Replies and log entries reach these links in one batch at the end of the turn, so a microtask is late enough to send
         // them together.
         atTurnEnd: queueMicrotask,
-        handlers: { ...answerer.handlers, ...accepted.handlers, ...bus.accepted.handlers },
-        listeners: [answerer, ...accepted.listeners, bus.accepted, dialBack],
+        handlers: { ...forwardingServer.handlers, ...accepted.handlers, ...bus.accepted.handlers },
+        listeners: [forwardingServer, ...accepted.listeners, bus.accepted, dialBack],
       },
     );
     deps.calls.turn.isLinkBehind = () => this.#server.hasBulkWaiting;
@@ -126,7 +129,7 @@ export class Peering implements Service {
     this.#applyTopology();
     this.replication.start();
     this.#rounds = every(this.#deps.clock, RENEW_MS, () => {
-      this.#deps.calls.asker.noteRound();
+      this.#deps.calls.forwardingClient.noteRound();
       this.#deps.calls.bus.noteRound(RENEW_MS, this.#detectionMs);
     });
   }
@@ -135,7 +138,7 @@ export class Peering implements Service {
     this.#unsubscribe?.();
     this.#unsubscribe = undefined;
     this.#rounds?.cancel();
-    await this.#deps.calls.answerer.stop();
+    await this.#deps.calls.forwardingServer.stop();
     await this.replication.cleanStop.drain();
     await this.replication.stop();
     await Promise.all([this.replication.cleanStop.finish(), this.replication.archiveEnds.finish(ALL_TABLES)]);
@@ -155,8 +158,8 @@ export class Peering implements Service {
   async greeted(): Promise<void> {
     const { clock, calls } = this.#deps;
     const isAwaited = ({ node, wasTried }: PeerStatus) => !wasTried || calls.bus.awaitsGreeting(node);
-    for (let ms = 0; ms < this.#detectionMs && this.peers().some(isAwaited); ms += GREETING_LOOK_MS) {
-      await delay(clock, GREETING_LOOK_MS);
+    for (let ms = 0; ms < this.#detectionMs && this.peers().some(isAwaited); ms += GREETING_POLL_MS) {
+      await delay(clock, GREETING_POLL_MS);
     }
   }
 
@@ -182,7 +185,7 @@ export class Peering implements Service {
 
   /** Forwards sent and not answered. */
   get forwardsInFlight(): number {
-    return this.#deps.calls.asker.inFlightCount;
+    return this.#deps.calls.forwardingClient.inFlightCount;
   }
 
   get #detectionMs(): number {
@@ -195,7 +198,7 @@ export class Peering implements Service {
    */
   #endSilence(node: NodeId): void {
     const link = this.#pool.link(node);
-    if (link !== undefined) this.#deps.calls.asker.noteHeard(link);
+    if (link !== undefined) this.#deps.calls.forwardingClient.noteHeard(link);
     this.replication.consensus.blocked.forget(node);
   }
 

@@ -19,7 +19,7 @@ import { MAX_WAITING_CHANGES, USER_CHANGE_TIMEOUT_MS, type UserStore } from "../
 import type { ManagerAgent } from "./manager-agent.ts";
 
 export interface RelayedUsersDeps {
-  readonly agent: Pick<ManagerAgent, "ask" | "current" | "onChange" | "hurry">;
+  readonly agent: Pick<ManagerAgent, "ask" | "current" | "onChange" | "heartbeatNow">;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -68,7 +68,8 @@ export class RelayedUsers implements Service {
     const { agent } = this.#deps;
     const before = this.#lists;
     this.#lists = [...(agent.current()?.tables.values() ?? [])].flatMap(({ users }) => (users ? [users] : []));
-    if (before.length !== this.#lists.length || before.some((users, i) => users !== this.#lists[i])) agent.hurry();
+    if (before.length !== this.#lists.length || before.some((users, i) => users !== this.#lists[i]))
+      agent.heartbeatNow();
   }
 
   async #enqueue(name: string, change: UserChange): Promise<number> {

@@ -129,7 +129,7 @@ export class PeerPool implements Service {
   }
 
   /** Dials the node now instead of waiting out the backoff. Call it when the node is known to be up again. */
-  hurry(node: NodeId): void {
+  dialNow(node: NodeId): void {
     const peer = this.#peers.get(node);
     if (!this.#isRunning || peer === undefined || peer.link !== undefined || peer.socket !== undefined) return;
     peer.timer?.cancel();

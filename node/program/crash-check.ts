@@ -72,7 +72,7 @@ export class CrashCheck {
   }
 
   /** Runs the checks that come before opening the database. Returns the first damaged file, if any. */
-  async look(signal: AbortSignal): Promise<DamagedFile | undefined> {
+  async findDamage(signal: AbortSignal): Promise<DamagedFile | undefined> {
     const short = findShortTable(this.#all);
     if (short !== undefined || this.#ends < SUSPICIOUS_ENDS) return short;
     const untilMs = this.#clock.monotonicMs() + FIRST_READ_MS;

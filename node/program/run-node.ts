@@ -47,7 +47,7 @@ export async function runNode(options: NodeOptions, deps: RunDeps): Promise<void
   while (!deps.signal.aborted) {
     const check: CrashCheck | undefined = keepsDamaged ? undefined : CrashCheck.afterCrash(options.dataDir, clock);
     const found: DamagedFile | undefined =
-      check && (await whileAlive(options, "the database's files to be read", () => check.look(deps.signal)));
+      check && (await whileAlive(options, "the database's files to be read", () => check.findDamage(deps.signal)));
     if (found !== undefined) {
       if (await replaceDamaged(options, unreadable(found), { signal: deps.signal, check })) continue;
       keepsDamaged = true;

@@ -79,9 +79,10 @@ export class LimitedTable implements TableLimits, SlotQuota {
     return this.size?.delaysGrowth === true;
   }
 
-  get hasNews(): boolean {
+  get hasUnreported(): boolean {
     return (
-      Boolean(this.size?.hasNews || this.throttle?.hasNews) || this.counts.evictedKeys !== this.#reportedEvictedKeys
+      Boolean(this.size?.hasUnreported || this.throttle?.hasUnreported) ||
+      this.counts.evictedKeys !== this.#reportedEvictedKeys
     );
   }
 

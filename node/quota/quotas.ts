@@ -126,7 +126,7 @@ export class Quotas implements Service {
   };
 
   #report(tables: readonly LimitedTable[]): void {
-    const reports = tables.filter(({ hasNews }) => hasNews).map((table) => table.takeReport());
+    const reports = tables.filter(({ hasUnreported }) => hasUnreported).map((table) => table.takeReport());
     if (reports.length > 0) this.#topic.broadcast(reports);
     for (const table of tables) this.#confirm(table);
   }

@@ -83,7 +83,7 @@ export class SizeLimit {
     return ledger.awaitsConfirmation && !this.isFull;
   }
 
-  get hasNews(): boolean {
+  get hasUnreported(): boolean {
     if (this.ledger.hasChanges || this.#wantsSizes) return true;
     if (this.evictor === undefined) return this.#sentCanEvict;
     if (this.#canEvictLocally !== this.#sentCanEvict || this.evictor.reportedColdness !== this.#sentColdness)

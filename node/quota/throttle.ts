@@ -71,7 +71,7 @@ export class Throttle {
   }
 
   /** Whether the other nodes need a report. */
-  get hasNews(): boolean {
+  get hasUnreported(): boolean {
     return this.#budget.hasUnreported || this.#budget.ownWaiting > 0;
   }
 

@@ -16,5 +16,5 @@ export interface ManagerPort {
   /** Reports that this node has stopped leading the slots. Resolves with false if the manager may not have received the report. */
   reportSteppedDown(slots: readonly HandedSlot[]): Promise<boolean>;
   /** Sends the next heartbeat to the manager at once, because there is a change to report. */
-  hurry(): void;
+  heartbeatNow(): void;
 }

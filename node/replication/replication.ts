@@ -25,11 +25,11 @@ import type { WantedReplica } from "./core/replica-roles.ts";
 import { ApplyCalls } from "./leadership/apply-calls.ts";
 import { Candidacies } from "./leadership/candidacies.ts";
 import { ClockWatch, type ClockWatchDeps } from "./leadership/clock-watch.ts";
-import { GrantAsker, type GrantAskerDeps } from "./leadership/grant-asker.ts";
 import { Granter } from "./leadership/granter.ts";
 import { HandOvers } from "./leadership/hand-overs.ts";
-import { PositionAnswerer } from "./leadership/position-answerer.ts";
-import { PositionAsker } from "./leadership/position-asker.ts";
+import { LeaseRenewer, type LeaseRenewerDeps } from "./leadership/lease-renewer.ts";
+import { PositionClient } from "./leadership/position-client.ts";
+import { PositionServer } from "./leadership/position-server.ts";
 import type { ManagerPort } from "./manager-port.ts";
 import { Histories } from "./replicas/histories.ts";
 import { IntactReplicas } from "./replicas/intact-replicas.ts";
@@ -46,7 +46,7 @@ import { ReplicationLeader } from "./streams/leader.ts";
 
 export interface ReplicationDeps
   extends Pick<ClockWatchDeps, "machine" | "time">,
-    Pick<GrantAskerDeps, "fullRateNodes" | "onSkipped"> {
+    Pick<LeaseRenewerDeps, "fullRateNodes" | "onSkipped"> {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -86,7 +86,7 @@ export class Replication {
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
   readonly roles: ReplicaRoles;
-  readonly grants: GrantAsker;
+  readonly grants: LeaseRenewer;
   readonly granter: Granter;
   readonly clocks: ClockWatch;
   readonly suspects: SuspectReplicas;
@@ -96,8 +96,8 @@ export class Replication {
   readonly candidacies: Candidacies;
   readonly consensus: Consensus;
   readonly #deps: ReplicationDeps;
-  readonly #asker: PositionAsker;
-  readonly #answerer: PositionAnswerer;
+  readonly #positionClient: PositionClient;
+  readonly #positionServer: PositionServer;
   readonly #applies: ApplyCalls;
   readonly #handOvers: HandOvers;
   readonly #archive: ArchiveSource;
@@ -136,11 +136,11 @@ export class Replication {
       this.candidacies.noteMissed(node);
       this.consensus.noteMissed(node);
     };
-    const grants = new GrantAsker({ ...deps, clocks, lease: host.lease, onMissed });
-    const asker = new PositionAsker({ epoch, defer });
+    const grants = new LeaseRenewer({ ...deps, clocks, lease: host.lease, onMissed });
+    const positions = new PositionClient({ epoch, defer });
     const hasLeft = (node: NodeId) => grants.hasLeft(node);
     const isSuspect = (replica: ReplicaId) => this.suspects.has(replica);
-    const candidacies = new Candidacies({ clock, logger, asker, follower, hasLeft, isSuspect, onMayLead: recheck });
+    const candidacies = new Candidacies({ clock, logger, positions, follower, hasLeft, isSuspect, onMayLead: recheck });
     this.#deps = deps;
     this.leader = leader;
     this.follower = follower;
@@ -155,8 +155,8 @@ export class Replication {
       records: new StopRecords({ ...deps.stopRecords, host: shown, logger }),
     };
     this.cleanStop = new CleanStop({ ...deps, leader, follower, own });
-    this.#asker = asker;
-    this.#answerer = new PositionAnswerer({ host: shown, follower, source, logger, isSuspect, onPromised: recheck });
+    this.#positionClient = positions;
+    this.#positionServer = new PositionServer({ ...deps, host: shown, follower, isSuspect, onPromised: recheck });
     this.archiveEnds = new ArchiveEnds(deps);
     this.#archive = new ArchiveSource(shown, () => source.current(), this.archiveEnds);
     this.#standbys = new StandbyCalls({ clock, logger, leader, host: shown, topology: () => source.current() });
@@ -206,9 +206,9 @@ export class Replication {
       handlers: {
         ...follower.handlers,
         ...grants.handlers,
-        ...this.#asker.handlers,
-        ...this.#applies.askerHandlers,
-        ...this.#histories.askerHandlers,
+        ...this.#positionClient.handlers,
+        ...this.#applies.clientHandlers,
+        ...this.#histories.clientHandlers,
         ...this.cleanStop.dialled.handlers,
         ...consensus.handlers,
         archiveEntries: refuse("entries for an archiver"),
@@ -219,7 +219,15 @@ export class Replication {
         standbyRetimed: refuseStandbyReply,
         standbyRefused: refuseStandbyReply,
       },
-      listeners: [follower, grants, this.#asker, this.#applies, this.#histories, consensus, this.cleanStop.dialled],
+      listeners: [
+        follower,
+        grants,
+        this.#positionClient,
+        this.#applies,
+        this.#histories,
+        consensus,
+        this.cleanStop.dialled,
+      ],
     };
   }
 
@@ -233,9 +241,9 @@ export class Replication {
       handlers: {
         ...leader.handlers,
         ...granter.handlers,
-        ...this.#answerer.handlers,
-        ...this.#applies.answererHandlers,
-        ...this.#histories.answererHandlers,
+        ...this.#positionServer.handlers,
+        ...this.#applies.serverHandlers,
+        ...this.#histories.serverHandlers,
         ...this.cleanStop.accepted.handlers,
         ...consensus.handlers,
         ...archive.handlers,
@@ -282,7 +290,7 @@ export class Replication {
     await this.#removed.stop();
     await this.consensus.stop();
     this.#report?.cancel();
-    await this.#answerer.stop();
+    await this.#positionServer.stop();
     await this.follower.stop();
     this.#learnersReport?.cancel();
   }
@@ -291,24 +299,24 @@ export class Replication {
     const { clock, manager, onRoles } = this.#deps;
     this.#led = led;
     this.grants.noteCarriedOut(epoch);
-    this.#handOvers.look(led);
+    this.#handOvers.startDue(led);
     onRoles();
     this.#report?.cancel();
-    this.#report = clock.after(REPORT_ROLES_MS, () => manager.hurry());
+    this.#report = clock.after(REPORT_ROLES_MS, () => manager.heartbeatNow());
   };
 
   #reportLearners(): void {
     this.#learnersReport ??= this.#deps.clock.after(REPORT_LEARNERS_MS, () => {
       this.#learnersReport = undefined;
-      this.#deps.manager.hurry();
+      this.#deps.manager.heartbeatNow();
     });
   }
 
   #noteKept(): void {
     const { manager } = this.#deps;
     this.consensus.noteKept();
-    if (this.granter.promises(manager.kept).length > 0) manager.hurry();
-    this.#handOvers.look();
+    if (this.granter.promises(manager.kept).length > 0) manager.heartbeatNow();
+    this.#handOvers.startDue();
   }
 
   /** Writes the first log entry of each leader that could not write it earlier, because the node had no lease. */

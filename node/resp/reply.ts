@@ -149,7 +149,7 @@ export class ReplyWriter {
    * Whether `clear` will replace the buffer instead of reusing it. If so, callers may keep slices of it without copying.
    * Check this only after the last write.
    */
-  get isGivenAway(): boolean {
+  get isBufferDisposable(): boolean {
     return this.buf.length > KEPT_BYTES;
   }
 

@@ -125,7 +125,7 @@ function describeReplication({ plane, peering, topology }: NodeInfoSources): Inf
   const offset = led.reduce((total, { last }) => total + last.index, 0);
   const followers: string[] = [];
   for (const [id, own] of byNode) {
-    if (own.every(({ mode }) => mode === "away")) continue;
+    if (own.every(({ mode }) => mode === "disconnected")) continue;
     const node = topology()?.nodes.get(id);
     const state = own.every(({ isInSync }) => isInSync) ? "online" : "wait_bgsave";
     const address = `ip=${node?.announceHost ?? "?"},port=${node?.announcePort ?? 0}`;

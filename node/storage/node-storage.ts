@@ -3,7 +3,7 @@
  *
  *   await storage.prepare()                        converts the database, if that was asked for
  *   const plane = new DataPlane(…, storage.store)  opens it
- *   for (const part of storage.keepers(plane)) await part.start()
+ *   for (const part of storage.services(plane)) await part.start()
  */
 
 import { present } from "../base/assert.ts";
@@ -17,7 +17,7 @@ import { openTablesWithin } from "../engine/engine-options.ts";
 import { HeldFiles } from "../engine/leveldb/held-files.ts";
 import { LevelStore } from "../engine/leveldb/leveldb-store.ts";
 import { RocksStore } from "../engine/rocksdb/rocksdb-store.ts";
-import { fitWriteBuffer } from "../engine/rocksdb/tuning.ts";
+import { fitMemtable } from "../engine/rocksdb/tuning.ts";
 import type { DiskStore } from "../engine/store/disk-store.ts";
 import type { BufferSweeper } from "../limits/buffer-sweeper.ts";
 import { DiskUse } from "../limits/disk-use.ts";
@@ -120,9 +120,9 @@ export class NodeStorage {
     return this.#space?.reclaimer.isCompacting ?? false;
   }
 
-  /** Handles the COMPACT command. Returns an error reply, or undefined if the compaction will run. Call it only after `keepers`. */
+  /** Handles the COMPACT command. Returns an error reply, or undefined if the compaction will run. Call it only after `services`. */
   compact(): string | undefined {
-    return present(this.#space, "the keeper of a started node's disk space").compact();
+    return present(this.#space, "a started node's disk space").compact();
   }
 
   async prepare(): Promise<void> {
@@ -134,7 +134,7 @@ export class NodeStorage {
   }
 
   /** The services that run beside a started data plane, in the order of their start. */
-  keepers(plane: DataPlane): readonly Service[] {
+  services(plane: DataPlane): readonly Service[] {
     const { directory, clock, log } = this.#deps;
     const { store } = this;
     const { memory, openFiles, ioThreads } = this.#options.limits;
@@ -166,15 +166,15 @@ export class NodeStorage {
 
   readonly #createStore = (engine: StorageEngine, location: string): DiskStore => {
     const { memory, openFiles } = this.#options.limits;
-    const { writeBufferBytes, blockCacheBytes } = memory;
+    const { memtableBytes, blockCacheBytes } = memory;
     const { noteEntries: onIterated, noteAbandoned: onAbandoned } = this.#deps.sweeper;
     if (engine === "LevelDB") {
       const maxOpenFiles = openTablesWithin(memory.indexBytes);
-      return new LevelStore({ location, writeBufferBytes, blockCacheBytes, maxOpenFiles, onIterated, onAbandoned });
+      return new LevelStore({ location, memtableBytes, blockCacheBytes, maxOpenFiles, onIterated, onAbandoned });
     }
     const { sizeBytes } = measureFileSystem(this.#deps.directory.path);
     const tuning = {
-      writeBufferBytes: fitWriteBuffer(memory.rocks.writeBufferBytes, sizeBytes),
+      memtableBytes: fitMemtable(memory.rocks.memtableBytes, sizeBytes),
       blockCacheBytes,
       indexBytes: indexLimitBytes(memory),
       descriptors: openFiles.database - DATABASE_FILES,

@@ -17,13 +17,13 @@ const ROOT = join(import.meta.dirname, "../..");
 const lacks = process.platform === "linux" && process.getuid?.() === 0 ? "" : "it needs root on Linux";
 
 /** Says when the program begins to load its parts. */
-const TELL_LOADING = `data:text/javascript,import { registerHooks } from "node:module"; import { writeSync } from "node:fs";
+const REPORT_LOADING = `data:text/javascript,import { registerHooks } from "node:module"; import { writeSync } from "node:fs";
 registerHooks({ resolve(name, context, next) { if (name.endsWith("pika.ts")) writeSync(1, "loading"); return next(name, context); } });`;
 
 // The kernel drops a signal that process 1 of a container does not listen to.
 describe.runIf(canRun("the program as process 1", lacks))("pika as PID 1", () => {
   test("exits on a SIGTERM that arrives right after its start", async () => {
-    const program = [process.execPath, "--import", TELL_LOADING, join(ROOT, "bin/pika-start.ts")];
+    const program = [process.execPath, "--import", REPORT_LOADING, join(ROOT, "bin/pika-start.ts")];
     const verb = ["node", "--managers", "http://127.0.0.1:1"];
     const directory = mkdtempSync(join(tmpdir(), "pika-start-"));
     const secret = join(directory, "secret");

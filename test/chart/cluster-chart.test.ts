@@ -9,7 +9,7 @@ import { present } from "../../node/base/assert.ts";
 import { clusterSpec } from "../../operator/api/v1alpha1/pika-cluster.ts";
 import { PORTS, secretNames, selectorOf } from "../../operator/resources/child-names.ts";
 import { ROOT, readVersion } from "../../packaging/checkout.ts";
-import { TestAuthority } from "../support/network/certificates.ts";
+import { TestCa } from "../support/network/certificates.ts";
 import { createWholeNode } from "../support/nodes/whole-node.ts";
 import { startCommand } from "../support/operator/kubectl-plugin.ts";
 import { CLUSTER_CHART, hasHelm, helm, type Rendered, readObjects, valueFlags } from "./helm.ts";
@@ -115,7 +115,7 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
     const write = (files: Readonly<Record<string, string>>): void => {
       for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
     };
-    const authority = await TestAuthority.create("ca");
+    const authority = await TestCa.create("ca");
     const [server, client] = [await authority.issue("nodes", { names: ["a.example"] }), await authority.issue("app")];
     const password = 'pä$$ "word"';
     write({ "tls.crt": server.cert, "tls.key": server.key, "ca.crt": authority.ca, password });

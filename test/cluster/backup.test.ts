@@ -12,7 +12,7 @@ import { type OwnStage, Stage } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 import { hasS3Server, type S3Server, startS3Server } from "../support/backup/s3-server.ts";
 import { freePort } from "../support/free-port.ts";
-import { TestAuthority } from "../support/network/certificates.ts";
+import { TestCa } from "../support/network/certificates.ts";
 import { KubectlPlugin, startCommand } from "../support/operator/kubectl-plugin.ts";
 import { PIKA } from "../support/processes/program.ts";
 import { readBlock } from "../support/runbook.ts";
@@ -81,7 +81,7 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())(
       await bank.until("after-the-mistake", { status: "True" }, "pikabackups");
       await bank.end();
 
-      const { ca, cert, key } = await (await TestAuthority.create("authority")).identity("rescue");
+      const { ca, cert, key } = await (await TestCa.create("authority")).identity("rescue");
       const time = new Date(secondMs).toISOString();
       await rescue.apply(
         ...secrets,

@@ -8,7 +8,7 @@ import { CLUSTER_CHART, valueFlags } from "../chart/helm.ts";
 import { hasCluster } from "../kube/cluster/needs.ts";
 import { Stage } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
-import { TestAuthority } from "../support/network/certificates.ts";
+import { TestCa } from "../support/network/certificates.ts";
 import { KubectlPlugin } from "../support/operator/kubectl-plugin.ts";
 
 const SECURED = {
@@ -62,7 +62,7 @@ describe.runIf(hasCluster("the chart for a cluster"))("the chart for a cluster o
   }
 
   async function createSecrets(): Promise<void> {
-    const authority = await TestAuthority.create("ca");
+    const authority = await TestCa.create("ca");
     const server = await authority.issue("nodes", { names: [`demo.${place.name}.svc.cluster.local`] });
     const client = await authority.issue("client");
     const secrets = {

@@ -11,7 +11,7 @@ import { hasCluster } from "../kube/cluster/needs.ts";
 import { PROGRAM_LAYOUT } from "../kube/images/layout.ts";
 import { type OwnStage, Stage } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
-import { TestAuthority } from "../support/network/certificates.ts";
+import { TestCa } from "../support/network/certificates.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const NAMESPACE = "team";
@@ -94,7 +94,7 @@ describe.runIf(hasCluster())("an external etcd", () => {
   beforeAll(async () => {
     stage = await Stage.openInstalled();
     place = await new StageNamespace(stage, NAMESPACE).create();
-    const authority = await TestAuthority.create("the platform team's");
+    const authority = await TestCa.create("the platform team's");
     const { ca, cert, key } = await authority.identity("store", { names: [HOST, "store-0", "localhost"] });
     const client = await authority.identity("pika");
     await place.apply(

@@ -12,7 +12,7 @@ import type { Pod } from "../kube/cluster/network-policies.ts";
 import { IMAGES, PROGRAM_LAYOUT } from "../kube/images/layout.ts";
 import type { OwnStage } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
-import { TestAuthority } from "../support/network/certificates.ts";
+import { TestCa } from "../support/network/certificates.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
 
@@ -104,7 +104,7 @@ export function testLargeExamples(stageOf: () => OwnStage): void {
   test("the three-zone example, scaled down and with client TLS, runs a node in each zone", async () => {
     await stage.createNamespace("zoned");
     const place = new StageNamespace(stage, "zoned");
-    const { ca, cert, key } = await (await TestAuthority.create("authority")).identity("zoned");
+    const { ca, cert, key } = await (await TestCa.create("authority")).identity("zoned");
     const stringData = { "ca.crt": ca, "tls.crt": cert, "tls.key": key };
     await place.apply({ apiVersion: "v1", kind: "Secret", metadata: { name: "certificate" }, stringData });
     await applySmaller("zoned", "three-zones.yaml", { tls: { mode: "Required", secretRef: { name: "certificate" } } });

@@ -20,7 +20,7 @@ const REPLICAS = (64 + 16) * 2;
 /** So long the clients write where nothing happens. */
 const CALM_MS = 3000;
 /** A machine stays away longer than any limit, so that only its followers can keep one. */
-const AWAY_MS = 10_000;
+const DOWNTIME_MS = 10_000;
 /** The writers leave the processors room for pods that start. */
 const REST_MS = 5;
 
@@ -75,14 +75,14 @@ class Demo {
     const lost = await this.#chooseMachine();
     const managers = (await place.pods("manager")).map(({ metadata }) => metadata.name);
     const machines = (await cluster.kubectl("get", "nodes", "-o", "name")).trim().split("\n");
-    const name = `all managers are stopped, then a machine with leaders is lost for ${AWAY_MS / 1000} s`;
+    const name = `all managers are stopped, then a machine with leaders is lost for ${DOWNTIME_MS / 1000} s`;
     await this.#loaded(name, LOST_MACHINE, () =>
       this.#outlive([...new Set([...managers, ...lost.pods])], async () => {
         // The managers' next pods find no machine until the end of the step.
         await cluster.kubectl("cordon", ...machines);
         await place.kubectl(["delete", "pod", ...managers]);
         await cluster.loseNode(lost.name);
-        await pass(AWAY_MS);
+        await pass(DOWNTIME_MS);
         await cluster.reviveNode(lost.name);
         await cluster.kubectl("uncordon", ...machines);
       }),
@@ -120,10 +120,10 @@ class Demo {
       this.#outlive(["demo-nodes-0"], () => cluster.loseDisks([`${this.#place.name}/demo-nodes-0`])),
     );
     const lost = await this.#chooseMachine();
-    await this.#loaded(`a machine is lost for ${AWAY_MS / 1000} s${lost.remark}`, LOST_MACHINE, () =>
+    await this.#loaded(`a machine is lost for ${DOWNTIME_MS / 1000} s${lost.remark}`, LOST_MACHINE, () =>
       this.#outlive(lost.pods, async () => {
         await cluster.loseNode(lost.name);
-        await pass(AWAY_MS);
+        await pass(DOWNTIME_MS);
         await cluster.reviveNode(lost.name);
       }),
     );

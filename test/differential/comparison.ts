@@ -200,13 +200,13 @@ export class Comparison {
 async function send(
   pair: Pair,
   steps: readonly Step[],
-  tell?: (command: Words, reply: string) => void,
+  notify?: (command: Words, reply: string) => void,
 ): Promise<string[]> {
   const commands = steps.map(({ command }) => command);
   const replies = await Promise.all([pair.ours.exchange(commands), pair.theirs.exchange(commands)]);
   return steps.map((step, i) => {
     const [ours, theirs] = replies.map((all) => (all[i] as Buffer).toString("latin1")) as [string, string];
-    tell?.(step.command, theirs);
+    notify?.(step.command, theirs);
     if (ours.includes("internal error")) throw new Difference(explain(step, [step, ours, theirs]));
     pair.round.hasMovedKeys ||= movesKeys(step);
     const difference = findDifference(step, { ours, theirs, version: pair.version, ...pair.round });

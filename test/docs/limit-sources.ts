@@ -307,7 +307,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "are not shared": ["slot-call: LARGE_BYTES"],
 
   // Work in the background
-  "trimming that keeps": ["1 / RENEWED_MIN_RATIO", "RENEWED_MIN_BYTES"],
+  "trimming that keeps": ["1 / REBUILD_MIN_RATIO", "REBUILD_MIN_BYTES"],
 
   // Time for background work
   "All background work of a node": ["time-account: TICK_MS"],

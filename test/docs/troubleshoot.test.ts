@@ -7,7 +7,7 @@ import { readSources } from "../support/tidy/source-files.ts";
 
 const TEXT = readFileSync(join(import.meta.dirname, "../../docs/operations/troubleshoot.md"), "utf8");
 const TABLE = [...TEXT.matchAll(/\n\| reason of Ready .*\n\|[-|]+\n((?:\|.*\n)+)/g)].map(([, rows]) => rows).join("");
-const told = TABLE.split("\n").flatMap((row) =>
+const reported = TABLE.split("\n").flatMap((row) =>
   [...(row.split("|")[1] ?? "").matchAll(/`(\w+)`/g)].map(([, name]) => name),
 );
 
@@ -24,9 +24,9 @@ test("each reason is explained", () => {
   ]);
   const reasons = new Set(given.map(([, reason]) => reason));
   expect(reasons.size).toBeGreaterThan(30);
-  expect([...reasons].filter((reason) => !told.includes(reason))).toEqual([]);
+  expect([...reasons].filter((reason) => !reported.includes(reason))).toEqual([]);
 });
 
 test("each that is explained can be given", () => {
-  expect(told.filter((reason) => !sources.some(({ text }) => text.includes(`"${reason}"`)))).toEqual([]);
+  expect(reported.filter((reason) => !sources.some(({ text }) => text.includes(`"${reason}"`)))).toEqual([]);
 });

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, expect, test } from "vitest";
-import { TestAuthority } from "../support/network/certificates.ts";
+import { TestCa } from "../support/network/certificates.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { PIKA, run } from "../support/processes/program.ts";
 
@@ -67,7 +67,7 @@ test("changing the TLS mode from Disabled through Preferred to Required fails no
 });
 
 test("pika apply makes every node require a client certificate, which pika export presents", async () => {
-  const { ca, cert, key } = await (await TestAuthority.create("clients")).identity("client");
+  const { ca, cert, key } = await (await TestCa.create("clients")).identity("client");
   const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "clients" }, stringData: { ca } };
   const text = manifest("Required, clientCertificates: {caSecretRef: {name: clients, key: ca}}");
   const refused = await cluster.apply(cluster.writeManifest(text));

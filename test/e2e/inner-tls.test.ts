@@ -12,19 +12,19 @@ import { SystemClock } from "../../node/base/clock.ts";
 import { HttpClient } from "../../node/base/network/http-client.ts";
 import { fixedTls } from "../../node/base/tls/credentials.ts";
 import { ListWriter } from "../support/clients/list-writers.ts";
-import { TestAuthority } from "../support/network/certificates.ts";
+import { TestCa } from "../support/network/certificates.ts";
 import type { PikaProcess } from "../support/processes/pika-process.ts";
 import { type ClusterMember, ProcessCluster } from "../support/processes/process-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const clock = new SystemClock();
-let authority: TestAuthority;
-let other: TestAuthority;
+let authority: TestCa;
+let other: TestCa;
 let cluster: ProcessCluster;
 let writers: ListWriter[] = [];
 
 beforeAll(async () => {
-  [authority, other] = await Promise.all([TestAuthority.create("authority"), TestAuthority.create("other")]);
+  [authority, other] = await Promise.all([TestCa.create("authority"), TestCa.create("other")]);
   cluster = new ProcessCluster();
   await cluster.startManager({ tls: await authority.identity("manager") });
   for (let i = 0; i < 3; i++) await cluster.startNode({ tls: await authority.identity(`node-${i}`) });
@@ -103,8 +103,8 @@ describe("a cluster with internal TLS", () => {
       ["--ca-file", caFile],
     ]) {
       const ask = async () => {
-        const told = status(...flags);
-        return { code: await told.ended(), output: told.output };
+        const reported = status(...flags);
+        return { code: await reported.ended(), output: reported.output };
       };
       await expect.poll(ask).toEqual({ code: 0, output: expect.stringContaining("16/16 with a leader") });
     }
@@ -175,7 +175,7 @@ describe("a cluster with internal TLS", () => {
     timeout: 180_000,
   }, async () => {
     const both = `${authority.ca}\n${other.ca}`;
-    const renew = async (identityOf: (name: string) => ReturnType<TestAuthority["identity"]>) => {
+    const renew = async (identityOf: (name: string) => ReturnType<TestCa["identity"]>) => {
       for (const member of cluster.members) {
         const before = await metric(member, "pika_inner_tls_renewals_total", both);
         member.certificates?.swap(await identityOf(member.name));

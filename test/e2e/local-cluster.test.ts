@@ -68,11 +68,11 @@ describe("a local cluster", { timeout: 180_000 }, () => {
 
   test("blocking pops, transactions and WATCH work through a node that does not lead the key's slot", async () => {
     for (const node of NODES) {
-      const [waiter, asker] = [client(node), client(node)];
+      const [waiter, requester] = [client(node), client(node)];
       const pusher = client((node + 1) % 3);
       const popped = waiter.blpop(`queue:${node}`, 0);
       await eventually(
-        () => asker.info("clients"),
+        () => requester.info("clients"),
         (info) => /blocked_clients:[1-9]/.test(info),
       );
       await pusher.rpush(`queue:${node}`, "job");

@@ -140,11 +140,11 @@ test.runIf(canRun("the example for kustomize", noKubectl))(
     const { clusters, tables, problems } = readManifest([{ name: "kustomize", text: run.stdout }]);
     expect(problems).toEqual([]);
     expect(clusters.map(({ object }) => object.metadata.name)).toEqual(["blue-shop"]);
-    const told = tables.map(({ object }) => {
+    const reported = tables.map(({ object }) => {
       const { clusterRef, passwordSecretRef } = object.spec;
       return [object.metadata.name, clusterRef.name, nameOfTable(object), passwordSecretRef?.name];
     });
-    expect(told).toEqual([
+    expect(reported).toEqual([
       ["blue-default", "blue-shop", "default", "blue-default-password"],
       ["blue-orders", "blue-shop", "orders", "blue-orders-password"],
     ]);

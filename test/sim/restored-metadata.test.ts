@@ -46,15 +46,15 @@ class Run {
   }
 
   /** Some nodes are away for a while, not all. */
-  sendAway(): void {
+  takeDown(): void {
     const { nodes, random } = this.world;
-    for (const node of nodes) node.isAway = random.nextBelow(4) === 0;
-    this.pick(nodes).isAway = false;
+    for (const node of nodes) node.isDown = random.nextBelow(4) === 0;
+    this.pick(nodes).isDown = false;
   }
 
   async step(): Promise<void> {
     const { world } = this;
-    if (world.random.nextBelow(3) === 0) this.sendAway();
+    if (world.random.nextBelow(3) === 0) this.takeDown();
     const action = world.random.nextBelow(10);
     if (action < 4) await this.wish(this.pick(NAMES));
     else if (action < 6) await this.delete(this.pick(NAMES));
@@ -149,11 +149,11 @@ describe("after the metadata store is restored from an older copy", () => {
         const before = run.newest;
         const whole = before ? run.listWhole(before) : [];
         await world.restore();
-        run.sendAway();
+        run.takeDown();
         if (world.random.nextBelow(2) === 0) for (const node of world.nodes) node.restart();
         for (let i = world.random.nextBelow(4); i > 0; i--) await run.wish(run.pick(NAMES));
         await world.pass(12_000);
-        for (const node of world.nodes) node.isAway = false;
+        for (const node of world.nodes) node.isDown = false;
         await world.pass(12_000);
         if (before) run.expectBack(before, whole);
         // What was deleted after the copy is not there again.
@@ -195,7 +195,7 @@ test("nodes that are too old to report their topology keep it, and do not block 
   world.copy();
   await run.wish("alpha");
   await world.pass(2000);
-  for (const node of world.nodes) node.canTell = false;
+  for (const node of world.nodes) node.canReport = false;
   const known = world.nodes.map(({ topology }) => topology);
   await world.restore();
   await run.wish("beta");
@@ -204,7 +204,7 @@ test("nodes that are too old to report their topology keep it, and do not block 
   expect(run.state.assignments.has(findTable(run.state, "beta")?.table.id as never)).toBe(true);
   expect(run.notes.filter((text) => text.includes("has not reported it"))).toHaveLength(1);
   // One upgraded node is enough: it reports the newer topology, and then all nodes catch up.
-  for (const node of world.nodes.slice(0, 1)) node.canTell = true;
+  for (const node of world.nodes.slice(0, 1)) node.canReport = true;
   await world.pass(2000);
   for (const { topology } of world.nodes) expect(topology?.epoch).toBe(run.state.epoch);
   expect(findTable(run.state, "alpha")).toBeDefined();

@@ -31,7 +31,7 @@ import { checkSlotCopies } from "./checks/slot-copies.ts";
 import { Standby } from "./checks/standby.ts";
 import { listHitByEdit, listStepErrors, promiseInStep, type StepFacts } from "./checks/step-promise.ts";
 import { stopWorkers } from "./checks/stopped-workers.ts";
-import { Stuck, Verdict } from "./checks/verdict.ts";
+import { SeedVerdict, Stuck } from "./checks/verdict.ts";
 import { Load } from "./clients/load.ts";
 import { readSequences } from "./clients/read-sequence.ts";
 import { startSubscribers } from "./clients/subscribers.ts";
@@ -69,7 +69,7 @@ export interface SwarmOptions {
 
 export class SwarmRun {
   readonly cluster: SwarmCluster;
-  readonly verdict: Verdict;
+  readonly verdict: SeedVerdict;
   readonly #options: SwarmOptions;
   readonly #plan: Plan;
   readonly #load: Load;
@@ -86,7 +86,7 @@ export class SwarmRun {
   constructor(options: SwarmOptions) {
     this.#options = options;
     this.#plan = options.plan;
-    this.verdict = new Verdict(options.patienceMs, (line) => process.stderr.write(line));
+    this.verdict = new SeedVerdict(options.patienceMs, (line) => process.stderr.write(line));
     this.cluster = new SwarmCluster(options.program, options.plan);
     this.#load = new Load(options.plan, () => this.cluster.setup);
   }

@@ -35,7 +35,7 @@ function describeDeaths({ name }: Phase, deaths: readonly Death[]): string {
   return `${name}, killed ${each.join(" and ") || "nowhere"}`;
 }
 
-function tell(line: string): void {
+function notify(line: string): void {
   if (process.env.KILL_SWEEP_VERBOSE) process.stdout.write(`${Math.round(process.uptime())} s: ${line}\n`);
 }
 
@@ -57,7 +57,7 @@ class Sweep {
     // A run without a kill mostly waits for the operator to rest, so all are recorded at once.
     const recorded = await Promise.all(scenarios.map((scenario) => recordScenario(this.#ground, scenario)));
     for (const [index, scenario] of scenarios.entries()) this.recordings.set(scenario, recorded[index] ?? []);
-    for (const { phase, writes } of recorded.flat()) tell(`${phase.name}: ${writes.join(", ")}`);
+    for (const { phase, writes } of recorded.flat()) notify(`${phase.name}: ${writes.join(", ")}`);
     const [life = [], ...others] = recorded;
     const [lives, sequels] = [chosen.includes(LIFE) ? planRuns(life) : [], others.flatMap(planRuns)];
     const joined = Array.from({ length: Math.max(lives.length, sequels.length) }, (_, index) => ({
@@ -80,7 +80,7 @@ class Sweep {
   }
 
   async #runAll(runs: readonly PlannedRun[]): Promise<void> {
-    tell(`${runs.length} runs`);
+    notify(`${runs.length} runs`);
     const next = runs.values();
     const work = async (): Promise<void> => {
       for (const run of next) await this.#runOne(run);
@@ -92,7 +92,7 @@ class Sweep {
     for (const [phase, { missed, faults }] of await runWithDeaths(this.#ground, records, deaths)) {
       const own = deaths.get(phase) ?? [];
       const what = describeDeaths(phase, own);
-      tell(`${what}: ${missed.length} not reached, ${JSON.stringify(faults)}`);
+      notify(`${what}: ${missed.length} not reached, ${JSON.stringify(faults)}`);
       for (const death of own) {
         this.missed.delete(death);
         (missed.includes(death) ? this.missed : this.reached).set(death, phase);

@@ -44,7 +44,7 @@ function isOfChild(write: string): boolean {
 }
 
 /** What an operator told managers, and what became of it. */
-function noteCalls(told: string[]): (port: ManagerPort) => ManagerPort {
+function noteCalls(reported: string[]): (port: ManagerPort) => ManagerPort {
   return (port) =>
     new Proxy(port, {
       get: (target, name: string) => {
@@ -54,10 +54,10 @@ function noteCalls(told: string[]): (port: ManagerPort) => ManagerPort {
         return async (...sent: unknown[]) => {
           try {
             const answer: unknown = await Reflect.apply(method, target, sent);
-            told.push(`${name}: done`);
+            reported.push(`${name}: done`);
             return answer;
           } catch (error) {
-            told.push(`${name}: ${error instanceof Error ? error.message : error}`);
+            reported.push(`${name}: ${error instanceof Error ? error.message : error}`);
             throw error;
           }
         };
@@ -90,10 +90,10 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
   test("an operator that has unknowingly lost its Lease applies no outdated spec, and then stays idle", async () => {
     const place = await ground.place();
     const deceived = new Deception();
-    const told: string[] = [];
+    const reported: string[] = [];
     const old = await place.operator({
       wrapTransport: (transport) => deceived.wrap(transport),
-      wrapManager: noteCalls(told),
+      wrapManager: noteCalls(reported),
     });
     await place.apply([cluster(1), table]);
     await place.ready("pikatables", "default");
@@ -103,7 +103,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
     await place.api.delete(place.path("coordination.k8s.io/v1", "leases", "pika-operator"));
     const next = await place.operator();
     await waitFor(() => next.operator.runtime.isLeading, { timeoutMs: LONG_MS, what: "the next one to lead" });
-    const [before, toldBefore] = [deceived.attempts.length, told.length];
+    const [before, reportedBefore] = [deceived.attempts.length, reported.length];
     const carriedOut = () =>
       deceived.attempts.slice(before).filter(({ write, refusal }) => refusal === "" && isOfChild(write));
     await edit(place, { ...renews("localhost/pika:next"), nodes: { replicas: 2 } });
@@ -113,7 +113,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
     const isRefused = () => deceived.attempts.slice(before).some(({ refusal }) => refusal === "409");
     await waitFor(() => old.looks() >= looked + 2 && isRefused(), { timeoutMs: LONG_MS, what: "it to speak up" });
     expect(old.operator.runtime.isLeading).toBe(true);
-    expect(told.slice(toldBefore).filter((call) => call.endsWith("done"))).toEqual([]);
+    expect(reported.slice(reportedBefore).filter((call) => call.endsWith("done"))).toEqual([]);
     expect(carriedOut()).toEqual([]);
     expect(await manager(place)).toMatchObject({ generation: 2, spec: { nodes: 2 } });
     expect((await nodesOf(place)).map(({ spec }) => spec.containers[0]?.image)).toEqual(
@@ -259,18 +259,18 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
     const selectorOf = (plural: string) => (plural.startsWith("pika") ? "" : "pika.io/cluster");
     const startWith = async (place: OperatorPlace, old: ReadonlyMap<string, string>) => {
       const deceived = new Deception();
-      const told: string[] = [];
+      const reported: string[] = [];
       deceived.lists = old;
       deceived.isFrozen = true;
       const operator = await place.operator({
         wrapTransport: (transport) => deceived.wrap(transport),
-        wrapManager: noteCalls(told),
+        wrapManager: noteCalls(reported),
       });
       const done = () => deceived.attempts.filter(({ write, refusal }) => refusal === "" && isOfChild(write));
       const thaw = () => {
         deceived.isFrozen = false;
       };
-      return { deceived, operator, told, done, thaw };
+      return { deceived, operator, reported, done, thaw };
     };
 
     test("does not replace a cluster id that was assigned after those lists were read", async () => {
@@ -303,7 +303,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
       const pods = await uidsOf(place);
       const late = await startWith(place, old);
       await waitFor(() => late.operator.looks() >= 2, { timeoutMs: LONG_MS, what: "looks at what is old" });
-      expect(late.told.filter((call) => call.endsWith("done"))).toEqual([]);
+      expect(late.reported.filter((call) => call.endsWith("done"))).toEqual([]);
       expect(late.done()).toEqual([]);
       expect(await manager(place)).toMatchObject({ generation: 2, spec: { nodes: 3 } });
       late.thaw();

@@ -29,7 +29,7 @@ const clock = new SystemClock();
 /** A deadline, on a machine that has much else to do: only a fault costs that long. */
 const END_MS = 300_000;
 /** Between looks at a cluster by the test: many runs share a machine. */
-const LOOK_EVERY_MS = 400;
+const POLL_EVERY_MS = 400;
 /** The manager is asked so often by an operator at rest: then it was not only between two writes. */
 const QUIET_LOOKS = 2;
 
@@ -39,7 +39,7 @@ async function eventually<T>(what: string, ask: () => Promise<T | undefined>): P
     const answer = await ask();
     if (answer !== undefined) return answer;
     if (clock.monotonicMs() > deadlineMs) throw new Error(`waited in vain for ${what}`);
-    await delay(clock, LOOK_EVERY_MS);
+    await delay(clock, POLL_EVERY_MS);
   }
 }
 

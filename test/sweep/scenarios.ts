@@ -129,8 +129,8 @@ function deletion(name: string, loses: NonNullable<Phase["loses"]>): Phase {
     isDone: async (place) => {
       const found = await place.custom("pikatables", "default");
       const isLetGo = found.metadata.finalizers === undefined;
-      const isToldSo = isLetGo && conditionOf(found, "Ready")?.reason === "ClusterNotFound";
-      if (!isToldSo || !(await hasNone(place, ...CHILDREN, [API, "pikaclusters"]))) return false;
+      const isReported = isLetGo && conditionOf(found, "Ready")?.reason === "ClusterNotFound";
+      if (!isReported || !(await hasNone(place, ...CHILDREN, [API, "pikaclusters"]))) return false;
       return !loses.includes("volumes") || (await hasNone(place, ["v1", "persistentvolumeclaims"]));
     },
   };

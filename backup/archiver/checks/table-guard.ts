@@ -455,7 +455,7 @@ export class TableGuard {
     for (;;) {
       const { stored } = uploader;
       if (stored !== undefined && (parseStamp(stored.key)?.timeMs ?? 0) > sealedMs) return stored;
-      if (log.sealedMs === sealedMs) uploader.hurry();
+      if (log.sealedMs === sealedMs) uploader.uploadNow();
       await delay(clock, POLL_MS, signal);
     }
   }

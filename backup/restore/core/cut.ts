@@ -27,7 +27,7 @@ export interface SlotSpan {
  * - `skipped`: the entry comes after the moment.
  * - `broken`: the entry does not follow its slot's previous entry.
  */
-export type Verdict = "needed" | "skipped" | "broken";
+export type EntryUse = "needed" | "skipped" | "broken";
 
 interface SlotLog extends SlotSpan {
   read: LogPosition;
@@ -70,7 +70,7 @@ export class Cut {
   }
 
   /** Checks that the log entry follows the slot's previous one, and decides whether the restore needs it. */
-  take(slot: number, body: Buffer): Verdict {
+  take(slot: number, body: Buffer): EntryUse {
     const log = this.#slots[slot];
     if (log === undefined || body.length < ENTRY_HEADER_BYTES) return "broken";
     readHeaderOf(body, this.#header);

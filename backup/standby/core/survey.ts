@@ -28,7 +28,7 @@ export interface TableView {
   readonly seal: CutMark | undefined;
 }
 
-export type Verdict =
+export type SurveyResult =
   /** An interrupted cut can be finished. The caller must apply these staged parts, and then call `surveySlots` again. */
   | { readonly kind: "finish"; readonly parts: readonly Part[] }
   /** No staged cut can be finished. `leftovers` are the staged parts that the caller must discard. */
@@ -63,7 +63,10 @@ export function findLastNumber(statuses: readonly StandbySlotStatus[]): number {
   return statuses.reduce((last, { cut, staged }) => Math.max(last, cut?.number ?? 0, staged?.cut.number ?? 0), 0);
 }
 
-export function surveySlots(statuses: readonly StandbySlotStatus[], { digestOf, limitMs }: SurveyOptions): Verdict {
+export function surveySlots(
+  statuses: readonly StandbySlotStatus[],
+  { digestOf, limitMs }: SurveyOptions,
+): SurveyResult {
   const positions = statuses.map(({ applied }) => applied);
   const staged = statuses.flatMap(({ staged }, slot) => (staged ? [{ slot, cut: staged.cut, last: staged.last }] : []));
   const seals = statuses.flatMap(({ sealed }) => sealed ?? []);

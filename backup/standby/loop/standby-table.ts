@@ -232,15 +232,15 @@ export class StandbyTable {
   async audit(): Promise<boolean> {
     const share = this.#auditCount++ % AUDIT_SHARES;
     const slots = this.#allSlots.filter((slot) => slot % AUDIT_SHARES === share && this.#expected.has(slot));
-    let isNews = false;
+    let hasChanged = false;
     await runLimited(slots, CONCURRENT_CALLS, async (slot) => {
       const hadLostTrack = this.#hasLostTrack;
       await this.#readStatus(slot).catch((error: unknown) => {
         if (!(error instanceof Setback)) throw error;
       });
-      isNews ||= this.#hasLostTrack && !hadLostTrack;
+      hasChanged ||= this.#hasLostTrack && !hadLostTrack;
     });
-    return isNews;
+    return hasChanged;
   }
 
   /** Reads a slot's status. Sets `hasLostTrack` if the slot has a higher claim or an unexpected position. */

@@ -94,8 +94,8 @@ export class MomentFinder {
       this.#unread.shift();
       this.#readMs = earliestTimeOf(log);
       if (header === undefined) continue;
-      const news = this.voids.take(header);
-      this.#queue.take(log.key, header, { ...news, isBehind: this.voids.isBehind(header, this.#positions) });
+      const additions = this.voids.take(header);
+      this.#queue.take(log.key, header, { ...additions, isBehind: this.voids.isBehind(header, this.#positions) });
     }
     return true;
   }

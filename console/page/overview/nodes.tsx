@@ -10,14 +10,18 @@ import { Badge, Bar, Card, Empty } from "../parts/elements.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { NodeLink } from "../parts/node-link.tsx";
 
-const FIGURES: readonly { readonly title: string; readonly look: string; readonly of: (node: NodeView) => string }[] = [
-  { title: "Leads", look: "number", of: (node) => formatWhole(node.leads) },
-  { title: "Replicas", look: "number wide-only", of: (node) => formatWhole(node.replicas) },
-  { title: "Ops/s", look: "number", of: (node) => formatCount(node.opsPerSecond) },
-  { title: "p99", look: "number wide-only", of: (node) => formatLatency(node.p99Ms) },
+const FIGURES: readonly {
+  readonly title: string;
+  readonly className: string;
+  readonly of: (node: NodeView) => string;
+}[] = [
+  { title: "Leads", className: "number", of: (node) => formatWhole(node.leads) },
+  { title: "Replicas", className: "number wide-only", of: (node) => formatWhole(node.replicas) },
+  { title: "Ops/s", className: "number", of: (node) => formatCount(node.opsPerSecond) },
+  { title: "p99", className: "number wide-only", of: (node) => formatLatency(node.p99Ms) },
   {
     title: "Thread",
-    look: "number wide-only",
+    className: "number wide-only",
     of: (node) => formatShare(node.busyPercent === null ? null : node.busyPercent / 100),
   },
 ];
@@ -40,8 +44,8 @@ export function Nodes({ nodes, desired }: { nodes: readonly NodeView[]; desired:
               <th scope="col" class="state">
                 State
               </th>
-              {FIGURES.map(({ title, look }) => (
-                <th key={title} scope="col" class={look}>
+              {FIGURES.map(({ title, className }) => (
+                <th key={title} scope="col" class={className}>
                   {title}
                 </th>
               ))}
@@ -104,8 +108,8 @@ function NodeRow({ node, place }: { node: NodeView; place: ComponentChildren }) 
         {node.isDraining && <p class="muted fine">draining</p>}
         {node.areLeadersEvicted && <p class="muted fine">leaders evicted</p>}
       </td>
-      {FIGURES.map(({ title, look, of }) => (
-        <td key={title} class={look} data-label={title}>
+      {FIGURES.map(({ title, className, of }) => (
+        <td key={title} class={className} data-label={title}>
           {of(node)}
         </td>
       ))}

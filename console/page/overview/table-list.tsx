@@ -9,17 +9,17 @@ import { Icon } from "../parts/icon.tsx";
 import { usePages } from "../parts/pages.tsx";
 import { route, setParams } from "../state/location.ts";
 
-const COLUMNS: readonly { readonly key: SortKey; readonly title: string; readonly look: string }[] = [
-  { key: "name", title: "Name", look: "name" },
-  { key: "state", title: "State", look: "state" },
-  { key: "ops", title: "Ops/s", look: "number" },
-  { key: "errors", title: "Errors/s", look: "number" },
-  { key: "p99", title: "p99", look: "number" },
-  { key: "thread", title: "Thread", look: "number" },
-  { key: "keys", title: "Keys", look: "number wide-only" },
-  { key: "bytes", title: "Size", look: "number" },
-  { key: "quota", title: "Quota", look: "number" },
-  { key: "slots", title: "Slots × replicas", look: "number wide-only slots" },
+const COLUMNS: readonly { readonly key: SortKey; readonly title: string; readonly className: string }[] = [
+  { key: "name", title: "Name", className: "name" },
+  { key: "state", title: "State", className: "state" },
+  { key: "ops", title: "Ops/s", className: "number" },
+  { key: "errors", title: "Errors/s", className: "number" },
+  { key: "p99", title: "p99", className: "number" },
+  { key: "thread", title: "Thread", className: "number" },
+  { key: "keys", title: "Keys", className: "number wide-only" },
+  { key: "bytes", title: "Size", className: "number" },
+  { key: "quota", title: "Quota", className: "number" },
+  { key: "slots", title: "Slots × replicas", className: "number wide-only slots" },
 ];
 
 export function TableList({ tables, pageSize }: { tables: readonly TableRow[]; pageSize: number }) {
@@ -27,8 +27,8 @@ export function TableList({ tables, pageSize }: { tables: readonly TableRow[]; p
   const order = parseOrder(sort);
   const rows = sortTables(filterTables(tables, q), order);
   const { shown, pager } = usePages(rows, pageSize, `${sort} ${q}`);
-  const troubled = tables.filter(({ level }) => level === "warning" || level === "error").length;
-  const note = countOf(tables.length, "table") + (troubled === 0 ? "" : `, ${formatWhole(troubled)} with problems`);
+  const unhealthy = tables.filter(({ level }) => level === "warning" || level === "error").length;
+  const note = countOf(tables.length, "table") + (unhealthy === 0 ? "" : `, ${formatWhole(unhealthy)} with problems`);
   const search = <Search label="Filter by name or state" value={q} onChange={(text) => setParams({ q: text })} />;
   return (
     <Card title="Tables" note={note} tools={(tables.length > 1 || q !== "") && search}>
@@ -61,11 +61,17 @@ export function TableList({ tables, pageSize }: { tables: readonly TableRow[]; p
   );
 }
 
-function Heading({ column: { key, title, look }, order }: { column: (typeof COLUMNS)[number]; order: TableOrder }) {
+function Heading({
+  column: { key, title, className },
+  order,
+}: {
+  column: (typeof COLUMNS)[number];
+  order: TableOrder;
+}) {
   const isSorted = order.key === key;
   const direction = (key === "name") === order.isReversed ? "descending" : "ascending";
   return (
-    <th scope="col" class={look} aria-sort={isSorted ? direction : undefined}>
+    <th scope="col" class={className} aria-sort={isSorted ? direction : undefined}>
       <button type="button" onClick={() => setParams({ sort: isSorted && !order.isReversed ? `-${key}` : key })}>
         {title}
         {isSorted && <Icon name={direction} />}

@@ -50,8 +50,8 @@ function optionsOf({ series, format, scale }: ChartProps, onPoint: (index: numbe
   const axis = { stroke: colorOf("muted"), font, ticks: { show: false } };
   const lines = series.map(({ color }, index): uPlot.Series => {
     const stroke = colorOf(color);
-    const look = index === 0 ? { fill: stroke.replace("rgb(", "rgba(").replace(")", ", 0.1)") } : { dash: [4, 3] };
-    return { stroke, width: 1.5, points: { show: false }, ...look };
+    const lineStyle = index === 0 ? { fill: stroke.replace("rgb(", "rgba(").replace(")", ", 0.1)") } : { dash: [4, 3] };
+    return { stroke, width: 1.5, points: { show: false }, ...lineStyle };
   });
   return {
     width: 0,

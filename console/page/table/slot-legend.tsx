@@ -16,14 +16,14 @@ export function LaneLabels({ grid, nodes }: { grid: SlotGrid; nodes: readonly No
     <ul class="lanes" style={{ paddingTop: `${sizes.marks}px`, height: `${sizes.total}px` }}>
       {grid.lanes.map(({ node, leads, follows }) => {
         const { condition = "unknown", zone = null } = byName.get(node) ?? {};
-        const isTroubled = condition === "down" || condition === "busy";
+        const isUnhealthy = condition === "down" || condition === "busy";
         return (
           <li key={node} style={{ height: `${sizes.lane}px`, gridTemplateRows: rows }}>
             <span class="strong">
               <NodeLink name={node} />
             </span>
             <span class="role">leads {formatWhole(leads)}</span>
-            {isTroubled ? (
+            {isUnhealthy ? (
               <Badge level={CONDITION_LEVELS[condition]} text={condition} />
             ) : (
               <span class="muted">{zone !== null && `zone ${zone}`}</span>

@@ -6,7 +6,7 @@
  */
 
 import { delay } from "../../../node/base/clock.ts";
-import { type Check, checkNone, isComplete, PASSED, type Verdict } from "../../../node/meta/safety/verdict.ts";
+import { type Check, type CopyVerdict, checkNone, isComplete, PASSED } from "../../../node/meta/safety/verdict.ts";
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";
 import { describeName, type KeyName, toName } from "./core/key-name.ts";
 import type { Follower, FollowerDeps } from "./follower.ts";
@@ -18,7 +18,7 @@ export type CutoverResult =
   /** The import ends. `finalSteps` covers functions, consumer groups, evictions and the comparison of the sample. */
   | {
       readonly kind: "finished";
-      readonly verdict: Verdict<"keys" | "scans" | "databases" | "finalSteps" | "census" | "writers">;
+      readonly verdict: CopyVerdict<"keys" | "scans" | "databases" | "finalSteps" | "census" | "writers">;
     }
   /** The import keeps following. */
   | { readonly kind: "refused"; readonly reason: string };
@@ -55,7 +55,7 @@ export class Cutover {
     for (let round = 0; round < MAX_ROUNDS; round++) {
       if (follower.needsPass) report("a full pass is under way, and finish waits for its end");
       await this.#waitUntil(() => !follower.needsPass);
-      const result = await this.#runHurried();
+      const result = await this.#runWithoutDelays();
       if (result === undefined) continue;
       if (result.kind === "refused") return result;
       // Ignore unexplained differences if the target has evicted keys. Another full pass would only cause more evictions.
@@ -76,13 +76,13 @@ export class Cutover {
     return { kind: "refused", reason: `each full pass was followed by the need for another (${hint})` };
   }
 
-  async #runHurried(): Promise<CutoverResult | undefined> {
+  async #runWithoutDelays(): Promise<CutoverResult | undefined> {
     const { follower } = this.#deps;
-    follower.isHurried = true;
+    follower.skipsDelays = true;
     try {
       return await follower.exclusively(() => this.#runRound());
     } finally {
-      follower.isHurried = false;
+      follower.skipsDelays = false;
       follower.hold = undefined;
       this.#writes.release();
     }

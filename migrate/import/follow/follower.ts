@@ -44,7 +44,7 @@ export interface FollowerDeps {
 const MAX_CHANGES_IN_FLIGHT = 1000;
 /** Changes are batched for this long. That saves round trips, and keeps a hot key from being copied continuously. */
 const GATHER_MS = 20;
-const HURRY_MS = 2;
+const SHORT_GATHER_MS = 2;
 const MAINTAIN_MS = 1000;
 /** The approximate factor by which a full pass takes longer if it also scans the target. */
 const WITH_TARGET_SCAN = 1.5;
@@ -70,7 +70,7 @@ export class Follower implements FeedListener {
   /** For the copy rate: how many changed keys were processed, and the total time in which any was in flight. */
   readonly work = { keyCount: 0, busyMs: 0 };
   /** True during a round of `finish`. Large keys are then copied without delay. */
-  isHurried = false;
+  skipsDelays = false;
   /** Whether the feed has announced a key without its database. */
   hasOmittedDatabase = false;
   /** While this callback is set, announced keys go to it and not to the backlog. `finish` uses it to look for writes. */
@@ -213,14 +213,14 @@ export class Follower implements FeedListener {
       const nowMs = clock.monotonicMs();
       if (this.#changesInFlight === 0) busySinceMs = nowMs;
       const room = MAX_CHANGES_IN_FLIGHT - this.#changesInFlight;
-      const names = this.backlog.take(room, this.isHurried ? Number.POSITIVE_INFINITY : nowMs);
+      const names = this.backlog.take(room, this.skipsDelays ? Number.POSITIVE_INFINITY : nowMs);
       this.#changesInFlight += names.length;
       for (const name of names) {
         const { key, database } = fromName(name);
         feed.noteRead?.(key, database);
         this.sync.run({ name, key, database }).then(land, fail);
       }
-      await delay(clock, this.isHurried || names.length === room ? HURRY_MS : GATHER_MS, signal);
+      await delay(clock, this.skipsDelays || names.length === room ? SHORT_GATHER_MS : GATHER_MS, signal);
     }
   }
 
@@ -230,7 +230,7 @@ export class Follower implements FeedListener {
       await delay(clock, MAINTAIN_MS, signal);
       await this.exclusively(async () => {
         // Skip maintenance during `finish`, which runs the final steps itself and must not be delayed.
-        if (this.isHurried) return;
+        if (this.skipsDelays) return;
         await this.discoverDatabases();
         const outcome = await patience.insist(() => steps.maintain());
         this.losses = outcome.losses;

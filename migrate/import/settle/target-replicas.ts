@@ -30,9 +30,9 @@ export interface TargetReplicas {
   /**
    * Waits for the replicas, and returns their state.
    * @param markers the marker keys, which must have just been written.
-   * @param isHurried waits for one replica instead of all.
+   * @param isOneEnough waits for one replica instead of all.
    */
-  read(markers: readonly Marker[], isHurried: boolean): Promise<ReplicaState>;
+  read(markers: readonly Marker[], isOneEnough: boolean): Promise<ReplicaState>;
 }
 
 const WAIT_MS = 2000;
@@ -48,17 +48,17 @@ const FIRST_FOLLOWER_MS = 50;
  * A replica that has the marker also has all earlier writes.
  */
 export class RedisReplicas implements TargetReplicas {
-  async read(markers: readonly Marker[], isHurried: boolean): Promise<ReplicaState> {
-    const masters = await settleAll(markers.map((marker) => this.#readMaster(marker, isHurried)));
+  async read(markers: readonly Marker[], isOneEnough: boolean): Promise<ReplicaState> {
+    const masters = await settleAll(markers.map((marker) => this.#readMaster(marker, isOneEnough)));
     const copies = COPIES.find((least) => masters.some((master) => master.copies === least)) as Copies;
     return { copies, history: masters.map(({ history }) => history).join(), leaders: "" };
   }
 
-  async #readMaster({ server, key }: Marker, isHurried: boolean): Promise<Omit<ReplicaState, "leaders">> {
+  async #readMaster({ server, key }: Marker, isOneEnough: boolean): Promise<Omit<ReplicaState, "leaders">> {
     const node = server.nodeOf(key);
     const readInfo = async () => String(await server.callAt(node, ["INFO", "replication"]));
     const replicaCount = (await readInfo()).match(/^slave\d+:.*state=online/gm)?.length ?? 0;
-    const wanted = isHurried ? 1 : replicaCount;
+    const wanted = isOneEnough ? 1 : replicaCount;
     const wait = () => unlessRefused(server.callAt(node, ["WAIT", wanted, WAIT_MS]));
     // Without replicas, skip WAIT. The marker key is enough to show which writes the server has lost.
     const count = replicaCount === 0 ? 0 : ((await wait()) ?? (await awaitOffsets(readInfo, wanted, server)));
@@ -96,8 +96,8 @@ export class TableReplicas implements TargetReplicas {
     this.#facts = facts;
   }
 
-  async read(_markers: readonly Marker[], isHurried: boolean): Promise<ReplicaState> {
-    const copies = await this.#wait(isHurried);
+  async read(_markers: readonly Marker[], isOneEnough: boolean): Promise<ReplicaState> {
+    const copies = await this.#wait(isOneEnough);
     const info = String(await this.#askCluster("INFO"));
     const history = /^cluster_current_epoch:(\d+)/m.exec(info)?.[1];
     if (history === undefined) throw new OperatingError("Unfit", "the target's CLUSTER INFO shows no epoch");
@@ -105,10 +105,10 @@ export class TableReplicas implements TargetReplicas {
     return { copies, ...this.#last };
   }
 
-  async #wait(isHurried: boolean): Promise<Copies> {
+  async #wait(isOneEnough: boolean): Promise<Copies> {
     const server = this.#server;
     const known = this.#followerCount;
-    const wait = known === 0 ? [1, FIRST_FOLLOWER_MS] : [isHurried ? 1 : known, WAIT_MS];
+    const wait = known === 0 ? [1, FIRST_FOLLOWER_MS] : [isOneEnough ? 1 : known, WAIT_MS];
     const count = Number(await server.call(["WAIT", ...wait]));
     this.#followerCount = Math.max(known, count);
     if (this.#followerCount > 0) return toCopies(count, this.#followerCount);

@@ -20,7 +20,7 @@ const MAX_CONNECTIONS = 256;
 /** The time allowed for receiving a request. Requests have no body, so they normally arrive at once. */
 const REQUEST_TIMEOUT_MS = 10_000;
 /** How often Node checks for timed-out requests. With its default of 30 s, a request could last four times its timeout. */
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 
 /** The OS-level name of the thread that serves a node's HTTP port. */
 export const HTTP_THREAD_NAME = "pika-http";
@@ -55,7 +55,7 @@ export class AdminHttp implements Service {
     const limits = {
       requestTimeout: REQUEST_TIMEOUT_MS,
       headersTimeout: REQUEST_TIMEOUT_MS,
-      connectionsCheckingInterval: LOOK_MS,
+      connectionsCheckingInterval: POLL_MS,
     };
     this.#server = createServer(limits, (request, response) => {
       this.#noteLife(request.socket);

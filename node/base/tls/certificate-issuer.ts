@@ -34,7 +34,7 @@ async function loadLibrary() {
  * Issues a self-signed CA. Its subject is unique, because verification looks up issuers by name.
  * @param name the cluster's name.
  */
-export async function issueAuthority(name: string, validity: Validity, purpose = "inner"): Promise<Issued> {
+export async function issueCa(name: string, validity: Validity, purpose = "inner"): Promise<Issued> {
   const { notBeforeMs, notAfterMs } = validity;
   const x509 = await loadLibrary();
   const keys = await crypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);

@@ -6,8 +6,7 @@
 import type { TLSSocket } from "node:tls";
 import { codeOf, messageOf } from "../errors.ts";
 
-const OTHER_AUTHORITY =
-  "its certificate was issued by a CA that is not trusted here: both sides need a common CA in ca.crt";
+const OTHER_CA = "its certificate was issued by a CA that is not trusted here: both sides need a common CA in ca.crt";
 const NO_TLS = "it does not speak TLS, or not a supported version: both sides need --inner-tls-dir, or neither";
 const NO_CERTIFICATE = "it presents no certificate: it needs --inner-tls-dir";
 
@@ -15,12 +14,12 @@ const NO_CERTIFICATE = "it presents no certificate: it needs --inner-tls-dir";
 const FAILURES: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "its certificate has expired, or that of its CA: issue a new one",
   CERT_NOT_YET_VALID: "its certificate is not valid yet: compare the clocks of both machines",
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: OTHER_AUTHORITY,
-  UNABLE_TO_GET_ISSUER_CERT: OTHER_AUTHORITY,
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: OTHER_AUTHORITY,
-  SELF_SIGNED_CERT_IN_CHAIN: OTHER_AUTHORITY,
-  DEPTH_ZERO_SELF_SIGNED_CERT: OTHER_AUTHORITY,
-  CERT_SIGNATURE_FAILURE: OTHER_AUTHORITY,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: OTHER_CA,
+  UNABLE_TO_GET_ISSUER_CERT: OTHER_CA,
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: OTHER_CA,
+  SELF_SIGNED_CERT_IN_CHAIN: OTHER_CA,
+  DEPTH_ZERO_SELF_SIGNED_CERT: OTHER_CA,
+  CERT_SIGNATURE_FAILURE: OTHER_CA,
   INVALID_PURPOSE: "its certificate has the wrong key usage: it needs serverAuth and clientAuth",
   // The HTTP parser fails with this code when a plain request is answered with a TLS alert.
   HPE_INVALID_CONSTANT: "it does not answer in HTTP; if it speaks TLS, use https://",
@@ -70,7 +69,7 @@ export function findClientFault(socket: TLSSocket): string | undefined {
   }
   if (socket.authorized) return undefined;
   const code = String(socket.authorizationError);
-  const reason = FAILURES[code] === OTHER_AUTHORITY ? "its CA is not trusted here" : (CLIENT_FAILURES[code] ?? code);
+  const reason = FAILURES[code] === OTHER_CA ? "its CA is not trusted here" : (CLIENT_FAILURES[code] ?? code);
   return `the client certificate is refused: ${reason}`;
 }
 

@@ -95,14 +95,14 @@ export class InnerTls implements Service, TlsSource {
 
   async #reread(): Promise<void> {
     try {
-      await this.#look();
+      await this.#poll();
       this.#fault = "";
     } catch (error) {
       this.#refuse(messageOf(error));
     }
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const material = await this.#read();
     if (JSON.stringify(material) === this.#taken) return;
     const next = createTlsCredentials(material, this.#names);

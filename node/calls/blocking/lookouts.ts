@@ -117,7 +117,7 @@ export class Lookout {
       const answer = await reply;
       this.#asking = undefined;
       if (this.waiters.size === 0) break;
-      if (isUnserved(answer)) await new Promise<void>((resolve) => this.#world.routes.lookAgain(resolve));
+      if (isUnserved(answer)) await new Promise<void>((resolve) => this.#world.routes.scheduleRetry(resolve));
       else if (isErrorReply(answer)) for (const waiter of [...this.#idle()]) waiter.fail(answer);
       else await this.#wake(parseReadiness(answer).count);
     }

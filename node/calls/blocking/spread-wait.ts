@@ -76,8 +76,8 @@ export class SpreadWait {
   #taking: OpenCall | undefined;
   #timer: Timer | undefined;
   /** Checks all keys a last time before the timeout reply. Set when the command starts to wait. */
-  #lookLast: (() => Promise<Buffer | undefined>) | undefined;
-  /** How long the last check of the keys (`#lookLast`) waits for a slot to have a leader. */
+  #finalCheck: (() => Promise<Buffer | undefined>) | undefined;
+  /** How long the last check of the keys (`#finalCheck`) waits for a slot to have a leader. */
   #lastWaitMs = UNBLOCK_WAIT_MS;
 
   /** @param what the blocking command. Its `argv` is retained for as long as the client waits. */
@@ -100,7 +100,7 @@ export class SpreadWait {
   unblock(given: Release | "ended"): void {
     if (!this.isBlocked) return;
     // A client that has stopped sending gets the data that the first check of the keys finds, but no data that arrives later.
-    const ending = this.#lookLast === undefined ? "timeout" : "silently";
+    const ending = this.#finalCheck === undefined ? "timeout" : "silently";
     const how = given === "ended" ? ending : given;
     // A second timeout must not cancel a pop that the last check of the keys has sent.
     if (this.#released !== undefined && how !== "silently") return;
@@ -121,12 +121,12 @@ export class SpreadWait {
    * an empty key.
    */
   #release(): void {
-    if (this.#released !== "timeout" || this.#lookLast === undefined) {
+    if (this.#released !== "timeout" || this.#finalCheck === undefined) {
       this.#end(this.#emptyReply());
       return;
     }
     this.#state = "woken";
-    this.#lookLast().then(
+    this.#finalCheck().then(
       (reply) => this.#end(reply ?? this.#emptyReply()),
       (error: unknown) => this.#fail(error),
     );
@@ -162,16 +162,16 @@ export class SpreadWait {
         position: at,
         slot: slotOf(argv.buf, argv.start(at), argv.end(at), table),
       }));
-      this.#look(splitKeyByKey(command, argv), keys).catch((error: unknown) => this.#fail(error));
+      this.#checkKeys(splitKeyByKey(command, argv), keys).catch((error: unknown) => this.#fail(error));
     }
-    const hurry = () => {
+    const finishNow = () => {
       this.#isGone = true;
       this.unblock("silently");
     };
-    return { reply: this.#outcome.promise, hurry };
+    return { reply: this.#outcome.promise, finishNow };
   }
 
-  async #look(split: KeyByKey, keys: readonly SlotKey[]): Promise<void> {
+  async #checkKeys(split: KeyByKey, keys: readonly SlotKey[]): Promise<void> {
     const reply = await (split.isRead ? this.#readAll(split, keys) : this.#popFirst(split, keys));
     if (reply !== undefined) this.#end(reply);
     else if (this.#released !== undefined || !this.isBlocked) this.#end(this.#emptyReply());
@@ -226,7 +226,7 @@ export class SpreadWait {
   }
 
   #join(split: KeyByKey, keys: readonly SlotKey[]): void {
-    this.#lookLast = () => this.#takeAny(split, keys);
+    this.#finalCheck = () => this.#takeAny(split, keys);
     const isBusy = () => this.#state !== "waiting";
     for (const key of keys) {
       const waiter: KeyWaiter = {

@@ -129,7 +129,7 @@ export class OrderedWalk {
   async #askLeader(question: PieceQuestion): Promise<Buffer> {
     const { table } = this.#asked;
     const node = this.#peerOf(question.slots[0] as number);
-    const isLinked = node !== undefined && this.#world.asker.find(node, table.isConsistent) !== undefined;
+    const isLinked = node !== undefined && this.#world.forwardingClient.find(node, table.isConsistent) !== undefined;
     const reply = isLinked ? await this.#askPeer(node, question) : STOPPED;
     return reply.equals(STOPPED) ? await this.#makePiece(question) : reply;
   }
@@ -145,10 +145,10 @@ export class OrderedWalk {
     // election does not change the epoch.
     const giveUpIfDeposed = () => {
       if (isAnswered) return;
-      if (question.slots.some((slot) => this.#peerOf(slot) === node)) routes.lookAgain(giveUpIfDeposed);
+      if (question.slots.some((slot) => this.#peerOf(slot) === node)) routes.scheduleRetry(giveUpIfDeposed);
       else parts.cancel();
     };
-    if (table.isConsistent) routes.lookAgain(giveUpIfDeposed);
+    if (table.isConsistent) routes.scheduleRetry(giveUpIfDeposed);
     const call = taskCall({ table, slot: LED_SLOTS, protocol: 2 }, { node, argv, isWrite: false, run });
     const [reply = STOPPED] = await this.#calls.ask([call], parts).finally(() => {
       isAnswered = true;

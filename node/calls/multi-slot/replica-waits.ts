@@ -78,7 +78,7 @@ export class ReplicaWaits {
       if (epoch === routes.epoch) {
         // A timer may fire a moment early.
         if (clock.monotonicMs() >= endMs - 2) return counts;
-        await new Promise<void>((resolve) => routes.lookAgain(resolve));
+        await new Promise<void>((resolve) => routes.scheduleRetry(resolve));
       }
       const restMs = Math.ceil(endMs - clock.monotonicMs());
       const atOnce = { count: 0, timeoutMs: 1, sync: question.sync && { leaderCount: 0 } };
@@ -117,7 +117,7 @@ export class ReplicaWaits {
       const leaving = new AbortController();
       const slots = target.slot === LED_SLOTS ? undefined : new Set([target.slot]);
       const question = { table: target.table.id, slots, count, timeoutMs, sync, signal: leaving.signal };
-      return { reply: this.#waitHere(question), hurry: () => leaving.abort() };
+      return { reply: this.#waitHere(question), finishNow: () => leaving.abort() };
     };
     // Mark a forwarded WAIT as a write, so that it is sent at most once.
     // A leader that has restarted may have lost the awaited writes.

@@ -107,7 +107,7 @@ export class SplitCalls {
     });
   }
 
-  /** Starts `makeReply` as a task. A read can be stopped with the task's `hurry`. A write always continues to its last slot. */
+  /** Starts `makeReply` as a task. A read can be stopped with the task's `finishNow`. A write always continues to its last slot. */
   #start({ table, command }: TableCommand, makeReply: (calls: WalkCalls) => Promise<Buffer>): RunningTask {
     const calls = new WalkCalls(this.#world, table.id);
     return command.isWrite ? { reply: makeReply(calls) } : calls.run(() => makeReply(calls));
@@ -170,7 +170,7 @@ export class SplitCalls {
       const later = replies.then((all: readonly Buffer[]) =>
         all.some((one) => one.length === 0) ? STOPPED : render(protocol, (into) => join(all, into)),
       );
-      return command.isWrite ? { reply: later } : { reply: later, hurry: () => running.cancel() };
+      return command.isWrite ? { reply: later } : { reply: later, finishNow: () => running.cancel() };
     }
     join(replies, reply);
     return undefined;
@@ -262,7 +262,7 @@ export class SplitCalls {
     if (first instanceof Promise) {
       const asked = {
         reply: first.then(([answer]) => (answer?.length ? answer : STOPPED)),
-        hurry: () => parts.cancel(),
+        finishNow: () => parts.cancel(),
       };
       return this.#start(what, async (calls) => {
         join.add(await calls.follow(() => asked));

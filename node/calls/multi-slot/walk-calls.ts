@@ -40,20 +40,20 @@ export class WalkCalls {
     this.#world = world;
   }
 
-  /** Starts `makeReply` as a task whose `hurry` stops the walk. */
+  /** Starts `makeReply` as a task whose `finishNow` stops the walk. */
   run(makeReply: () => Promise<Buffer>): RunningTask {
     const stop = () => {
       this.isStopped = true;
       for (const stopOne of this.#stops) stopOne();
     };
-    return { reply: makeReply().finally(stop), hurry: stop };
+    return { reply: makeReply().finally(stop), finishNow: stop };
   }
 
   /** Starts another task, and returns its reply. Stopping this walk also stops that task. */
   async follow(begin: () => RunningTask): Promise<Buffer> {
     if (this.isStopped) return STOPPED;
     const task = begin();
-    const stop = () => task.hurry?.();
+    const stop = () => task.finishNow?.();
     this.#stops.add(stop);
     return await task.reply.finally(() => this.#stops.delete(stop));
   }

@@ -26,7 +26,7 @@ import { type LogEnd, UnconfirmedGroups } from "./unconfirmed-groups.ts";
 /** How long writes wait for missing followers. A new leader's followers connect within moments. */
 const FOLLOWERS_WAIT_MS = 2000;
 /** How often deadlines are looked at. */
-const LOOK_AGAIN_MS = 100;
+const RECHECK_MS = 100;
 
 /** The replication progress of the slots that this node leads. */
 export interface Followers {
@@ -81,7 +81,7 @@ export class HeldReplies {
     this.#routes = routes;
     this.#lease = lease;
     this.#patience = new Patience(clock, FOLLOWERS_WAIT_MS);
-    this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
+    this.#waiters = new Waiters(clock, RECHECK_MS);
   }
 
   /** Called when a turn is in the log. Returns whether its replies may be sent at once. */
@@ -122,7 +122,7 @@ export class HeldReplies {
       this.#forFollowers.set(dependency, waiting);
       // Check at once if the followers already have the index. A write that changed nothing has no log entry, so no
       // acknowledgement will trigger the check.
-      if (this.#hasFollowers(call, index)) queueMicrotask(this.#look);
+      if (this.#hasFollowers(call, index)) queueMicrotask(this.#recheck);
     }
     waiting.writes.push({ held: this.#hold(dependency, settle), index, turn: this.#turnCount });
   }
@@ -157,7 +157,7 @@ export class HeldReplies {
   /** The topology, the lease or the role of a replica has changed. */
   noteChange(): void {
     this.#patience.renew();
-    this.#look();
+    this.#recheck();
   }
 
   #hold(dependency: Dependency, settle: Settle): Held {
@@ -176,23 +176,23 @@ export class HeldReplies {
    */
   #listen(): void {
     this.#stalls ??= new StallTime(this.#clock.monotonicMs());
-    this.#forgetProgress ??= this.followers?.onProgress(this.#look);
-    this.#timer ??= this.#clock.after(LOOK_AGAIN_MS, () => {
+    this.#forgetProgress ??= this.followers?.onProgress(this.#recheck);
+    this.#timer ??= this.#clock.after(RECHECK_MS, () => {
       this.#forgetProgress?.();
       this.#forgetProgress = undefined;
       this.#timer = undefined;
-      this.#look();
+      this.#recheck();
       if (this.#forLease.length + this.#forFollowers.size > 0) this.#listen();
       else this.#stalls = undefined;
     });
   }
 
-  readonly #look = (): void => {
+  readonly #recheck = (): void => {
     const nowMs = this.#nowMs();
     this.#waiters.wakeAll();
     this.#groups.advance(this.#isSettled);
     for (const [dependency, waiting] of this.#forFollowers) {
-      this.#lookAtWrites(waiting, nowMs);
+      this.#checkWrites(waiting, nowMs);
       if (waiting.writes.length === 0) this.#forFollowers.delete(dependency);
     }
     const { isHeld } = this.#lease;
@@ -210,11 +210,11 @@ export class HeldReplies {
   readonly #isSettled = (table: TableView, { slot, index }: LogEnd): boolean =>
     this.#hasFollowers({ table, slot }, index) || !this.#routes.isLocal(table.id, slot);
 
-  #lookAtWrites(waiting: SlotWrites, nowMs: number): void {
+  #checkWrites(waiting: SlotWrites, nowMs: number): void {
     const isLed = this.#routes.isLocal(waiting.table.id, waiting.slot);
     let count = 0;
     for (const { held, index, turn } of waiting.writes) {
-      if (isLed && nowMs >= held.deadlineMs && this.hasBusyReplica(waiting)) held.deadlineMs = nowMs + LOOK_AGAIN_MS;
+      if (isLed && nowMs >= held.deadlineMs && this.hasBusyReplica(waiting)) held.deadlineMs = nowMs + RECHECK_MS;
       if (this.#hasFollowers(waiting, index) && !this.#groups.holdsUp(waiting.table, turn)) this.#forLease.push(held);
       else if (!isLed || nowMs >= held.deadlineMs) held.settle(UNREPLICATED_WRITE);
       else break;

@@ -46,7 +46,7 @@ export function render(protocol: Protocol, write: (reply: ReplyWriter) => void):
   reply.begin();
   try {
     write(reply);
-    return reply.isGivenAway ? reply.buf.subarray(0, reply.length) : copyOfRange(reply.buf, 0, reply.length);
+    return reply.isBufferDisposable ? reply.buf.subarray(0, reply.length) : copyOfRange(reply.buf, 0, reply.length);
   } finally {
     reply.clear();
     reply.outputLimitBytes = Number.POSITIVE_INFINITY;

@@ -29,9 +29,9 @@ const MAX_RUNNING_WITH_GUESTS = 2 * MAX_RUNNING;
 const MEASURE_BYTES = 1024 * 1024;
 /** The memory that must be free at each measurement: the next piece of each run, and as much again for small commands. */
 const SPARE_BYTES = 2 * MAX_RUNNING * MEASURE_BYTES;
-/** How long a read waits for free memory before it fails. It polls every `LOOK_AGAIN_MS`. */
+/** How long a read waits for free memory before it fails. It polls every `RECHECK_MS`. */
 const ROOM_WAIT_MS = 5_000;
-const LOOK_AGAIN_MS = 10;
+const RECHECK_MS = 10;
 
 export interface LongOwner extends LocalOwner {
   /** Whether its caller can take a long reply now. */
@@ -98,7 +98,7 @@ export class LongRuns {
       if (this.#running.size >= MAX_RUNNING && this.#isRunningFor(entry.call.table)) continue;
       if (entry.call.isWrite || entry.queued !== undefined || entry.owner.hasLongRoom) this.#begin(entry);
       else {
-        this.#timer ??= this.#deps.clock.after(LOOK_AGAIN_MS, () => {
+        this.#timer ??= this.#deps.clock.after(RECHECK_MS, () => {
           this.#timer = undefined;
           this.#beginNext();
         });
@@ -183,7 +183,7 @@ export class LongRuns {
     this.#shortSinceMs ??= clock.monotonicMs();
     if (entry !== oldest) this.#runAloneLater(entry);
     else if (clock.monotonicMs() - this.#shortSinceMs >= ROOM_WAIT_MS) this.#fail(entry, NO_MEMORY);
-    else clock.after(LOOK_AGAIN_MS, () => this.#queueStep(entry, progress));
+    else clock.after(RECHECK_MS, () => this.#queueStep(entry, progress));
   }
 
   #runAloneLater(entry: Entry): void {

@@ -16,7 +16,7 @@ import type { LongScript } from "./long-script.ts";
 import { busyText, type RunningScript, type RunningScripts } from "./running-scripts.ts";
 
 /** The polling interval of waiting calls. They poll because the script may have passed the BUSY threshold meanwhile. */
-const LOOK_AGAIN_MS = 100;
+const RECHECK_MS = 100;
 
 export interface Hold {
   readonly call: SlotCall;
@@ -82,7 +82,7 @@ export class TableHolds {
   wait(table: TableId, again: () => void): void {
     const hold = this.#holds.get(table);
     this.#waiters.push(again);
-    const delayMs = hold === undefined && !this.#reserved.has(table) ? 1 : LOOK_AGAIN_MS;
+    const delayMs = hold === undefined && !this.#reserved.has(table) ? 1 : RECHECK_MS;
     this.#timer ??= this.#clock.after(delayMs, () => this.#wake());
   }
 

@@ -137,11 +137,11 @@ export class ClientList {
     return [...this.#clients.values()].filter((client) => matches(client, filter, { session, nowMs }));
   }
 
-  /** @param asker The session that requests the line, by default the client's own. Its table's Redis version selects the fields. */
-  #line(client: Client | undefined, asker = client?.session): string {
+  /** @param caller The session that requests the line, by default the client's own. Its table's Redis version selects the fields. */
+  #line(client: Client | undefined, caller = client?.session): string {
     if (client === undefined) return "";
     const { session } = client;
-    const isRedis74 = asker?.access.table.isRedis74 === true;
+    const isRedis74 = caller?.access.table.isRedis74 === true;
     const nowMs = this.#clock.monotonicMs();
     const { inputBytes, outputBytes, pendingCount } = client.bufferUse;
     const fields: Record<string, string | number> = {
@@ -210,13 +210,13 @@ function mayGovern({ access }: ClientSession, client: Client): boolean {
   return access.isAdmin || (!other.isAdmin && access.governs(other.owner));
 }
 
-function matches(client: Client, filter: ClientFilter, asker: { session: ClientSession; nowMs: number }): boolean {
+function matches(client: Client, filter: ClientFilter, caller: { session: ClientSession; nowMs: number }): boolean {
   if (filter.ids !== undefined && !filter.ids.includes(client.session.id)) return false;
   if (filter.address !== undefined && client.address !== filter.address) return false;
   if (filter.localAddress !== undefined && client.localAddress !== filter.localAddress) return false;
   if (filter.user !== undefined && client.session.access.userName !== filter.user) return false;
   if (filter.type !== undefined && filter.type !== (client.session.isSubscribed ? "pubsub" : "normal")) return false;
-  const ageMs = asker.nowMs - client.connectedMs;
+  const ageMs = caller.nowMs - client.connectedMs;
   if (filter.maxAgeSeconds !== undefined && ageMs < 1000 * filter.maxAgeSeconds) return false;
-  return !(filter.isSelfSkipped === true && client.session === asker.session);
+  return !(filter.isSelfSkipped === true && client.session === caller.session);
 }

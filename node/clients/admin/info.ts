@@ -81,7 +81,7 @@ function sectionText(section: string, lines: InfoLines, { modules }: TableView):
   return `# ${title}\r\n${text.join("")}`;
 }
 
-interface InfoAsker {
+interface InfoCaller {
   readonly table: TableView;
   /** Counts the table's records by database. Called only if the keyspace is wanted. */
   readonly countKeys: () => Promise<readonly KeyCounts[]>;
@@ -100,7 +100,7 @@ export class InfoText {
     this.#startedMs = sources.clock.monotonicMs();
   }
 
-  async write(asked: readonly string[], { table, countKeys, replication, readsLocally }: InfoAsker): Promise<string> {
+  async write(asked: readonly string[], { table, countKeys, replication, readsLocally }: InfoCaller): Promise<string> {
     const parts: string[] = [];
     for (const section of wantedSections(asked)) {
       const all = section === "keyspace" ? keyspace(await countKeys(), table) : this.lines(section, table);

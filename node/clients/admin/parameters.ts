@@ -55,7 +55,7 @@ interface ServerFacts {
 
 /** What live options change in the data plane. */
 interface PlaneSettings {
-  readonly keeper: { limits: { readonly followerBytes: number; readonly copyBytes: number } };
+  readonly logTrimmer: { limits: { readonly followerBytes: number; readonly copyBytes: number } };
   readonly log: { readonly writer: { segmentBytes: number } };
   readonly room: { watermarkBytes: number | undefined };
   useFsync(policy: NodeOptions["fsync"]): void;
@@ -86,14 +86,14 @@ export function listPlaneParameters(
   options: NodeOptions,
   { log, check, series }: NodeSettings,
 ): Parameter[] {
-  const { keeper, room } = plane;
+  const { logTrimmer, room } = plane;
   return listOptionParameters<Exclude<LiveOption, ServerOption | "tlsMode" | keyof ScriptOptions>>(options, {
     fsync: (policy) => plane.useFsync(policy),
     logLevel: (level) => (log.level = level),
     dataCheckSeconds: (seconds) => (check.periodMs = 1000 * seconds),
     metricsTables: (count) => (series.limit = count),
-    followerLogBytes: (followerBytes) => (keeper.limits = { ...keeper.limits, followerBytes }),
-    copyLogBytes: (copyBytes) => (keeper.limits = { ...keeper.limits, copyBytes }),
+    followerLogBytes: (followerBytes) => (logTrimmer.limits = { ...logTrimmer.limits, followerBytes }),
+    copyLogBytes: (copyBytes) => (logTrimmer.limits = { ...logTrimmer.limits, copyBytes }),
     segmentBytes: (bytes) => (plane.log.writer.segmentBytes = bytes),
     diskWatermarkBytes: (bytes) => (room.watermarkBytes = bytes === 0 ? undefined : bytes),
   });

@@ -53,7 +53,7 @@ export class UserGate {
   /** The requests of the connections whose last command may block. */
   readonly #blocking = new WeakMap<Client, BlockingRequest>();
   /** A cache of the plans that replace queued commands denied at EXEC. The key is the command name and the error text. */
-  readonly #standIns = new Map<string, CommandPlan>();
+  readonly #replacements = new Map<string, CommandPlan>();
 
   constructor(deps: UserGateDeps) {
     this.#deps = deps;
@@ -93,7 +93,7 @@ export class UserGate {
       const { command } = plan;
       if (argv.caller !== undefined) argv.caller = user.asScriptCaller(id);
       const denied = check(user, { command, argv });
-      if (denied === undefined || this.#isStandIn(plan)) continue;
+      if (denied === undefined || this.#isReplacement(plan)) continue;
       this.#log(client, denied, "multi");
       const text = execDenialText(denied);
       // A denied SELECT aborts the transaction, because the later commands were queued for the database that it selects.
@@ -101,26 +101,26 @@ export class UserGate {
         transaction.discard();
         return execAbortText(text);
       }
-      transaction.replace(index, this.#standIn({ plan, argv }, text));
+      transaction.replace(index, this.#replacement({ plan, argv }, text));
     }
     return undefined;
   }
 
-  #isStandIn({ command }: CommandPlan): boolean {
+  #isReplacement({ command }: CommandPlan): boolean {
     return this.#deps.registry.named(command.name) !== command;
   }
 
-  #standIn({ plan, argv }: QueuedCommand, text: string): QueuedCommand {
+  #replacement({ plan, argv }: QueuedCommand, text: string): QueuedCommand {
     const { name, arity, group } = plan.command;
-    let standIn = this.#standIns.get(`${name} ${text}`);
-    if (standIn === undefined) {
+    let replacement = this.#replacements.get(`${name} ${text}`);
+    if (replacement === undefined) {
       const docs = "7.0.0 | O(1) | Answers with the denial.";
       // The category `admin` hides the replacement from MONITOR, which shows only executed commands.
       const row = { name, arity, flags: [], execute: refuse(text), categories: ["admin"], docs } as const;
-      standIn = new CommandPlan(createRecord(row, { scope: "session", group }));
-      this.#standIns.set(`${name} ${text}`, standIn);
+      replacement = new CommandPlan(createRecord(row, { scope: "session", group }));
+      this.#replacements.set(`${name} ${text}`, replacement);
     }
-    return { plan: standIn, argv };
+    return { plan: replacement, argv };
   }
 
   #follow(client: Client): void {

@@ -35,11 +35,11 @@ const READ_COPIES = 3;
 const GUESSED_PART = 1 / 8;
 /**
  * A waiting command is refused after ROOM_WAIT_MS in which no command of its table got memory, or after MAX_WAIT_MS in total.
- * It polls every ROOM_LOOK_MS.
+ * It polls every ROOM_POLL_MS.
  */
 const ROOM_WAIT_MS = 5_000;
 const MAX_WAIT_MS = 60_000;
-const ROOM_LOOK_MS = 50;
+const ROOM_POLL_MS = 50;
 /** Once a command has waited this long for memory, stalled clients may be closed to free some. */
 const STARVING_MS = 500;
 /**
@@ -139,7 +139,7 @@ export class Admission {
     if (hasRoom) {
       this.#memory.uncheckedBytes = 0;
       this.#creditBytes = LEAST_ROOM_BYTES;
-      this.#creditEndMs = nowMs + ROOM_LOOK_MS;
+      this.#creditEndMs = nowMs + ROOM_POLL_MS;
       share.noteAdmitted();
       if (isLarge || this.#waitingSinceMs !== undefined) share.servedMs = nowMs;
     }
@@ -148,7 +148,7 @@ export class Admission {
       this.release();
       return mayRun ? "run" : "refuse";
     }
-    if (isLarge) share.first = { waiter: this, untilMs: nowMs + 2 * ROOM_LOOK_MS };
+    if (isLarge) share.first = { waiter: this, untilMs: nowMs + 2 * ROOM_POLL_MS };
     return this.#wait(() => this.#applicant.wake());
   }
 
@@ -199,7 +199,7 @@ export class Admission {
       this.release();
       return "refuse";
     }
-    if (!isBehind) share.first = { waiter: this, untilMs: nowMs + 2 * ROOM_LOOK_MS };
+    if (!isBehind) share.first = { waiter: this, untilMs: nowMs + 2 * ROOM_POLL_MS };
     return this.#wait(() => this.#applicant.onRoom());
   }
 
@@ -237,7 +237,7 @@ export class Admission {
 
   #wait(retry: () => void): "wait" {
     this.#timer?.cancel();
-    this.#timer = this.#clock.after(ROOM_LOOK_MS, retry);
+    this.#timer = this.#clock.after(ROOM_POLL_MS, retry);
     return "wait";
   }
 }

@@ -28,7 +28,7 @@ import { Decoder } from "../../resp/decoder.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { sizeOfPieces } from "../../wire/pieces.ts";
 import type { Statistics } from "../admin/statistics.ts";
-import type { BufferUse, Client, Verdict } from "../client.ts";
+import type { BufferUse, Client, DispatchResult } from "../client.ts";
 import { CommandRun } from "../dispatch/command-run.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import { ReplyQueue } from "../state/reply-queue.ts";
@@ -449,10 +449,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
       const isSkipped = this.session.replyMode === "skip";
       reply.protocol = this.session.protocol;
       lane.dependency = NO_DEPENDENCY;
-      const verdict = got === "command" ? this.#command.dispatch(decoder.argv, mark) : this.#refuse();
+      const result = got === "command" ? this.#command.dispatch(decoder.argv, mark) : this.#refuse();
       reply.end();
-      isTimed = verdict === "done";
-      if (verdict === "done") {
+      isTimed = result === "done";
+      if (result === "done") {
         this.#count(mark);
         if (access.table !== time.table) time.switchTable(this.lastActiveMs);
         if (this.session.replyMode !== "on") this.#mute(mark, isSkipped);
@@ -480,7 +480,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
           this.#hasFilledTurn = turn.isFull;
           if (this.#state === "ready") this.#state = "untilTurnEnd";
         }
-      } else this.#stall(verdict, isSkipped);
+      } else this.#stall(result, isSkipped);
       if (this.#ownPushes !== undefined) {
         this.#output.addRange(start, reply.length, count);
         start = reply.length;
@@ -526,23 +526,23 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   }
 
   /** Answers a command that was dropped. */
-  #refuse(): Verdict {
+  #refuse(): DispatchResult {
     this.#admission.release();
     return this.#command.refuse(this.#source.refused?.error ?? this.#decoder.refusal);
   }
 
-  #stall(verdict: Exclude<Verdict, "done">, isSkipped: boolean): void {
-    const hasPlace = verdict === "later" || verdict === "stall";
+  #stall(result: Exclude<DispatchResult, "done">, isSkipped: boolean): void {
+    const hasPlace = result === "later" || result === "stall";
     if (hasPlace && this.session.replyMode !== "on") {
       if (this.queue.last !== undefined) this.queue.last.isMuted = true;
       if (isSkipped) this.session.endSkip();
     }
-    if (verdict === "later") return;
-    if (verdict === "stall") this.#ending.stalledPlace = this.queue.last;
-    const waitsForDisk = verdict === "stall" ? this.session.lane.isWorking : this.session.missCount > 0;
+    if (result === "later") return;
+    if (result === "stall") this.#ending.stalledPlace = this.queue.last;
+    const waitsForDisk = result === "stall" ? this.session.lane.isWorking : this.session.missCount > 0;
     if (waitsForDisk) this.#source.readAhead();
     this.#source.isDeferred = !hasPlace;
-    this.#state = verdict === "retry" ? "untilWoken" : "untilEmpty";
+    this.#state = result === "retry" ? "untilWoken" : "untilEmpty";
   }
 
   /** Discards the reply that starts at `mark`, for CLIENT REPLY OFF or SKIP. */

@@ -206,9 +206,9 @@ export class Output {
     let leftCount = MAX_LINGER_COUNT;
     const closeWhenSilent = () => {
       const { bytesRead } = socket;
-      const look = () => (socket.bytesRead === bytesRead || --leftCount === 0 ? socket.destroy() : closeWhenSilent());
+      const poll = () => (socket.bytesRead === bytesRead || --leftCount === 0 ? socket.destroy() : closeWhenSilent());
       // `setImmediate` lets the event loop read the socket before the check, in case this process was stalled.
-      timer = clock.after(LINGER_MS, () => setImmediate(look));
+      timer = clock.after(LINGER_MS, () => setImmediate(poll));
     };
     socket.on("close", () => timer?.cancel());
     socket.resume();
@@ -251,7 +251,7 @@ export class Output {
       return;
     }
     // Skip the copy if the ReplyWriter will not reuse its buffer. Still copy a small range, which would keep a huge buffer alive.
-    const isOurs = reply.isGivenAway && 2 * sizeBytes >= buf.length;
+    const isOurs = reply.isBufferDisposable && 2 * sizeBytes >= buf.length;
     const bytes = isOurs ? buf.subarray(start, end) : Buffer.from(buf.subarray(start, end));
     if (isInParts) this.#enqueue([bytes]);
     else this.#socket.write(bytes);

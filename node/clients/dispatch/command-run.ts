@@ -6,7 +6,7 @@ import { failureText, NO_MEMORY } from "../../calls/replies/refusals.ts";
 import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { Decoder } from "../../resp/decoder.ts";
 import type { Statistics } from "../admin/statistics.ts";
-import type { Client, Verdict } from "../client.ts";
+import type { Client, DispatchResult } from "../client.ts";
 import type { Admission } from "../connection/admission.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
@@ -37,11 +37,11 @@ export class CommandRun {
   }
 
   /** Dispatches a command whose reply is to begin at `mark`. */
-  dispatch(argv: Argv, mark: number): Verdict {
+  dispatch(argv: Argv, mark: number): DispatchResult {
     if (this.#admission.isNeeded(argv, this.#decoder.heldBytes)) {
-      const verdict = this.#admission.admit(argv);
-      if (verdict === "wait") return "retry";
-      if (verdict === "refuse") return this.refuse(NO_MEMORY);
+      const result = this.#admission.admit(argv);
+      if (result === "wait") return "retry";
+      if (result === "refuse") return this.refuse(NO_MEMORY);
     }
     try {
       return this.#deps.dispatcher.dispatch(this.#client, argv);
@@ -79,7 +79,7 @@ export class CommandRun {
   }
 
   /** Answers a command that is not dispatched. */
-  refuse(text: string): Verdict {
+  refuse(text: string): DispatchResult {
     this.#client.session.transaction.spoil();
     // The plan is still that of the command before, which must not be counted again.
     this.#deps.dispatcher.plan = undefined;

@@ -50,7 +50,7 @@ import { type Decoder, LEAST_ARGUMENT_LIMIT } from "../../resp/decoder.ts";
 import { ERRORS, noPermissionText } from "../../resp/error-texts.ts";
 import type { AwaitedCommand, Statistics } from "../admin/statistics.ts";
 import type { UserGate } from "../auth/user-gate.ts";
-import type { Client, Verdict } from "../client.ts";
+import type { Client, DispatchResult } from "../client.ts";
 import { redirectionFor } from "../commands/cluster/announced-addresses.ts";
 import type { Session } from "../commands/session.ts";
 import type { PendingReply } from "../state/reply-queue.ts";
@@ -111,17 +111,17 @@ export class Dispatcher {
   }
 
   /** Runs one command of a client. The caller may reuse `argv` afterwards, unless the verdict is `retry` or `whenEmpty`. */
-  dispatch(client: Client, argv: Argv): Verdict {
+  dispatch(client: Client, argv: Argv): DispatchResult {
     return client.session.access.table.limits === undefined ? this.pass(client, argv) : passQuota(client, argv, this);
   }
 
   /** Like `dispatch`, but skips the check of the table's quota. */
-  pass(client: Client, argv: Argv): Verdict {
+  pass(client: Client, argv: Argv): DispatchResult {
     return this.#observers.isActive ? this.#observers.dispatch(client, argv, this) : this.run(client, argv);
   }
 
   /** Like `dispatch`, but skips the quota check, tracking and MONITOR. */
-  run(client: Client, argv: Argv): Verdict {
+  run(client: Client, argv: Argv): DispatchResult {
     const { session } = client;
     const { reply } = this.#turn;
     argv.database = session.access.database;
@@ -218,12 +218,12 @@ export class Dispatcher {
     return this.plans.get(this.#registry.resolve(argv));
   }
 
-  refuse(client: Client, text: string, plan: CommandPlan): Verdict {
+  refuse(client: Client, text: string, plan: CommandPlan): DispatchResult {
     this.plan = plan;
     return this.#refuse(client, text);
   }
 
-  #runData(client: Client, command: DataCommand, argv: Argv): Verdict {
+  #runData(client: Client, command: DataCommand, argv: Argv): DispatchResult {
     const { session, queue } = client;
     const { table, user } = session.access;
     let slot = slotOfCommand(command, argv, table);
@@ -258,8 +258,8 @@ export class Dispatcher {
       ? !lane.mayWriteTo(slot)
       : session.isReadOnly && table.isTogether && queue.isEmpty;
     if (asksFollower && this.#mayBeStale(session, call)) {
-      const verdict = this.#deps.calls.followerReads.attempt(call, client, this.#turn.reply);
-      if (verdict !== undefined) return verdict;
+      const result = this.#deps.calls.followerReads.attempt(call, client, this.#turn.reply);
+      if (result !== undefined) return result;
     }
     const moved = table.isRedirecting ? this.#redirection(session, call) : undefined;
     if (moved !== undefined) return this.#refuse(client, moved);
@@ -279,7 +279,7 @@ export class Dispatcher {
     return !session.transaction.isWatching && !isTracked && !this.#observers.isBroadcast(call);
   }
 
-  #runSplit(client: Client, command: DataCommand, argv: Argv): Verdict {
+  #runSplit(client: Client, command: DataCommand, argv: Argv): DispatchResult {
     if (!client.queue.isEmpty) return "whenEmpty";
     const { access, written, protocol } = client.session;
     const { table } = access;
@@ -287,7 +287,7 @@ export class Dispatcher {
     return this.#call(client, this.#deps.calls.split.callOf({ table, protocol, command, argv: argv.shared() }));
   }
 
-  #runKeyByKey(client: Client, command: DataCommand, argv: Argv): Verdict {
+  #runKeyByKey(client: Client, command: DataCommand, argv: Argv): DispatchResult {
     if (!client.queue.isEmpty) return "whenEmpty";
     const { access, written, protocol, lane } = client.session;
     const { table } = access;
@@ -301,7 +301,7 @@ export class Dispatcher {
     return this.#call(client, wait.call);
   }
 
-  #call(client: Client, call: CommandCall | TaskCall): Verdict {
+  #call(client: Client, call: CommandCall | TaskCall): DispatchResult {
     const open = client.session.lane.call(call, this.#turn.reply);
     if (open === undefined) return "done";
     const plan = this.plan as CommandPlan;
@@ -336,7 +336,7 @@ export class Dispatcher {
     return place;
   }
 
-  #runSession(client: Client, plan: CommandPlan, argv: Argv): Verdict {
+  #runSession(client: Client, plan: CommandPlan, argv: Argv): DispatchResult {
     if (!client.queue.isEmpty) return "whenEmpty";
     const { session, lastActiveMs: begunMs } = client;
     const { reply } = this.#turn;
@@ -363,14 +363,14 @@ export class Dispatcher {
   }
 
   /** Like `#refuse`, but if the command is EXEC, it discards the transaction and replies EXECABORT. */
-  #refuseAny(client: Client, argv: Argv, text: string): Verdict {
+  #refuseAny(client: Client, argv: Argv, text: string): DispatchResult {
     const { transaction } = client.session;
     const isExec = argv.lengthOf(0) === 4 && argv.text(0).toLowerCase() === "exec";
     if (isExec && transaction.isOpen) transaction.discard();
     return this.#refuse(client, isExec ? execAbortText(text.replace(/^ERR /, "")) : text);
   }
 
-  #refuse(client: Client, text: string): Verdict {
+  #refuse(client: Client, text: string): DispatchResult {
     client.session.transaction.spoil();
     if (this.plan !== undefined) this.plan.rejectedCount++;
     this.plan = undefined;

@@ -14,7 +14,7 @@ import type { ClientList } from "../admin/client-list.ts";
 import type { Parameter } from "../admin/config.ts";
 import { Monitors } from "../admin/monitors.ts";
 import type { AwaitedCommand } from "../admin/statistics.ts";
-import type { Client, Verdict } from "../client.ts";
+import type { Client, DispatchResult } from "../client.ts";
 import type { QueuedCommand } from "../state/exec-reply.ts";
 import { Trackers } from "../tracking/trackers.ts";
 import { DEFAULT_MAX_KEYS, Tracking } from "../tracking/tracking.ts";
@@ -34,8 +34,8 @@ export interface ObservedDispatcher {
   /** The plan of the command dispatched last, if it ran. */
   readonly plan: CommandPlan | undefined;
   planOf(argv: Argv): CommandPlan | undefined;
-  run(client: Client, argv: Argv): Verdict;
-  refuse(client: Client, text: string, plan: CommandPlan): Verdict;
+  run(client: Client, argv: Argv): DispatchResult;
+  refuse(client: Client, text: string, plan: CommandPlan): DispatchResult;
 }
 
 export interface ObserversDeps {
@@ -95,7 +95,7 @@ export class Observers {
     return { tracking_total_keys: keys, tracking_total_items: readers, tracking_total_prefixes: prefixes };
   }
 
-  dispatch(client: Client, argv: Argv, dispatcher: ObservedDispatcher): Verdict {
+  dispatch(client: Client, argv: Argv, dispatcher: ObservedDispatcher): DispatchResult {
     const { session } = client;
     const { trackers, monitors } = this;
     if (trackers.of(session) === undefined && !monitors.isActive) return dispatcher.run(client, argv);
@@ -110,8 +110,8 @@ export class Observers {
     const queued = plan?.command.isExec ? transaction.queued : [];
     if (transaction.isWatching && queued.length > 0) this.#watchedExecs.add(queued);
     const { place } = monitors;
-    const verdict = dispatcher.run(client, argv);
-    if (verdict === "retry" || verdict === "whenEmpty") return verdict;
+    const result = dispatcher.run(client, argv);
+    if (result === "retry" || result === "whenEmpty") return result;
     if (tracker !== undefined && !transaction.isOpen && !plan?.command.name.startsWith("client|")) {
       tracker.isCachingSaid = false;
     }
@@ -120,7 +120,7 @@ export class Observers {
     if (plan !== undefined && dispatcher.plan === plan && !this.#watchedExecs.has(queued)) {
       this.#show(client, [...queued, { plan, argv }], place);
     }
-    return verdict;
+    return result;
   }
 
   /** Called when an EXEC has its reply. If it followed a WATCH, it is shown to the monitors now. */

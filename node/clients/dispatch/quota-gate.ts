@@ -6,19 +6,19 @@
 import type { Argv } from "../../base/argv.ts";
 import type { TableLimits } from "../../calls/table-limits.ts";
 import type { Command } from "../../commands/table/command.ts";
-import type { Client, Verdict } from "../client.ts";
+import type { Client, DispatchResult } from "../client.ts";
 import type { Session } from "../commands/session.ts";
 import type { CommandPlan } from "./command-plan.ts";
 
 export interface GatedDispatcher {
   planOf(argv: Argv): CommandPlan | undefined;
   /** Dispatches a command that has passed the quota check. */
-  pass(client: Client, argv: Argv): Verdict;
-  refuse(client: Client, text: string, plan: CommandPlan): Verdict;
+  pass(client: Client, argv: Argv): DispatchResult;
+  refuse(client: Client, text: string, plan: CommandPlan): DispatchResult;
 }
 
 /** Dispatches a command of a client whose table has a quota. */
-export function passQuota(client: Client, argv: Argv, dispatcher: GatedDispatcher): Verdict {
+export function passQuota(client: Client, argv: Argv, dispatcher: GatedDispatcher): DispatchResult {
   const { access, transaction } = client.session;
   const limits = access.table.limits as TableLimits;
   const plan = dispatcher.planOf(argv);
@@ -31,9 +31,9 @@ export function passQuota(client: Client, argv: Argv, dispatcher: GatedDispatche
   const { command } = plan;
   const refusal =
     transaction.isOpen && command.scope === "data" && command.isLimited ? limits.refuseGrowth() : undefined;
-  const verdict = refusal === undefined ? dispatcher.pass(client, argv) : dispatcher.refuse(client, refusal, plan);
-  if (isThrottled && verdict !== "retry" && verdict !== "whenEmpty") limits.charge(client);
-  return verdict;
+  const result = refusal === undefined ? dispatcher.pass(client, argv) : dispatcher.refuse(client, refusal, plan);
+  if (isThrottled && result !== "retry" && result !== "whenEmpty") limits.charge(client);
+  return result;
 }
 
 /**

@@ -29,9 +29,9 @@ export class EventSettings {
     this.#merge(deps.file?.read() ?? []);
     this.#topic = deps.bus.open("eventSettings", eventSettingsCodec, {
       take: (_from, settings) => {
-        const news = this.#merge(settings);
-        if (news.length === 0) return;
-        this.#topic.broadcast(news);
+        const updates = this.#merge(settings);
+        if (updates.length === 0) return;
+        this.#topic.broadcast(updates);
         void this.#save();
       },
       greet: (peer) => {
@@ -50,8 +50,8 @@ export class EventSettings {
    */
   async set(table: number, classes: number): Promise<string | undefined> {
     const version = Math.max(this.#deps.clock.wallMs(), (this.#settings.get(table)?.version ?? 0) + 1);
-    const news = this.#merge([{ table, classes, version }]);
-    const [fault] = await Promise.all([this.#save(), this.#topic.askAll(news)]);
+    const updates = this.#merge([{ table, classes, version }]);
+    const [fault] = await Promise.all([this.#save(), this.#topic.askAll(updates)]);
     return fault && `ERR the setting is active, but this node could not save it (${fault}): set it again later`;
   }
 
@@ -66,7 +66,7 @@ export class EventSettings {
    * If the versions are equal, the higher `classes` value wins.
    */
   #merge(settings: readonly EventSetting[]): EventSetting[] {
-    const news = settings.filter((setting) => {
+    const updates = settings.filter((setting) => {
       const known = this.#settings.get(setting.table);
       const lead = known === undefined ? 1 : setting.version - known.version || setting.classes - known.classes;
       const isNew = lead > 0 && setting.classes <= MAX_EVENT_CLASSES;
@@ -74,7 +74,7 @@ export class EventSettings {
       return isNew;
     });
     this.isAnyOn = this.#settings.values().some(({ classes }) => hasClass(classes, "K") || hasClass(classes, "E"));
-    return news;
+    return updates;
   }
 
   async #save(): Promise<string | undefined> {

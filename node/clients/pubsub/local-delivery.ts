@@ -59,7 +59,7 @@ export class LocalDelivery {
       out.bulk(message);
     }
     const written = out.buf.subarray(0, out.length);
-    const bytes = out.isGivenAway ? written : Buffer.from(written);
+    const bytes = out.isBufferDisposable ? written : Buffer.from(written);
     out.clear();
     return bytes;
   }

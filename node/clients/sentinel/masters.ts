@@ -10,10 +10,10 @@ import type { NodeId } from "../../meta/ids.ts";
 import type { SlotAssignment, TopologyNode } from "../../meta/topology/topology.ts";
 import type { Instance, Master, SentinelView } from "../commands/cluster/sentinel-port.ts";
 
-export type Cluster = Pick<Calls, "routes" | "asker" | "tables">;
+export type Cluster = Pick<Calls, "routes" | "forwardingClient" | "tables">;
 
-export function isDown({ routes, asker }: Cluster, node: NodeId): boolean {
-  return node !== routes.self && asker.find(node) === undefined;
+export function isDown({ routes, forwardingClient }: Cluster, node: NodeId): boolean {
+  return node !== routes.self && forwardingClient.find(node) === undefined;
 }
 
 function instancesOf(cluster: Cluster, nodes: readonly (TopologyNode | undefined)[]): Instance[] {

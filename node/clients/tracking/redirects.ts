@@ -47,16 +47,16 @@ export class Redirects {
     this.#deps = deps;
   }
 
-  /** @param asker the access of the connection that wants to redirect. */
+  /** @param caller the access of the connection that wants to redirect. */
   find(
-    asker: { readonly table: { readonly id: TableId }; readonly isAdmin: boolean },
+    caller: { readonly table: { readonly id: TableId }; readonly isAdmin: boolean },
     id: number,
   ): RedirectTarget | undefined | Promise<RedirectTarget | undefined> {
-    const table = asker.table.id;
-    if (this.#admit(table, id, asker.isAdmin)) return { id, peer: undefined };
+    const table = caller.table.id;
+    if (this.#admit(table, id, caller.isAdmin)) return { id, peer: undefined };
     if (id <= 0 || !Number.isSafeInteger(id)) return undefined;
     return this.#deps.topic
-      .askAll({ kind: "find", table, id, names: asker.isAdmin ? [] : [BY_TABLE] })
+      .askAll({ kind: "find", table, id, names: caller.isAdmin ? [] : [BY_TABLE] })
       .then((answers) => {
         const [peer] = [...answers].find(([, answer]) => answer.equals(FOUND)) ?? [];
         return peer && { id, peer };

@@ -265,7 +265,7 @@ export class Tracking implements KeyListener {
     changes.listener = this.#tables.size > 0 || !this.#peers.isEmpty ? this : undefined;
     if (changes.listener === undefined || this.#isWatching) return;
     this.#isWatching = true;
-    routes.lookAgain(() => {
+    routes.scheduleRetry(() => {
       this.#isWatching = false;
       this.#watch();
       this.#noteUse();

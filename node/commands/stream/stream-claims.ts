@@ -46,7 +46,7 @@ const CONSUMER_INDEX = 3;
 const DEFAULT_COUNT = 100;
 const MAX_COUNT = (2n ** 63n - 1n) / 16n;
 /** XAUTOCLAIM examines at most COUNT times this many pending entries. */
-const LOOKS_A_CLAIM = 10;
+const ATTEMPTS_PER_CLAIM = 10;
 
 /** Claims entries for the consumer in argument 3 during one command. The public fields are the command's options. */
 class Claims {
@@ -182,9 +182,9 @@ function readSweep(argv: Argv, claims: Claims): Sweep | string {
 function chooseSwept(group: StreamGroup, { first, maxCount }: Sweep, claims: Claims) {
   const due: Pending[] = [];
   const gone: Pending[] = [];
-  let looksLeft = LOOKS_A_CLAIM * maxCount;
+  let attemptsLeft = ATTEMPTS_PER_CLAIM * maxCount;
   for (const pending of group.pending(first)) {
-    if (looksLeft-- === 0 || due.length + gone.length === maxCount) return { due, gone, next: pending.id };
+    if (attemptsLeft-- === 0 || due.length + gone.length === maxCount) return { due, gone, next: pending.id };
     if (!stream.entries.find(pending.id, entry)) gone.push(pending);
     else if (claims.isDue(pending)) due.push(pending);
   }

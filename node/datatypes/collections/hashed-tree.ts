@@ -85,10 +85,10 @@ export class HashedTree {
   }
 
   /** Replaces the tree by a new one with the elements for which `isKept` is true. */
-  *renewWith(isKept: ElementFilter): Steps {
-    const renewed = new BufferedTree();
-    renewed.create(this.#tree.tx);
-    const appender = new TreeAppender(renewed);
+  *rebuildWith(isKept: ElementFilter): Steps {
+    const rebuilt = new BufferedTree();
+    rebuilt.create(this.#tree.tx);
+    const appender = new TreeAppender(rebuilt);
     const cursor = this.#cursor;
     const { key, value } = cursor;
     const copySome = (): boolean => {
@@ -108,7 +108,7 @@ export class HashedTree {
     }
     appender.finish();
     this.#tree.discard();
-    this.#tree = renewed;
+    this.#tree = rebuilt;
   }
 
   /** Opens the tree whose descriptor lies at `buf[at]`. */

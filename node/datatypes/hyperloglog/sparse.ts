@@ -24,7 +24,7 @@ const MAX_SHORT_ZEROS = 64;
 const MAX_RANKED_LENGTH = 4;
 const MAX_SPARSE_RANK = 32;
 /** After a change, this many runs are checked for merging with their neighbour, starting at the run before the change. */
-const JOIN_LOOKS = 5;
+const JOIN_ATTEMPTS = 5;
 
 /** A buffer for the runs that replace a split run. The largest case is a run of zeros, one register, and another run of zeros. */
 const replacement = Buffer.alloc(5);
@@ -136,7 +136,7 @@ export class SparseRuns {
   #joinFrom(start: number): void {
     const { body } = this;
     let at = start;
-    for (let looks = 0; looks < JOIN_LOOKS && at + 1 < this.size; looks++) {
+    for (let attempts = 0; attempts < JOIN_ATTEMPTS && at + 1 < this.size; attempts++) {
       const code = body[at] as number;
       const rank = rankOfRun(code);
       const isSameRank = rank > 0 && rank === rankOfRun(body[at + 1] as number);

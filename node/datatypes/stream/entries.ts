@@ -17,11 +17,11 @@ import { KeyedTree } from "../../engine/trees/keyed-tree.ts";
 import { ID_BYTES, MAX_ID, readId, type StreamId, writeId } from "./id.ts";
 
 /**
- * Trimming copies the remaining entries to a new tree if the old tree has at least this size, and is at least RENEWED_MIN_RATIO
+ * Trimming copies the remaining entries to a new tree if the old tree has at least this size, and is at least REBUILD_MIN_RATIO
  * times as large as those entries.
  */
-const RENEWED_MIN_BYTES = 256 * 1024;
-const RENEWED_MIN_RATIO = 64;
+const REBUILD_MIN_BYTES = 256 * 1024;
+const REBUILD_MIN_RATIO = 64;
 
 /** The fields and values of a new entry are the arguments of `source` from `first` on. */
 export interface NewFields {
@@ -128,8 +128,8 @@ export class StreamEntries {
 
   removeFirst(count: number): void {
     const { tree } = this;
-    const isLarge = tree.sizeBytes >= RENEWED_MIN_BYTES;
-    if (isLarge && RENEWED_MIN_RATIO * tree.boundSizeFrom(count) <= tree.sizeBytes) this.#renewFrom(count);
+    const isLarge = tree.sizeBytes >= REBUILD_MIN_BYTES;
+    if (isLarge && REBUILD_MIN_RATIO * tree.boundSizeFrom(count) <= tree.sizeBytes) this.#rebuildFrom(count);
     else tree.removeRange(0, count);
   }
 
@@ -137,16 +137,16 @@ export class StreamEntries {
    * Copies the entries from `rank` on to a new tree, and discards the old tree.
    * The collector frees the old pages in the background, whereas removing them here would take time for each page.
    */
-  #renewFrom(rank: number): void {
+  #rebuildFrom(rank: number): void {
     const probe = this.#probe;
-    const renewed = new KeyedTree();
-    renewed.create(this.tree.tx);
+    const rebuilt = new KeyedTree();
+    rebuilt.create(this.tree.tx);
     for (let isThere = probe.seekRank(this.tree, rank); isThere; isThere = probe.next()) {
       const { key: id, value } = probe;
-      renewed.put(id.buf, id.start, id.end, value.buf, value.start, value.end);
+      rebuilt.put(id.buf, id.start, id.end, value.buf, value.start, value.end);
     }
     this.tree.discard();
-    this.tree = renewed;
+    this.tree = rebuilt;
   }
 
   #probedNode(): number {

@@ -21,10 +21,10 @@ import type { ScoredMembers } from "./scored-members.ts";
 
 /**
  * Removing one member from the by-member tree costs about as much as copying this many bytes to a new tree.
- * To remove at least RENEW_MIN_COUNT members, the tree is rebuilt if that is cheaper. FULL_PAGES_LEVEL fixes both values.
+ * To remove at least REBUILD_MIN_COUNT members, the tree is rebuilt if that is cheaper. FULL_PAGES_LEVEL fixes both values.
  */
 const REMOVAL_BYTES = 512;
-const RENEW_MIN_COUNT = 256;
+const REBUILD_MIN_COUNT = 256;
 
 /** A temporary buffer for an encoded score, which the tree copies at once. */
 const scoreBytes = Buffer.alloc(SCORE_BYTES);
@@ -164,13 +164,13 @@ export class Zset extends Collection {
       this.#inline.removeRange(from, to);
       return;
     }
-    const isRenewed = level >= FULL_PAGES_LEVEL && this.#isCheaperToRenew(to - from);
-    yield* isRenewed ? this.#keepMembersOutside(from, to) : this.#removeMembers(from, to);
+    const isRebuilt = level >= FULL_PAGES_LEVEL && this.#isCheaperToRebuild(to - from);
+    yield* isRebuilt ? this.#keepMembersOutside(from, to) : this.#removeMembers(from, to);
     this.#scores.removeRange(from, to);
   }
 
-  #isCheaperToRenew(removedCount: number): boolean {
-    return removedCount >= RENEW_MIN_COUNT && removedCount * REMOVAL_BYTES >= this.#members.sizeBytes();
+  #isCheaperToRebuild(removedCount: number): boolean {
+    return removedCount >= REBUILD_MIN_COUNT && removedCount * REMOVAL_BYTES >= this.#members.sizeBytes();
   }
 
   *#removeMembers(from: number, to: number): Steps {
@@ -185,7 +185,7 @@ export class Zset extends Collection {
   #keepMembersOutside(from: number, to: number): Steps {
     const first = this.#copyAt(from);
     const last = this.#copyAt(to - 1);
-    return this.#members.renewWith((buf, start, end) => {
+    return this.#members.rebuildWith((buf, start, end) => {
       const score = readScore(buf, end);
       if (score < first.score || score > last.score) return true;
       if (score === first.score && compareRanges(buf, start, end, first.name, 0, first.name.length) < 0) return true;

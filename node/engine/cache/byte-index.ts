@@ -140,19 +140,19 @@ export class ByteIndex {
 
   /**
    * Returns the entry of a page, or 0.
-   * A nonzero `lookBeforeEnd` prefetches the memory that many bytes before the page's end.
+   * A nonzero `accessBeforeEnd` prefetches the memory that many bytes before the page's end.
    * The end is estimated without reading the entry's header, so the two CPU cache misses overlap.
    */
-  findPage(generation: number, key: PageKey, lookBeforeEnd: number): Ref {
+  findPage(generation: number, key: PageKey, accessBeforeEnd: number): Ref {
     const { tree, page } = key;
     const place = this.#pagePlace(generation, tree, page);
     const known = this.#pages[place] as number;
     if (known !== 0) {
       const chunk = this.#slab.chunkOf(known);
       const word = this.#slab.wordOf(known);
-      if (lookBeforeEnd !== 0) {
+      if (accessBeforeEnd !== 0) {
         const length = chunk.itemBytes - ((chunk.itemBytes - PAGE_VALUE_OFFSET) % PAGE_STEP_BYTES);
-        this.touched = chunk.buf[(word << 2) + Math.max(0, length - lookBeforeEnd)] as number;
+        this.touched = chunk.buf[(word << 2) + Math.max(0, length - accessBeforeEnd)] as number;
       }
       // Comparing the hash replaces comparing the page number: within one tree, no two pages have the same hash.
       if (

@@ -115,7 +115,7 @@ export class DirtyTracker {
   }
 
   /** Makes the flusher's next round flush the slot, by backdating the time at which it was queued. */
-  hurry(space: SlotSpace): void {
+  flushSoon(space: SlotSpace): void {
     this.enqueue(space);
     space.queuedSinceTick = LONG_AGO_TICK;
   }

@@ -128,7 +128,7 @@ const REOPEN_TICKS = 8;
  * How long an explicit flush waits for its entries to be committed, and how often it polls.
  * A leader without a majority steps down within this limit.
  */
-const COMMIT_WAIT = { limitMs: 5000, lookMs: 2 };
+const COMMIT_WAIT = { limitMs: 5000, pollMs: 2 };
 
 export class Flusher {
   flushCount = 0;
@@ -190,7 +190,7 @@ export class Flusher {
     // Do not advance the save time while a failed batch may or may not be stored. The state of its slots is unknown until then.
     if (this.isFull || this.#doubtful.size > 0) return;
     const frozen = [...this.#held.map((space) => space.frozen), ...this.#writing.map((part) => part.frozen)];
-    this.saveTime.look(dirty.tickMs, { count: this.flushCount, dirty, frozen });
+    this.saveTime.update(dirty.tickMs, { count: this.flushCount, dirty, frozen });
   }
 
   /** Stops after the current job. Dirty data is not flushed. */
@@ -333,11 +333,11 @@ export class Flusher {
    */
   async #flushCommitted(spaces: readonly SlotSpace[], held: SlotSpace[]): Promise<void> {
     let left = await this.#flushEach(spaces, held);
-    for (let ms = 0; left.length > 0 && !this.#isStopped; ms += COMMIT_WAIT.lookMs) {
+    for (let ms = 0; left.length > 0 && !this.#isStopped; ms += COMMIT_WAIT.pollMs) {
       if (ms >= COMMIT_WAIT.limitMs) {
         throw new OperatingError("NotCommitted", "a majority of a consistent table's replicas lacks its last writes");
       }
-      await delay(this.#deps.clock, COMMIT_WAIT.lookMs);
+      await delay(this.#deps.clock, COMMIT_WAIT.pollMs);
       left = await this.#flushEach(
         left.flatMap(({ space, frozen }) => (space.frozen === frozen ? [space] : [])),
         [],

@@ -26,7 +26,7 @@ export class SaveTime {
    * The flusher calls it once per round.
    * It does nothing unless there was a flush since the last call, so an idle node reports the time of its last flush.
    */
-  look(
+  update(
     nowMs: number,
     flushes: { readonly count: number; readonly dirty: DirtyTracker; readonly frozen: Iterable<FrozenSet | undefined> },
   ): void {

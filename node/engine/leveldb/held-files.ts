@@ -13,15 +13,15 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import type { Service } from "../../base/lifecycle.ts";
 
 /** The poll interval for a busy database. Under the heaviest writes, a LevelDB log file lives only a few hundred milliseconds. */
-const BUSY_LOOK_MS = 100;
-const IDLE_LOOK_MS = 1000;
+const BUSY_POLL_MS = 100;
+const IDLE_POLL_MS = 1000;
 /** After this many polls without a new file, the database counts as idle. */
-const BUSY_LOOKS = 20;
+const BUSY_POLLS = 20;
 /**
  * The minimum poll interval per listed file. Listing a file takes about a microsecond, so polling uses at most about 1 % of this
  * thread.
  */
-const LOOK_MS_A_FILE = 0.1;
+const POLL_MS_PER_FILE = 0.1;
 /** LevelDB memory-maps this many SST files. Each further file needs a file descriptor. */
 const MAPPED_TABLES = 1000;
 const MAX_HELD_FILES = 2048;
@@ -39,9 +39,9 @@ export class HeldFiles implements Service {
   readonly #options: HeldFilesOptions;
   readonly #clock: Clock;
   readonly #held = new Map<string, FileHandle>();
-  #busyLooks = 0;
+  #busyPolls = 0;
   #timer: Timer | undefined;
-  #looking: Promise<void> = Promise.resolve();
+  #polling: Promise<void> = Promise.resolve();
   #isStopped = false;
 
   constructor(options: HeldFilesOptions, clock: Clock) {
@@ -51,17 +51,17 @@ export class HeldFiles implements Service {
 
   /** Starts polling, without waiting for the first poll. */
   async start(): Promise<void> {
-    this.#looking = this.#look();
+    this.#polling = this.#poll();
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
-    await this.#looking;
+    await this.#polling;
     await this.#closeAllBut(new Set());
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { directory, tableDescriptors, isNeeded = () => true } = this.#options;
     const names = (isNeeded() ? await readdir(directory).catch(() => []) : []).filter((name) => DATA_FILE.test(name));
     const spareCount = Math.min(MAX_HELD_FILES, tableDescriptors - Math.max(0, names.length - MAPPED_TABLES));
@@ -69,19 +69,19 @@ export class HeldFiles implements Service {
     // digits.
     names.sort((left, right) => left.length - right.length);
     const wanted = new Set(names.slice(Math.max(0, names.length - spareCount)));
-    this.#busyLooks--;
+    this.#busyPolls--;
     await this.#closeAllBut(wanted);
     for (const name of wanted) {
       if (this.#held.has(name) || this.#isStopped) continue;
       const file = await open(join(directory, name)).catch(() => undefined);
       if (file === undefined) continue;
       this.#held.set(name, file);
-      this.#busyLooks = BUSY_LOOKS;
+      this.#busyPolls = BUSY_POLLS;
     }
     if (this.#isStopped) return;
-    const pauseMs = Math.max(this.#busyLooks > 0 ? BUSY_LOOK_MS : IDLE_LOOK_MS, LOOK_MS_A_FILE * names.length);
+    const pauseMs = Math.max(this.#busyPolls > 0 ? BUSY_POLL_MS : IDLE_POLL_MS, POLL_MS_PER_FILE * names.length);
     this.#timer = this.#clock.after(pauseMs, () => {
-      this.#looking = this.#look();
+      this.#polling = this.#poll();
     });
   }
 

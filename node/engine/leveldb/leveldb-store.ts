@@ -44,7 +44,7 @@ export interface LevelStoreOptions extends IteratorEvents {
    * The size of a memtable. Up to two are in memory. A memtable of 16 MiB holds two of the largest flush batches, and causes a
    * quarter as many compactions as LevelDB's default of 4 MiB.
    */
-  readonly writeBufferBytes: number;
+  readonly memtableBytes: number;
   /** The size of LevelDB's block cache. It can be small, because the record cache and the OS page cache also hold the data. */
   readonly blockCacheBytes: number;
   /**
@@ -58,7 +58,7 @@ export interface LevelStoreOptions extends IteratorEvents {
 type LevelSnapshotHandle = ReturnType<LevelDatabase["snapshot"]>;
 
 /**
- * Without `maxOpenFiles`, the indexes of open SST files may take this multiple of `writeBufferBytes`, which is smaller on nodes
+ * Without `maxOpenFiles`, the indexes of open SST files may take this multiple of `memtableBytes`, which is smaller on nodes
  * with little memory. The default of 16 MiB gives 96 MiB, enough for 3 GB on disk.
  */
 const INDEX_BUFFERS = 6;
@@ -182,10 +182,10 @@ export class LevelStore implements DiskStore {
     const short = findShortTable(listLevelTables(this.#options.location));
     this.damageAtOpen = short && damagedFileError(short, "opening it", this.#options.location);
     const db = createLevelDatabase(this.#options.location, {
-      writeBufferSize: this.#options.writeBufferBytes,
+      writeBufferSize: this.#options.memtableBytes,
       cacheSize: this.#options.blockCacheBytes,
       maxFileSize: LEVEL_TABLE_BYTES,
-      maxOpenFiles: this.#options.maxOpenFiles ?? openTablesWithin(INDEX_BUFFERS * this.#options.writeBufferBytes),
+      maxOpenFiles: this.#options.maxOpenFiles ?? openTablesWithin(INDEX_BUFFERS * this.#options.memtableBytes),
     });
     await this.#convert("opening it", () => db.open());
     this.#refusal = undefined;

@@ -109,7 +109,7 @@ export class IndexSwitch {
   #change(space: SlotSpace, state: IndexState): void {
     assert(!state.isMaintained || space.index === undefined, "a build begins only where no entry is left");
     this.#replace(space, state);
-    this.#deps.dirty.hurry(space);
+    this.#deps.dirty.flushSoon(space);
   }
 
   #replace(space: SlotSpace, state: IndexState | undefined): void {

@@ -28,13 +28,13 @@ const STALL_MEMTABLES = 1.75;
 
 export class BatchWriter {
   readonly #database: NativeDatabase;
-  readonly #writeBufferBytes: number;
+  readonly #memtableBytes: number;
   #synced: Promise<void> = Promise.resolve();
   #syncCount = 0;
 
-  constructor(database: NativeDatabase, writeBufferBytes: number) {
+  constructor(database: NativeDatabase, memtableBytes: number) {
     this.#database = database;
-    this.#writeBufferBytes = writeBufferBytes;
+    this.#memtableBytes = memtableBytes;
   }
 
   /** Resolves when readers see the batch. */
@@ -82,7 +82,7 @@ export class BatchWriter {
   #mayStall(): boolean {
     const database = this.#database;
     return (
-      readProperty(database, "cur-size-all-mem-tables") > STALL_MEMTABLES * this.#writeBufferBytes ||
+      readProperty(database, "cur-size-all-mem-tables") > STALL_MEMTABLES * this.#memtableBytes ||
       readProperty(database, "actual-delayed-write-rate") > 0 ||
       readProperty(database, "is-write-stopped") > 0
     );

@@ -269,7 +269,7 @@ export class DatabaseHost {
       return opened;
     });
     const [ranges, compactor] = [new RangeReader(database), new Compactor(database)];
-    this.#open = { location, database, writer: new BatchWriter(database, tuning.writeBufferBytes), ranges, compactor };
+    this.#open = { location, database, writer: new BatchWriter(database, tuning.memtableBytes), ranges, compactor };
   }
 
   /**

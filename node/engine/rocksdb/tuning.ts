@@ -14,7 +14,7 @@ import type { NativeOptions } from "./binding.ts";
 
 export interface RocksTuning {
   /** Bytes of a memtable. Two are in memory at most. */
-  readonly writeBufferBytes: number;
+  readonly memtableBytes: number;
   /** The size of RocksDB's block cache. It can be small, because the record cache and the OS page cache also hold the data. */
   readonly blockCacheBytes: number;
   /** The most memory that the indexes and filters of open SST files may take. */
@@ -142,7 +142,7 @@ function toOpenFilesOption({ descriptors }: RocksTuning, fileCount: number): num
  * Limits the memtable's size on a small disk. Each memtable has an uncompressed write-ahead log of the same size, and a recovery
  * needs that much space again.
  */
-export function fitWriteBuffer(wantedBytes: number, diskBytes: number): number {
+export function fitMemtable(wantedBytes: number, diskBytes: number): number {
   return Math.floor(Math.min(wantedBytes, Math.max(LEAST_BUFFER_BYTES, diskBytes / DISK_BYTES_PER_BUFFER_BYTE)));
 }
 
@@ -152,7 +152,7 @@ export function nativeOptions(tuning: RocksTuning, { maxOpenFiles, filterBits }:
     // Batches are written one at a time, so they never conflict. Locking a key is cheaper than validating it.
     mode: "pessimistic",
     compression: tuning.compression ?? "lz4",
-    writeBufferSize: tuning.writeBufferBytes,
+    writeBufferSize: tuning.memtableBytes,
     maxWriteBufferNumber: 2,
     // Do not keep flushed memtables for the validation of transactions. The value is 1 because 0 would select the maximum.
     maxWriteBufferSizeToMaintain: 1,

@@ -62,8 +62,8 @@ export class OverlayPages {
         return false;
       }
     }
-    const ref = this.findCached(tree, page, out.lookBeforeEnd);
-    out.lookBeforeEnd = 0;
+    const ref = this.findCached(tree, page, out.accessBeforeEnd);
+    out.accessBeforeEnd = 0;
     if (ref !== 0 && this.#cache.view(ref, out)) return true;
     if (ref !== 0 || this.#databases.isEmptied || this.#owner.activeSpace().isComplete)
       throw lostPage(this.#owner.activeSpace(), tree, page);
@@ -102,12 +102,12 @@ export class OverlayPages {
     entry.state = entry.existed || entry.ref !== 0 || !this.#isNew(tree) ? OVERLAY_DELETED : OVERLAY_VOID;
   }
 
-  findCached(tree: TreeId, page: PageNumber, lookBeforeEnd: number): Ref {
+  findCached(tree: TreeId, page: PageNumber, accessBeforeEnd: number): Ref {
     if (this.#databases.isEmptied) return 0;
     const space = this.#owner.activeSpace();
     space.completeTree(tree);
     this.#pageKey.set(tree, page);
-    return this.#cache.index.findPage(space.generation, this.#pageKey, lookBeforeEnd);
+    return this.#cache.index.findPage(space.generation, this.#pageKey, accessBeforeEnd);
   }
 
   #loadPage(tree: TreeId, page: PageNumber): OverlayEntry {

@@ -104,7 +104,7 @@ export class TreeCursor {
       number = childPage(page, index);
     }
     const leaf = this.#pages[0];
-    if (leaf !== undefined && lastLevel === 0) leaf.lookBeforeEnd = leafSlotBytes(tree.kind) * (rest + 1);
+    if (leaf !== undefined && lastLevel === 0) leaf.accessBeforeEnd = leafSlotBytes(tree.kind) * (rest + 1);
     this.read(number, lastLevel);
     return rest;
   }

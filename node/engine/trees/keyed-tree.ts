@@ -188,7 +188,7 @@ export class KeyedTree extends ElementTree {
   /** Returns the index of the child in which the search continues. */
   #descend(page: View, level: number): number {
     const index = findChild(page, this.search);
-    if (level === 1) this.expectLook(placeBeforeEnd(this.search, childCount(page, index)));
+    if (level === 1) this.expectAccess(placeBeforeEnd(this.search, childCount(page, index)));
     return index;
   }
 

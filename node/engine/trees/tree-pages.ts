@@ -224,9 +224,9 @@ export class TreePages {
   }
 
   /** Sets the prefetch hint for the next leaf: its first access will be `bytesBeforeEnd` before its end. */
-  protected expectLook(bytesBeforeEnd: number): void {
+  protected expectAccess(bytesBeforeEnd: number): void {
     const leaf = this.views[0];
-    if (leaf !== undefined) leaf.lookBeforeEnd = bytesBeforeEnd;
+    if (leaf !== undefined) leaf.accessBeforeEnd = bytesBeforeEnd;
   }
 
   /**

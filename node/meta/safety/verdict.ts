@@ -9,7 +9,7 @@ export interface Check {
   readonly reasons: readonly string[];
 }
 
-export type Verdict<Name extends string> = Readonly<Record<Name, Check>>;
+export type CopyVerdict<Name extends string> = Readonly<Record<Name, Check>>;
 
 export const PASSED: Check = { result: "passed", reasons: [] };
 
@@ -29,11 +29,11 @@ export function notMade(reason: string): Check {
   return { result: "notMade", reasons: [reason] };
 }
 
-export function isComplete(verdict: Verdict<string>): boolean {
+export function isComplete(verdict: CopyVerdict<string>): boolean {
   return Object.values(verdict).every(({ result }) => result === "passed");
 }
 
 /** A line for each reason, in the order of the checks. */
-export function describeVerdict(verdict: Verdict<string>): string[] {
+export function describeVerdict(verdict: CopyVerdict<string>): string[] {
   return Object.values(verdict).flatMap(({ result, reasons }) => reasons.map((reason) => PREFIXES[result] + reason));
 }

@@ -114,7 +114,7 @@ export class Consensus {
         accepted,
         routes,
         isMissed,
-        onChange: (name) => this.#find(name)?.look(),
+        onChange: (name) => this.#find(name)?.scheduleStep(),
       }),
       grants: new StreamGrants({
         clock,
@@ -245,7 +245,7 @@ export class Consensus {
   /** Called when a node has stopped answering. The groups that it leads start their elections without waiting for the next round. */
   noteMissed(node: NodeId): void {
     const { dialled, announcements } = this.#world;
-    if (this.#rounds !== undefined && dialled.to(node)) announcements.lookAt(node);
+    if (this.#rounds !== undefined && dialled.to(node)) announcements.recheckPeer(node);
   }
 
   /** The topology on the disk has changed. */
@@ -360,7 +360,7 @@ export class Consensus {
     if (!witness.isAware) {
       abstentions.begin();
       this.noteKept();
-      manager.hurry();
+      manager.heartbeatNow();
     }
     witness.confirm(channel);
   }
@@ -379,7 +379,7 @@ export class Consensus {
       for (const { peer } of dialled.all()) {
         if (this.isInUse) blocked.noteRound(peer as NodeId);
         else blocked.forget(peer as NodeId);
-        announcements.lookAt(peer as NodeId);
+        announcements.recheckPeer(peer as NodeId);
       }
       for (const group of this.#groups.values()) {
         group.noteRound(nowMs, detectionMs);

@@ -18,7 +18,7 @@ export class FormerStreams {
   /** Saves the status of a replica that stops following its asynchronous leader. `nowMs` is monotonic. */
   add(log: ReplicaLog, status: FollowingStatus, nowMs: number): void {
     const wholeMs = status.isInSync ? nowMs : status.wholeMs;
-    const state = status.state === "copying" ? "copying" : "away";
+    const state = status.state === "copying" ? "copying" : "disconnected";
     this.#statuses.set(log, { ...status, state, isInSync: false, keepsUp: false, wholeMs });
   }
 

@@ -35,7 +35,7 @@ export interface GroupWorld {
   readonly isUnfit?: () => boolean;
   readonly host: Pick<ReplicaHost, "lease" | "leaderships">;
   readonly syncMark?: Pick<SyncMark, "isSuspect"> | undefined;
-  readonly manager: Pick<ManagerPort, "kept" | "hurry">;
+  readonly manager: Pick<ManagerPort, "kept" | "heartbeatNow">;
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
   readonly dialled: Links;

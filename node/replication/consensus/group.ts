@@ -130,7 +130,7 @@ export class Group {
       led.end(false);
       this.#ending = { reason: "the topology has a later term, or this replica does not vote any more" };
     }
-    this.look();
+    this.scheduleStep();
   }
 
   /**
@@ -141,12 +141,12 @@ export class Group {
     this.#seenTerm = Math.max(this.#seenTerm, term);
     if (this.led === undefined || this.led.term >= term) return;
     this.#ending ??= { reason: "a replica has seen a higher term", isPlanned: true, successor: this.#first.replica };
-    this.look();
+    this.scheduleStep();
   }
 
   noteRound(nowMs: number, detectionMs: number): void {
     this.led?.noteRound(nowMs, detectionMs);
-    if (this.led !== undefined && this.#wanted[0]?.successor !== undefined) this.look();
+    if (this.led !== undefined && this.#wanted[0]?.successor !== undefined) this.scheduleStep();
   }
 
   takeAsk(channel: Channel, ballot: number, ask: VoteAsk): void {
@@ -154,11 +154,11 @@ export class Group {
     const older = this.#asks.findIndex((one) => one.channel.peer === channel.peer);
     if (older >= 0) this.#asks.splice(older, 1);
     this.#asks.push({ channel, ballot, ask });
-    this.look();
+    this.scheduleStep();
   }
 
   /** Schedules a step of the role loop. Call it whenever the group's role may have to change. */
-  look(): void {
+  scheduleStep(): void {
     if (this.#isStopped) return;
     this.#isDue = true;
     this.#running ??= this.#run();
@@ -261,14 +261,14 @@ export class Group {
         await this.#step();
       } catch (error) {
         this.#report(error, "a replica could not change its role; retrying");
-        this.#lookIn(RETRY_MS);
+        this.#scheduleStepIn(RETRY_MS);
       }
     }
     this.#running = undefined;
   }
 
   async #step(): Promise<void> {
-    if (this.led !== undefined) await this.#lookAtLeadership(this.led);
+    if (this.led !== undefined) await this.#checkLeadership(this.led);
     const leader = this.led === undefined ? this.#findLeader() : undefined;
     const isOutdated = this.campaign?.candidacy.electorate.fingerprint !== this.#electorate?.fingerprint;
     if (this.campaign !== undefined && (leader !== undefined || isOutdated || !this.#isVoter)) {
@@ -379,7 +379,7 @@ export class Group {
     if (electorate.mark === "leaving") return;
     const waitMs = this.#timing.waitMs(electorate, this.#boundUntilMs);
     if (waitMs > 0) {
-      this.#lookIn(waitMs);
+      this.#scheduleStepIn(waitMs);
       return;
     }
     const { name, logs } = this;
@@ -408,7 +408,7 @@ export class Group {
     const isValid = this.#isVoter && electorate.fingerprint === this.#electorate?.fingerprint && this.#term === term;
     if (result === "won" && isValid && !this.#isStopped) this.#lead(term);
     else this.#timing.noteDefeat(result);
-    this.look();
+    this.scheduleStep();
   }
 
   #lead(term: number): void {
@@ -416,7 +416,7 @@ export class Group {
     const electorate = this.#electorate as Electorate;
     const onOver = (reason: string): void => {
       if (this.led === led) this.#ending = { reason };
-      this.look();
+      this.scheduleStep();
     };
     const led: LedGroup = new LedGroup(this.#world, { term, logs: this.logs, electorate, onOver });
     this.#become({ kind: "leader", led });
@@ -430,7 +430,7 @@ export class Group {
     announcements.announce({ ...this.name, term, hasEnded: false, successor: 0 });
   }
 
-  async #lookAtLeadership(led: LedGroup): Promise<void> {
+  async #checkLeadership(led: LedGroup): Promise<void> {
     const { announcements } = this.#world;
     // Any mismatch means that there is a newer term. Even if that term has already ended, its end has removed this node's
     // announcement.
@@ -450,7 +450,7 @@ export class Group {
     this.#isHandingOver = false;
     if (!isPrepared || this.led !== led) return;
     this.#ending ??= { reason: "a hand-over", successor: successor.replicas[0] as ReplicaId };
-    this.look();
+    this.scheduleStep();
   }
 
   async #stepDown(led: LedGroup, { reason, isPlanned, successor }: Ending): Promise<void> {
@@ -468,7 +468,7 @@ export class Group {
       log.becomeFollower(log.term);
     }
     announcements.announce({ ...this.name, term: led.term, hasEnded: true, successor: successor ?? 0 });
-    manager.hurry();
+    manager.heartbeatNow();
     logger.debug({ ...this.name, term: led.term, reason }, "stepped down as the leader");
     if (successor === undefined) {
       counts.stepDownCount++;
@@ -488,8 +488,8 @@ export class Group {
     led.end(isKept);
   }
 
-  #lookIn(ms: number): void {
+  #scheduleStepIn(ms: number): void {
     this.#timer?.cancel();
-    this.#timer = this.#world.clock.after(Math.ceil(ms), () => this.look());
+    this.#timer = this.#world.clock.after(Math.ceil(ms), () => this.scheduleStep());
   }
 }

@@ -9,7 +9,7 @@ import type { LedGroup } from "./led-group.ts";
 const CATCH_UP_MS = 1000;
 /** The timeout of each wait behind the fence. It limits how long a failed hand-over stalls clients. */
 const FENCE_MS = 300;
-const LOOK_MS = 2;
+const POLL_MS = 2;
 
 /**
  * Returns true once the leader is fenced, holds no reply, and the successor has every entry.
@@ -35,6 +35,6 @@ export async function drain(world: GroupWorld, led: LedGroup): Promise<boolean> 
 
 async function waitFor({ clock }: GroupWorld, isOver: () => boolean, timeoutMs: number): Promise<boolean> {
   const endMs = clock.monotonicMs() + timeoutMs;
-  while (!isOver() && clock.monotonicMs() < endMs) await delay(clock, LOOK_MS);
+  while (!isOver() && clock.monotonicMs() < endMs) await delay(clock, POLL_MS);
   return isOver();
 }

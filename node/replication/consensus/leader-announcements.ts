@@ -113,7 +113,7 @@ export class LeaderAnnouncements {
   }
 
   /** Rechecks whether a peer has stopped answering. Call it once a round for each linked peer, and as soon as a peer is missed. */
-  lookAt(node: NodeId): void {
+  recheckPeer(node: NodeId): void {
     const isMissed = this.#deps.isMissed(node);
     if (isMissed === this.#missed.has(node)) return;
     if (isMissed) this.#missed.add(node);

@@ -190,7 +190,7 @@ export class LedGroup implements Leadership {
         log.commit(index);
         notices.note(log);
       }
-      if (!this.isOpen) manager.hurry();
+      if (!this.isOpen) manager.heartbeatNow();
       this.isOpen = true;
       this.#waitedRounds = 0;
       this.#isStalled = false;
@@ -308,7 +308,7 @@ export class LedGroup implements Leadership {
     ungranted.add(this);
     for (const voter of this.#others) {
       const stream = this.#followerOf(voter, this.#firstSlot)?.stream;
-      if (stream !== undefined && grants.find(stream) === undefined) grants.hurry(stream.channel);
+      if (stream !== undefined && grants.find(stream) === undefined) grants.requestNow(stream.channel);
     }
   }
 
@@ -318,7 +318,7 @@ export class LedGroup implements Leadership {
     const isKeptHere = this.logs.every(({ durableIndex }, i) => durableIndex >= (indexes[i] as number));
     const count = Number(isKeptHere) + this.#others.filter((voter) => this.isKeptBy(voter, indexes)).length;
     this.isEstablished = count >= this.#electorate.majority;
-    if (this.isEstablished) this.#world.manager.hurry();
+    if (this.isEstablished) this.#world.manager.heartbeatNow();
   }
 
   readonly #written = (): void => {

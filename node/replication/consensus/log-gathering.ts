@@ -13,7 +13,7 @@ import type { BestLog } from "./core/ballot.ts";
 import { findLastWhole, type UncommittedTail } from "./core/broken-links.ts";
 import type { GroupWorld } from "./group-world.ts";
 
-const LOOK_MS = 2;
+const POLL_MS = 2;
 /** A fetch is abandoned after this long without progress. */
 const STALL_MS = 2000;
 /** How many bytes of entries are searched for links in one turn. */
@@ -46,9 +46,9 @@ async function fetchBest(
   let left = logs.map((log, i) => ({ log, from: best[i] as BestLog })).filter(({ from }) => from.node !== self);
   for (const { log, from } of left) await follower.follow(log, term, { node: from.node, isFetch: true });
   let progress = -1;
-  for (let stalledMs = 0; left.length > 0; stalledMs += LOOK_MS) {
+  for (let stalledMs = 0; left.length > 0; stalledMs += POLL_MS) {
     if (signal.aborted || stalledMs >= STALL_MS) return false;
-    await delay(clock, LOOK_MS);
+    await delay(clock, POLL_MS);
     left = left.filter(({ log: { last }, from }) => last.index !== from.last.index || last.crc !== from.last.crc);
     const before = progress;
     progress = left.reduce((sum, { log }) => sum + log.last.index, 0);

@@ -75,7 +75,7 @@ export class StreamGrants {
   }
 
   /** Requests a grant without waiting for the next round. If a request is in flight, the new one follows its answer. */
-  hurry(channel: Channel): void {
+  requestNow(channel: Channel): void {
     const asked = this.#asked.get(channel);
     if (asked === undefined || asked.isAnswered) this.#ask(channel);
     else asked.isWanted = true;

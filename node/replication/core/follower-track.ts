@@ -10,7 +10,7 @@ import { assert } from "../../base/assert.ts";
 
 export type FollowerMode =
   /** No stream. */
-  | "away"
+  | "disconnected"
   /** The two replicas are searching for the index at which their logs diverge. */
   | "probing"
   | "streaming"
@@ -25,7 +25,7 @@ interface Sent {
 }
 
 export class FollowerTrack {
-  mode: FollowerMode = "away";
+  mode: FollowerMode = "disconnected";
   /** The highest index sent on the present stream. */
   sentIndex = 0;
   /** The highest index in the follower's log. It is kept when the stream ends. */
@@ -40,8 +40,8 @@ export class FollowerTrack {
   isAwaited = false;
   /** The index of the snapshot that the follower is receiving or catching up from. 0 if there is none. */
   #copyIndex = 0;
-  #onTheWay: Sent[] = [];
-  #onTheWayBytes = 0;
+  #inFlight: Sent[] = [];
+  #inFlightBytes = 0;
   #windowBytes = 0;
 
   /** Whether the follower is streaming and has caught up, so that its acknowledgements can be relied on. */
@@ -62,7 +62,7 @@ export class FollowerTrack {
 
   /** How many more bytes of entries may be sent now. At 0, the leader must wait for an acknowledgement. */
   get roomBytes(): number {
-    return Math.max(0, this.#windowBytes - this.#onTheWayBytes);
+    return Math.max(0, this.#windowBytes - this.#inFlightBytes);
   }
 
   /** Starts a new stream after `lastIndex`, which is the follower's last entry. */
@@ -74,17 +74,17 @@ export class FollowerTrack {
     this.durableIndex = 0;
     this.hasCaughtUp = false;
     this.#windowBytes = windowBytes;
-    this.#onTheWay = [];
-    this.#onTheWayBytes = 0;
+    this.#inFlight = [];
+    this.#inFlightBytes = 0;
   }
 
   /** Switches to a mode in which no entries are streamed. */
-  become(mode: "away" | "probing" | "copying"): void {
+  become(mode: "disconnected" | "probing" | "copying"): void {
     this.mode = mode;
     if (mode === "copying" || this.hasCaughtUp) this.#copyIndex = 0;
     this.hasCaughtUp = false;
-    this.#onTheWay = [];
-    this.#onTheWayBytes = 0;
+    this.#inFlight = [];
+    this.#inFlightBytes = 0;
   }
 
   /** Records that the snapshot being sent holds the slot's state at `index`. */
@@ -99,8 +99,8 @@ export class FollowerTrack {
     assert(this.mode === "streaming", "entries are sent only on a stream");
     assert(this.roomBytes > 0, "nothing is sent while a whole window is in flight");
     this.sentIndex += count;
-    this.#onTheWay.push({ lastIndex: this.sentIndex, sizeBytes, wasAll });
-    this.#onTheWayBytes += sizeBytes;
+    this.#inFlight.push({ lastIndex: this.sentIndex, sizeBytes, wasAll });
+    this.#inFlightBytes += sizeBytes;
   }
 
   /**
@@ -111,12 +111,12 @@ export class FollowerTrack {
     if (appendedIndex > this.sentIndex || durableIndex > appendedIndex) return false;
     this.appendedIndex = Math.max(this.appendedIndex, appendedIndex);
     this.durableIndex = Math.max(this.durableIndex, durableIndex);
-    while (this.#onTheWay[0] !== undefined && this.#onTheWay[0].lastIndex <= appendedIndex) {
-      this.#onTheWayBytes -= this.#onTheWay[0].sizeBytes;
+    while (this.#inFlight[0] !== undefined && this.#inFlight[0].lastIndex <= appendedIndex) {
+      this.#inFlightBytes -= this.#inFlight[0].sizeBytes;
       // Compare with the log's end at the time of sending. Under steady writes, the log has always grown again before the
       // acknowledgement arrives.
-      if (this.#onTheWay[0].wasAll) this.hasCaughtUp = true;
-      this.#onTheWay.shift();
+      if (this.#inFlight[0].wasAll) this.hasCaughtUp = true;
+      this.#inFlight.shift();
     }
     assert(
       this.durableIndex <= this.appendedIndex && this.appendedIndex <= this.sentIndex,

@@ -24,10 +24,10 @@ export class ApplyCalls {
   }
 
   /** For the links that this node dialled. */
-  readonly askerHandlers = { applied: (_channel: Channel, id: number): void => this.#waiting.get(id)?.() };
+  readonly clientHandlers = { applied: (_channel: Channel, id: number): void => this.#waiting.get(id)?.() };
 
   /** For the links that this node accepted. */
-  readonly answererHandlers = {
+  readonly serverHandlers = {
     applyAsk: (channel: Channel, id: number, { slots }: ApplyAsk): void => {
       if (slots.length > MAX_HANDED_SLOTS) throw protocolError(`an ApplyAsk of more than ${MAX_HANDED_SLOTS} slots`);
       const streams = slots.map(({ table, slot }) => this.#follower.streamOf(tableId(table), slot));

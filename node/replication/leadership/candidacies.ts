@@ -22,12 +22,12 @@ import { slotKey } from "../channel.ts";
 import { decideCandidacy, highestTermOf } from "../core/candidacy.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
 import type { ReplicationFollower } from "../streams/follower.ts";
-import type { PositionAsker } from "./position-asker.ts";
+import type { PositionClient } from "./position-client.ts";
 
 export interface CandidaciesDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly asker: PositionAsker;
+  readonly positions: PositionClient;
   readonly follower: ReplicationFollower;
   /** Whether a node is known to be down. Candidates do not wait for such a node. */
   readonly hasLeft: (node: NodeId) => boolean;
@@ -51,9 +51,9 @@ const MANAGER_WAIT_MS = 1000;
 /** The interval at which a replica is asked again after an inconclusive answer. */
 const ASK_AGAIN_MS = 100;
 /** The intervals at which candidates are polled: normally, during a fetch, and when only a new link can unblock them. */
-const LOOK_MS = 100;
-const LOOK_AT_FETCHES_MS = 20;
-const LOOK_AT_IDLE_MS = 1000;
+const POLL_MS = 100;
+const FETCH_POLL_MS = 20;
+const IDLE_POLL_MS = 1000;
 
 interface Other {
   readonly node: NodeId;
@@ -92,7 +92,7 @@ export class Candidacies {
   #startedMs = 0;
   #timer: Timer | undefined;
   #waiting: (() => void)[] = [];
-  #hasNews = false;
+  #hasChanges = false;
   /** The fetches and raised terms since `#logCounts` last logged them. */
   #fetchedCount = 0;
   #raisedCount = 0;
@@ -104,7 +104,7 @@ export class Candidacies {
   /** Call this when the node begins to connect to its peers. The startup waits count from here. */
   start(): void {
     this.#startedMs = this.#deps.clock.monotonicMs();
-    this.#deps.asker.listen({
+    this.#deps.positions.listen({
       onLinked: (node) => this.#linkChanged(node),
       onUnlinked: (node) => this.#linkChanged(node),
       onStanding: (node, asked, standing) => this.#take(node, asked, standing),
@@ -166,7 +166,7 @@ export class Candidacies {
       this.#decide(candidate);
     }
     this.#notify();
-    this.#look();
+    this.#poll();
   }
 
   /** Candidates stop waiting for this node at once, instead of at their next poll. */
@@ -224,7 +224,7 @@ export class Candidacies {
       other.askedMs = Number.NEGATIVE_INFINITY;
       other.isGivenUp = false;
       // Discard the answer of a replica that has reconnected, because its position may have changed. Its promise still holds.
-      if (this.#deps.asker.isLinked(node)) other.standing = undefined;
+      if (this.#deps.positions.isLinked(node)) other.standing = undefined;
       // Ask now, so that this replica's position is known by the time the running fetch ends.
       if (candidate.state === "fetching") this.#ask(candidate, other, this.#deps.clock.monotonicMs());
       this.#decide(candidate);
@@ -242,7 +242,7 @@ export class Candidacies {
 
   #decide(candidate: Candidate): void {
     if (candidate.isGone || candidate.state !== "asking") return;
-    const { clock, asker } = this.#deps;
+    const { clock, positions } = this.#deps;
     const { log, term, needsAll } = candidate;
     const nowMs = clock.monotonicMs();
     if (needsAll && nowMs < this.#startedMs + MANAGER_WAIT_MS) return;
@@ -262,7 +262,7 @@ export class Candidacies {
         isJoining: other.isJoining,
         isAwaited:
           !this.#deps.hasLeft(other.node) &&
-          nowMs < (asker.isLinked(other.node) ? candidate.untilMs : candidate.unlinkedUntilMs),
+          nowMs < (positions.isLinked(other.node) ? candidate.untilMs : candidate.unlinkedUntilMs),
       })),
     });
     switch (step.kind) {
@@ -295,12 +295,12 @@ export class Candidacies {
     const kind = other.standing?.kind;
     const decidesNothing = kind === "leading" || kind === "refusing" || (needsAll && kind === "absent");
     if (!isNew && !(decidesNothing && nowMs >= other.askedMs + ASK_AGAIN_MS)) return;
-    if (!this.#deps.asker.isLinked(other.node)) return;
+    if (!this.#deps.positions.isLinked(other.node)) return;
     if (other.askedTerm !== term) other.standing = undefined;
     other.askedMs = nowMs;
     other.askedTerm = term;
     const { table, slot, replica, last } = log;
-    this.#deps.asker.ask(other.node, { table, slot, replica, term, last }, needsAll);
+    this.#deps.positions.ask(other.node, { table, slot, replica, term, last }, needsAll);
   }
 
   #fetch(candidate: Candidate, node: NodeId): void {
@@ -321,7 +321,7 @@ export class Candidacies {
       log.becomeFollower(log.term);
       await this.#deps.follower.follow(log, term, { node, isFetch: true });
     });
-    this.#look();
+    this.#poll();
   }
 
   /** Checks a fetch's progress, and ends the fetch if it is complete or has stalled. */
@@ -377,7 +377,7 @@ export class Candidacies {
     assert(log.last.term < term, "a candidate leads in a term that none of its entries has");
     assert(!needsAll || (log.promised?.term ?? 0) >= term, "a term that no manager gave is promised before it is led");
     candidate.state = "mayLead";
-    this.#hasNews = true;
+    this.#hasChanges = true;
   }
 
   #occupy(candidate: Candidate, work: () => Promise<void>): void {
@@ -393,14 +393,14 @@ export class Candidacies {
   }
 
   /** Polls the candidates for as long as any of them is asking, fetching or promising. */
-  #look(): void {
+  #poll(): void {
     const states = new Set([...this.#candidates.values()].map(({ state }) => state));
     const isFetching = states.has("fetching");
     if (!isFetching && !states.has("asking") && !states.has("promising")) return;
     if (this.#timer !== undefined && !isFetching) return;
     this.#timer?.cancel();
-    const soonMs = isFetching ? LOOK_AT_FETCHES_MS : LOOK_MS;
-    this.#timer = this.#deps.clock.after(this.#isUnsettled() ? soonMs : LOOK_AT_IDLE_MS, () => {
+    const soonMs = isFetching ? FETCH_POLL_MS : POLL_MS;
+    this.#timer = this.#deps.clock.after(this.#isUnsettled() ? soonMs : IDLE_POLL_MS, () => {
       this.#timer = undefined;
       const nowMs = this.#deps.clock.monotonicMs();
       const isCopying = ({ log }: Candidate) => this.#deps.follower.isCopying(log.table, log.slot);
@@ -410,14 +410,14 @@ export class Candidacies {
         this.#decide(candidate);
       }
       this.#notify();
-      this.#look();
+      this.#poll();
     });
   }
 
   #notify(): void {
     this.#wakeSettled();
-    if (!this.#hasNews) return;
-    this.#hasNews = false;
+    if (!this.#hasChanges) return;
+    this.#hasChanges = false;
     this.#logCounts();
     this.#deps.onMayLead();
   }

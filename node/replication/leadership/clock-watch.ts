@@ -29,7 +29,7 @@ const RIGHT_AFTER_MS = 10_000;
  */
 const REMEMBERED_MS = 3_600_000;
 /** A change of a peer's clock above this is evaluated at once. A smaller change waits for the next round. */
-const NEWS_MS = 1000;
+const CLOCK_JUMP_MS = 1000;
 const UNKNOWN_MACHINE = 0;
 
 export interface ClockWatchDeps {
@@ -79,7 +79,7 @@ export class ClockWatch {
     if (skewMs === undefined || !this.#others.has(node)) return;
     this.#peers.set(node, { machine, skewMs, heardMs: receivedMs });
     // Evaluate the clock now, because the same reply may give this node its lease and let it serve.
-    if (knownMs === undefined || Math.abs(skewMs - knownMs) > NEWS_MS) this.judge();
+    if (knownMs === undefined || Math.abs(skewMs - knownMs) > CLOCK_JUMP_MS) this.judge();
   }
 
   /** Takes the other members of the cluster, and forgets the clocks of nodes that have left it. */

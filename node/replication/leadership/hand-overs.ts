@@ -23,7 +23,7 @@ import type { ReplicationFollower } from "../streams/follower.ts";
 import { waitForProgress } from "../streams/follower-waits.ts";
 import type { ReplicationLeader } from "../streams/leader.ts";
 import type { ApplyCalls } from "./apply-calls.ts";
-import type { GrantAsker } from "./grant-asker.ts";
+import type { LeaseRenewer } from "./lease-renewer.ts";
 
 export interface HandOversDeps {
   readonly clock: Clock;
@@ -32,7 +32,7 @@ export interface HandOversDeps {
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
   readonly applies: ApplyCalls;
-  readonly grants: Pick<GrantAsker, "askManager">;
+  readonly grants: Pick<LeaseRenewer, "askManager">;
   readonly manager: ManagerPort;
 }
 
@@ -71,7 +71,7 @@ export class HandOvers {
    * Starts the hand-overs that are due.
    * @param led the slots that this node leads. Omit it if they have not changed.
    */
-  look(led: readonly WantedReplica[] = this.#marked): void {
+  startDue(led: readonly WantedReplica[] = this.#marked): void {
     this.#marked = led.filter(({ successor }) => successor !== undefined);
     for (const node of new Set(this.#marked.flatMap(({ successor }) => successor?.node ?? []))) {
       if (!this.#running.has(node)) void this.#run(node);

@@ -27,7 +27,7 @@ export class Histories {
     this.#host = host;
   }
 
-  readonly askerHandlers = {
+  readonly clientHandlers = {
     historyAnswer: (channel: Channel, id: number, { termEnds }: HistoryAnswer): void => {
       const asked = this.#asked.get(channel);
       const settle = asked?.get(id);
@@ -37,7 +37,7 @@ export class Histories {
     },
   };
 
-  readonly answererHandlers = {
+  readonly serverHandlers = {
     historyAsk: (channel: Channel, id: number, { table, slot }: HistoryAsk): void => {
       const log = this.#host.find(tableId(table), slot);
       channel.send("historyAnswer", id, { termEnds: log?.role === "leader" ? log.readHistory() : [] });

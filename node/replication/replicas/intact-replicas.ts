@@ -78,7 +78,7 @@ export class IntactReplicas {
     if (this.#unsubscribe === undefined || !this.#tables?.values().some((table) => table.minInSyncReplicas)) return [];
     const isListed = (log: ReplicaLog) =>
       this.#isRelevant(log) &&
-      follower.streamOf(log.table, log.slot)?.state === "away" &&
+      follower.streamOf(log.table, log.slot)?.state === "disconnected" &&
       !this.#doubted.has(log) &&
       !follower.gate.isTorn(log);
     return [...host.all()].filter(isListed).map(({ replica }) => replica);

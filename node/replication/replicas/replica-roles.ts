@@ -153,9 +153,9 @@ export class ReplicaRoles {
     const wanted = placed.filter(({ table, slot }) => !unsaved.has(host.find(table, slot) as ReplicaLog));
     const electing = wanted.filter(({ isConsistent, table }) => isConsistent && !displaced.has(table));
     if (consensus?.isInUse) await consensus.release(electing, topology);
-    const inTheWay = this.#findRemoval(wanted);
-    if (inTheWay !== undefined) {
-      await inTheWay;
+    const pendingRemoval = this.#findRemoval(wanted);
+    if (pendingRemoval !== undefined) {
+      await pendingRemoval;
       this.recheck();
       return;
     }

@@ -54,7 +54,7 @@ export interface CleanStopDeps {
   readonly host: ReplicaFinder & Pick<ReplicaHost, "lease">;
   readonly leader: Pick<ReplicationLeader, "lags" | "onProgress">;
   readonly follower: Pick<ReplicationFollower, "gate">;
-  readonly manager: Pick<ManagerPort, "hurry">;
+  readonly manager: Pick<ManagerPort, "heartbeatNow">;
   /** This process's start id, and its store of stop records. If absent, the node neither sends nor stores final positions. */
   readonly own?: { readonly startId: string; readonly records: StopRecords } | undefined;
 }
@@ -226,7 +226,7 @@ export class CleanStop {
     await this.#deps.own?.records.keep(channel.peer as NodeId, startId, peer.positions.splice(0));
     peer.stage = "finished";
     channel.send("finalPositionsKept", id, {});
-    this.#deps.manager.hurry();
+    this.#deps.manager.heartbeatNow();
     this.#notify();
   }
 

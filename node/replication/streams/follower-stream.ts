@@ -3,10 +3,10 @@
  * A candidate uses the same stream to fetch newer entries from another replica.
  *
  * ```
- * away → opening → streaming            the usual life
+ * disconnected → opening → streaming    the usual life
  *                → probing → (cut) → opening
  *                → copying → (installed) → opening
- * any of these → waiting (backoff) → opening;   the link is lost → away
+ * any of these → waiting (backoff) → opening;   the link is lost → disconnected
  * ```
  * Invariants
  * 1. Only messages of the present stream and of the replica's own term change anything.
@@ -63,7 +63,7 @@ const MAX_COPY_PAUSE_MS = 30_000;
  */
 const KEEP_UP_MS = 500;
 
-export type FollowerState = "away" | "opening" | "streaming" | "probing" | "cutting" | "copying" | "waiting";
+export type FollowerState = "disconnected" | "opening" | "streaming" | "probing" | "cutting" | "copying" | "waiting";
 
 /** What a stream needs of the follower that holds it. */
 export interface FollowerStreamHost {
@@ -115,7 +115,7 @@ export class FollowerStream {
   #isBehindCopy = false;
   /** A snapshot was declined until the data that the last copy left behind are deleted. */
   #awaitsDeletion = false;
-  #state: FollowerState = "away";
+  #state: FollowerState = "disconnected";
   #channel: Channel | undefined;
   #term: number;
   #bounds: ProbeBounds = UNPROBED;
@@ -197,12 +197,12 @@ export class FollowerStream {
     // Stop waiting for the old copy's deletion. The next leader may still have the log that this replica needs, and send no
     // snapshot.
     this.#awaitsDeletion = false;
-    this.#state = "away";
+    this.#state = "disconnected";
   }
 
   /** Stops the stream permanently. Resolves when it has stopped using the log. */
   async stop(): Promise<void> {
-    if (this.#state !== "away") this.#channel?.send("binlogSyncClose", this.id, {});
+    if (this.#state !== "disconnected") this.#channel?.send("binlogSyncClose", this.id, {});
     this.#isStopped = true;
     this.disconnected();
     this.#stopListening();
@@ -345,7 +345,7 @@ export class FollowerStream {
   }
 
   onRefused(message: BinlogSyncRefused): void {
-    if (this.#state === "away" || this.#state === "waiting") return;
+    if (this.#state === "disconnected" || this.#state === "waiting") return;
     this.unledSinceMs =
       message.code === "notLeader" ? (this.unledSinceMs ?? this.#host.clock.monotonicMs()) : undefined;
     this.#host.logger.debug({ table: this.log.table, slot: this.log.slot, ...message }, "the leader refused a stream");
@@ -411,7 +411,7 @@ export class FollowerStream {
   }
 
   onSnapshotAbort(reason: string): void {
-    if (this.#state === "away" || this.#state === "waiting") return;
+    if (this.#state === "disconnected" || this.#state === "waiting") return;
     const { table, slot } = this.log;
     this.#host.logger.warn({ table, slot, reason }, "the leader could not make a snapshot");
     this.#isBehindCopy = false;

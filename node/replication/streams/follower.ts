@@ -287,8 +287,8 @@ export class ReplicationFollower {
     for (const { followed } of this.#peers.values()) {
       for (const stream of followed.values()) {
         const { copiedBytes, failure } = stream.copy;
-        const hasNews = copiedBytes > 0 || failure !== undefined;
-        if (hasNews && stream.isLearner) copies.push({ replica: stream.log.replica, copiedBytes, failure });
+        const hasUpdate = copiedBytes > 0 || failure !== undefined;
+        if (hasUpdate && stream.isLearner) copies.push({ replica: stream.log.replica, copiedBytes, failure });
       }
     }
     return copies;

@@ -24,7 +24,7 @@ import type { HeldEntries, HeldHead } from "./held-entries.ts";
  * After a broken link, all streams reopen within moments.
  */
 const HOLD_MS = 1000;
-const LOOK_AGAIN_MS = 100;
+const RECHECK_MS = 100;
 
 export interface GatedStream {
   readonly log: ReplicaLog;
@@ -123,7 +123,7 @@ export class GroupGate {
     if (!this.#deps.wantsTogether(table)) return;
     this.#deps.onTear?.(log);
     this.#jumpCounts.set(table, (this.#jumpCounts.get(table) ?? 0) + 1);
-    this.#lookLater();
+    this.#scheduleRecheck();
   }
 
   stop(): void {
@@ -218,7 +218,7 @@ export class GroupGate {
     if (link === undefined) return;
     const key = slotKey(stream.log.table, link.slot);
     this.#waiting.set(key, (this.#waiting.get(key) ?? new Set()).add(stream));
-    this.#lookLater();
+    this.#scheduleRecheck();
   }
 
   #takeWaiting(key: number): Iterable<GatedStream> {
@@ -228,8 +228,8 @@ export class GroupGate {
   }
 
   /** Schedules a poll for changes that no message announces: an expired wait, a changed role or a finished snapshot. */
-  #lookLater(): void {
-    this.#timer ??= this.#deps.clock.after(LOOK_AGAIN_MS, () => {
+  #scheduleRecheck(): void {
+    this.#timer ??= this.#deps.clock.after(RECHECK_MS, () => {
       this.#timer = undefined;
       this.#appendGroups(new Set([...this.#waiting.keys()].flatMap((key) => [...this.#takeWaiting(key)])));
       this.#reopenUnproven();
@@ -247,9 +247,9 @@ export class GroupGate {
     for (const stream of streams) {
       const { table } = stream.log;
       const isStale = (this.#openedAt.get(stream) ?? 0) < (this.#jumpCounts.get(table) ?? 0);
-      if (!isStale || stream.isFetch || stream.state === "away") continue;
+      if (!isStale || stream.isFetch || stream.state === "disconnected") continue;
       if (stream.state === "streaming" && !copied.has(table)) stream.reopen();
-      else this.#lookLater();
+      else this.#scheduleRecheck();
     }
   }
 }

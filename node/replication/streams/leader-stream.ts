@@ -237,7 +237,7 @@ export class LeaderStream {
     this.#isClosed = true;
     this.#pauseTimer?.cancel();
     this.#sender?.cancel();
-    this.#options.track.become("away");
+    this.#options.track.become("disconnected");
     this.#options.onProgress();
   }
 

@@ -319,7 +319,7 @@ export class ReplicationLeader implements FollowerProgressSource {
       learner: isLearner() ? { copies, throttle: this.#throttle, isStill: isLearner } : undefined,
       onProgress: () => {
         if (follower.track.isInSync) follower.backoff.noteInSync();
-        if (follower.track.mode === "away" && follower.stream === stream) {
+        if (follower.track.mode === "disconnected" && follower.stream === stream) {
           follower.stream = undefined;
           this.#channels.get(channel)?.delete(id);
         }
@@ -360,7 +360,7 @@ export class ReplicationLeader implements FollowerProgressSource {
       track,
       snapshots: this.#snapshots,
       onProgress: () => {
-        if (track.mode !== "away") return;
+        if (track.mode !== "disconnected") return;
         this.#channels.get(channel)?.delete(id);
         if (fetches?.get(key) === stream) fetches.delete(key);
       },

@@ -8,7 +8,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { makeDirectory } from "../../../node/base/files/directories.ts";
-import { issueAuthority, issueCertificate } from "../../../node/base/tls/certificate-issuer.ts";
+import { issueCa, issueCertificate } from "../../../node/base/tls/certificate-issuer.ts";
 import { createServerCredentials } from "../../../node/base/tls/credentials.ts";
 import { bindingEntries } from "../../api/v1alpha1/table/binding.ts";
 import { writeClientCertificates } from "./client-certificates.ts";
@@ -85,7 +85,7 @@ function readTrial(state: StateDirectory, host: string, nowMs: number): LocalCer
 /** Issues a test CA and one certificate. The CA's private key is discarded, so the CA can never sign another certificate. */
 async function issueTrial({ cluster, host }: LocalPlan, nowMs: number): Promise<LocalCertificate> {
   const validity = { notBeforeMs: nowMs - DAY_MS, notAfterMs: nowMs + LIFE_MS };
-  const ca = await issueAuthority(cluster, validity, "trial");
+  const ca = await issueCa(cluster, validity, "trial");
   const leaf = await issueCertificate(ca, {
     ...validity,
     commonName: cluster,

@@ -5,7 +5,7 @@
  * - The CA's Secret is created empty, and then filled by a conditional write. If two operators race, only one CA is stored.
  */
 
-import { type Issued, issueAuthority, issueCertificate } from "../../../node/base/tls/certificate-issuer.ts";
+import { type Issued, issueCa, issueCertificate } from "../../../node/base/tls/certificate-issuer.ts";
 import type { ChildWriter, Owner } from "../../kube/child-writer.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { Metadata } from "../../kube/core/inherited-keys.ts";
@@ -107,7 +107,7 @@ async function changedCa(step: CaStep, call: CertificateCall): Promise<SecretTex
 
 function newCa({ place, nowMs }: CertificateCall): Promise<Issued> {
   const notBeforeMs = nowMs - BACKDATED_MS;
-  return issueAuthority(place.name, { notBeforeMs, notAfterMs: notBeforeMs + CA_LIFE_MS });
+  return issueCa(place.name, { notBeforeMs, notAfterMs: notBeforeMs + CA_LIFE_MS });
 }
 
 /** Finds the PEM of the CA with this fingerprint in the roles' CA bundles. */

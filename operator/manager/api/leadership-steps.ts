@@ -163,13 +163,13 @@ async function replaceLeader(
   const now = await waitForChange(session, replacement).finally(() => leadership.requested.delete(replacement));
   const resumedKeys = new Set(resumed.map(({ table, index }) => `${table}/${index}`));
   const left = slotsToReplace(now, replacement).filter(({ table, index }) => !resumedKeys.has(`${table}/${index}`));
-  const isUnderWay = left.every(({ slot }) => slot.successor !== undefined);
+  const isInProgress = left.every(({ slot }) => slot.successor !== undefined);
   const hasUnfitFollower = left.some(({ slot }) =>
     slot.replicas.some(
       ({ node }) => (replacement.to ?? node) === node && unfitnessOf(node, view) > unfitnessOf(replacement.node, view),
     ),
   );
-  const ofLeader = isUnderWay
+  const ofLeader = isInProgress
     ? "their followers are catching up, and will then take over"
     : `no follower${replacement.to ? " on that node" : ""} is in sync and ready to lead${hasUnfitFollower ? "; a node with a full disk or a wrong clock is given no slot" : ""}`;
   const blocker = isReachable ? undefined : explainBlocker(now, replacement, leadership.viewOf(now));

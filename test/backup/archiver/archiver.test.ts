@@ -221,7 +221,7 @@ test("replicas keep log entries until the archiver has stored them", async () =>
   await world.write(200);
   await world.until(() => world.report?.problem?.reason === "LeaderUnreachable");
   expect(world.report?.problem?.message).toContain("demo-nodes-1: there is no connection to it");
-  for (const { plane } of world.machines) await world.finish(plane.save().then(() => plane.keeper.keep()));
+  for (const { plane } of world.machines) await world.finish(plane.save().then(() => plane.logTrimmer.trim()));
   for (const machine of world.machines) expect(machine.replica(0).firstIndex).toBeLessThanOrEqual(firstIndex);
   heal();
   await expectPresentRestorable(world);

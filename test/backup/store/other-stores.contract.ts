@@ -17,7 +17,7 @@ import { type S3Proxy, type S3Refusal, startS3Proxy } from "../../support/backup
 import { S3_DOMAIN, type S3Server } from "../../support/backup/s3-server.ts";
 import { refusal, STORE_IMITATIONS } from "../../support/backup/store-imitations.ts";
 import { type StsServer, startStsServer } from "../../support/backup/sts-server.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { startForwardProxy } from "../../support/network/forward-proxy.ts";
 import { describeObjectStore } from "./object-store.contract.ts";
 
@@ -28,7 +28,7 @@ const STS_HOST = "sts.test";
 const LOGIN = "me:hidden@/:ü";
 const URL_LOGIN = `me:${encodeURIComponent("hidden@/:ü")}@`;
 
-let authority: TestAuthority;
+let authority: TestCa;
 let front: S3Proxy;
 let sts: StsServer;
 let directory: string;
@@ -137,7 +137,7 @@ function describeSts(): void {
     tls.setDefaultCACertificates([authority.ca]);
     onTestFinished(() => tls.setDefaultCACertificates(system));
     useWebIdentity();
-    const store = await open({ caFile: write("other.crt", (await TestAuthority.create("other")).ca) });
+    const store = await open({ caFile: write("other.crt", (await TestCa.create("other")).ca) });
     await expectFailure(store.get("a/b"), "StoreCertificateUntrusted", /\d: the server's certificate/);
     expect(sts.actions).toEqual(["AssumeRoleWithWebIdentity"]);
   });
@@ -224,7 +224,7 @@ export function describeOtherStores(getServer: () => S3Server, openOnServer: Ope
   describe("behind a TLS proxy with a host name", () => {
     beforeAll(async () => {
       server = getServer();
-      authority = await TestAuthority.create("test CA");
+      authority = await TestCa.create("test CA");
       directory = mkdtempSync(join(tmpdir(), "pika-stores-"));
       const certificate = await authority.issue("s3", { names: [S3_DOMAIN, `*.${S3_DOMAIN}`, STS_HOST] });
       front = await startS3Proxy(server.port, certificate);

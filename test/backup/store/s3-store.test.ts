@@ -14,7 +14,7 @@ import { type S3Proxy, startS3Proxy } from "../../support/backup/s3-proxy.ts";
 import { hasS3Server, type S3Server, startS3Server } from "../../support/backup/s3-server.ts";
 import { HastyClock } from "../../support/clocks/hasty-clock.ts";
 import { freePort } from "../../support/free-port.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { describeObjectStore } from "./object-store.contract.ts";
 import { describeOtherStores } from "./other-stores.contract.ts";
@@ -128,7 +128,7 @@ function describeSettings(): void {
   });
 
   test("trusts a certificate from a private CA only if --ca-file has that CA", async () => {
-    const authority = await TestAuthority.create("test CA");
+    const authority = await TestCa.create("test CA");
     const secure = await startS3Proxy(server.port, await authority.issue("s3"));
     const directory = mkdtempSync(join(tmpdir(), "pika-ca-"));
     onTestFinished(() => secure.stop().finally(() => rmSync(directory, { recursive: true })));

@@ -8,7 +8,7 @@ import { keysOf } from "../../support/clients/slot-keys.ts";
 import { PIKA } from "../../support/processes/program.ts";
 import { endSealed, readSealedInput } from "../../support/processes/sealed.ts";
 import { describeErrors, findLongestPauseMs, type Operation } from "../../swarm/checks/history.ts";
-import { Verdict } from "../../swarm/checks/verdict.ts";
+import { SeedVerdict } from "../../swarm/checks/verdict.ts";
 import { Load } from "../../swarm/clients/load.ts";
 import { numberOf } from "../../swarm/cluster/ports.ts";
 import { SwarmCluster } from "../../swarm/cluster/swarm-cluster.ts";
@@ -43,7 +43,7 @@ interface Row {
 }
 
 const clock = new SystemClock();
-const verdict = new Verdict(PATIENCE_MS, (line) => process.stderr.write(line));
+const verdict = new SeedVerdict(PATIENCE_MS, (line) => process.stderr.write(line));
 const table = {
   clusterRef: { name: CLUSTER },
   slots: SLOTS,

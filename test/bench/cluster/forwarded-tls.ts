@@ -1,7 +1,7 @@
 /** What TLS between nodes costs: forwarded commands in a cluster with inner TLS, against the same in a plain one. */
 
 import { RespClient } from "../../support/clients/resp-client.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { type ClusterMember, type MemberOptions, ProcessCluster } from "../../support/processes/process-cluster.ts";
 import { runRedisBenchmark } from "../harness/redis-benchmark.ts";
 import { cpuSecondsOf } from "../harness/server-process.ts";
@@ -35,7 +35,7 @@ export async function benchForwardedTls(options: {
 }): Promise<string> {
   const clusters = { plain: new ProcessCluster(), TLS: new ProcessCluster() };
   try {
-    const authority = await TestAuthority.create("bench");
+    const authority = await TestCa.create("bench");
     const identity = (name: string) => authority.identity(name);
     const plain = await start(clusters.plain, async () => undefined);
     const secure = await start(clusters.TLS, identity);

@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { CertificateDirectory } from "../../support/network/certificate-directory.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { type Judged, printJudgement } from "../harness/judgement.ts";
 import { runRedisBenchmark } from "../harness/redis-benchmark.ts";
 import { pikaNode, ROOT, ServerProcess } from "../harness/server-process.ts";
@@ -88,7 +88,7 @@ async function measure(tlsDir: string | undefined): Promise<Judged[]> {
   }
 }
 
-const authority = await TestAuthority.create("authority");
+const authority = await TestCa.create("authority");
 const certificates = new CertificateDirectory({ ca: authority.ca, ...(await authority.issue("node")) });
 try {
   const plain = values.only === "tls" ? [] : await measure(undefined);

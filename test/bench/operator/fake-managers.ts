@@ -23,7 +23,7 @@ interface Fake {
   readonly clusterId: string;
   readonly nodeIds: readonly string[];
   epoch: number;
-  told: PutClusterRequest | undefined;
+  declared: PutClusterRequest | undefined;
   readonly tables: Map<string, PutTableRequest>;
 }
 
@@ -99,7 +99,7 @@ export class FakeManagers {
       clusterId: await this.#options.clusterIdOf(index),
       nodeIds,
       epoch: 1,
-      told: undefined,
+      declared: undefined,
       tables: new Map(),
     };
     this.#fakes.set(index, fake);
@@ -112,14 +112,14 @@ export class FakeManagers {
     { method, path, body }: { readonly method: string; readonly path: string; readonly body: Buffer },
   ): Answer {
     const [, , kind, name = ""] = path.split("/");
-    const told = (): unknown => JSON.parse(body.toString("utf8"));
+    const declared = (): unknown => JSON.parse(body.toString("utf8"));
     const changed = (): Answer => ({ status: 200, body: { clusterId: fake.clusterId, epoch: ++fake.epoch } });
     if (method === "PUT" && kind === "cluster") {
-      fake.told = told() as PutClusterRequest;
+      fake.declared = declared() as PutClusterRequest;
       return changed();
     }
     if (method === "PUT" && kind === "tables") {
-      fake.tables.set(decodeURIComponent(name), told() as PutTableRequest);
+      fake.tables.set(decodeURIComponent(name), declared() as PutTableRequest);
       return changed();
     }
     if (method === "GET" && kind === "status") return { status: 200, body: statusOf(fake) };
@@ -145,7 +145,7 @@ function statusOf(fake: Fake): StatusReply {
     featureLevel: 1,
     leader: { id: fake.nodeIds[0] ?? "", url: "http://manager:9230" },
     managers: ["http://manager:9230"],
-    nodes: { desired: fake.told?.spec.nodes ?? count, registered: count, alive: count, ready: count },
+    nodes: { desired: fake.declared?.spec.nodes ?? count, registered: count, alive: count, ready: count },
     tables: { total: fake.tables.size, ready: fake.tables.size },
     slots: slotsOf(fake),
     isReady: true,
@@ -153,8 +153,8 @@ function statusOf(fake: Fake): StatusReply {
   } as unknown as StatusReply;
 }
 
-function clusterOf({ clusterId, epoch, told }: Fake): ClusterReply {
-  const { owner = null, generation = 0, spec = null } = told ?? {};
+function clusterOf({ clusterId, epoch, declared }: Fake): ClusterReply {
+  const { owner = null, generation = 0, spec = null } = declared ?? {};
   return { clusterId, epoch, owner, generation, spec } as unknown as ClusterReply;
 }
 

@@ -28,7 +28,7 @@ export interface OperatorProcessOptions {
 
 const READS: ReadonlySet<string> = new Set(["get", "list", "watch"]);
 
-function tellWrites(transport: Transport): Transport {
+function reportWrites(transport: Transport): Transport {
   return {
     send: (request: ApiRequest) => {
       if (!READS.has(request.verb) && request.resource !== "leases") {
@@ -81,7 +81,7 @@ const operator = new PikaOperator(
       const url = `http://127.0.0.1:${options.managerPort + index}`;
       return new ManagerClient({ managers: [url], secret: BENCH_SECRET, caller: "operator" }, clock);
     },
-    wrapTransport: tellWrites,
+    wrapTransport: reportWrites,
   },
 );
 await operator.start();

@@ -20,7 +20,7 @@ interface StatefulSet extends KubeObject {
 }
 
 const WORKERS = 16;
-const LOOK_EVERY_MS = 2000;
+const POLL_EVERY_MS = 2000;
 const NOW = `${new Date().toISOString().slice(0, 19)}Z`;
 const REVISION = "bench";
 
@@ -52,7 +52,7 @@ export class PodMaker {
       const sets = await this.#api.list<StatefulSet>(`${this.#path("apis/apps/v1", "statefulsets")}?resourceVersion=0`);
       const due = sets.filter(({ metadata }) => this.#done.get(metadata.uid) !== metadata.generation);
       await Promise.all(Array.from({ length: WORKERS }, () => this.#drain(due)));
-      await pass(LOOK_EVERY_MS);
+      await pass(POLL_EVERY_MS);
     }
   }
 

@@ -4,7 +4,7 @@
  */
 
 import { statfsSync } from "node:fs";
-import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../../node/engine/engine-options.ts";
+import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_MEMTABLE_BYTES } from "../../../node/engine/engine-options.ts";
 import { LevelStore } from "../../../node/engine/leveldb/leveldb-store.ts";
 import { HASH_STEP, keyOf, newValue } from "./records.ts";
 
@@ -23,7 +23,7 @@ const LEAST_FREE_BYTES = 20e9;
 export async function fillInOrder({ location, records, valueBytes, timeoutMs }: Fill): Promise<number> {
   const store = new LevelStore({
     location,
-    writeBufferBytes: LEVEL_WRITE_BUFFER_BYTES,
+    memtableBytes: LEVEL_MEMTABLE_BYTES,
     blockCacheBytes: LEVEL_BLOCK_CACHE_BYTES,
   });
   await store.open();

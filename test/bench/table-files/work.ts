@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { ClassicLevel } from "classic-level";
-import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_WRITE_BUFFER_BYTES } from "../../../node/engine/engine-options.ts";
+import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_MEMTABLE_BYTES } from "../../../node/engine/engine-options.ts";
 import { HASH_STEP, keyOf, newValue, randomBelow } from "./records.ts";
 
 export interface TableWork {
@@ -31,7 +31,7 @@ const { records, operations } = work;
 const db = new ClassicLevel<Buffer, Buffer>(work.location, {
   keyEncoding: "buffer",
   valueEncoding: "buffer",
-  writeBufferSize: LEVEL_WRITE_BUFFER_BYTES,
+  writeBufferSize: LEVEL_MEMTABLE_BYTES,
   cacheSize: LEVEL_BLOCK_CACHE_BYTES,
   maxFileSize: work.tableBytes,
   blockSize: work.blockBytes,

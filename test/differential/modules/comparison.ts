@@ -14,7 +14,7 @@ import { LinkedNodes } from "../../support/nodes/linked-nodes.ts";
 import { RandomSource } from "../../support/random-commands/family.ts";
 import { Difference } from "../comparison.ts";
 import { type Json, parseJson, sortMembers } from "./json-values.ts";
-import { type Case, isError, KVROCKS_DIFFERENCES, type Verdict } from "./kvrocks-differences.ts";
+import { type Case, isError, KVROCKS_DIFFERENCES, type ReplyPair } from "./kvrocks-differences.ts";
 import { COMMAND_NAMES, DOCUMENT_KEYS, FILTER_KEYS, randomStep, type Step } from "./random-steps.ts";
 
 const ROUND_COMMANDS = 600;
@@ -118,10 +118,9 @@ export class ModuleComparison {
 
     const isCompared = !differences.some(({ isExempt }) => isExempt);
     if (isCompared) {
-      const verdict: Verdict = { ours: byValue(name, own), theirs: byValue(name, other) };
-      for (const { adjust } of differences) Object.assign(verdict, adjust?.(verdict, one));
-      if (!isDeepStrictEqual(verdict.ours, verdict.theirs))
-        this.onDifference(fail("the replies differ", { own, other }));
+      const pair: ReplyPair = { ours: byValue(name, own), theirs: byValue(name, other) };
+      for (const { adjust } of differences) Object.assign(pair, adjust?.(pair, one));
+      if (!isDeepStrictEqual(pair.ours, pair.theirs)) this.onDifference(fail("the replies differ", { own, other }));
       for (const [i, changed] of DOCUMENT_KEYS.entries()) {
         const adjusting = changed === key ? differences : [];
         const expected = adjusting.reduce(

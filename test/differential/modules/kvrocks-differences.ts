@@ -28,7 +28,7 @@ export interface Case extends Step {
 }
 
 /** Both replies by value. A JSON text has become `{ json }`. */
-export interface Verdict {
+export interface ReplyPair {
   readonly ours: unknown;
   readonly theirs: unknown;
 }
@@ -39,7 +39,7 @@ export interface KvrocksDifference {
   readonly applies: (one: Case) => boolean;
   /** The command with which Kvrocks has the documented effect. */
   readonly rewrite?: (command: Words, one: Case) => Words;
-  readonly adjust?: (replies: Verdict, one: Case) => Partial<Verdict>;
+  readonly adjust?: (replies: ReplyPair, one: Case) => Partial<ReplyPair>;
   /** Converts the text that Kvrocks has under the command's key afterwards. */
   readonly adjustDocument?: (text: Decoded) => Decoded;
   /** The command is not compared. */
@@ -57,7 +57,7 @@ const is = ({ name }: Case, names: string) =>
 const jsonOf = (reply: unknown) => (isObject(reply) ? reply.json : undefined);
 const each = (reply: unknown, convert: (element: unknown) => unknown) =>
   Array.isArray(reply) ? reply.map(convert) : convert(reply);
-const both = ({ ours, theirs }: Verdict, convert: (reply: unknown) => unknown) => ({
+const both = ({ ours, theirs }: ReplyPair, convert: (reply: unknown) => unknown) => ({
   ours: convert(ours),
   theirs: convert(theirs),
 });

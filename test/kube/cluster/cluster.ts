@@ -350,16 +350,16 @@ export class Cluster {
     this.#watched = watched;
     for (const list of Object.values(watched)) list.start();
     const place = { api: this.api, tree: this.#tree, folder: join(this.#folder, "volumes") };
-    let lastTrouble = "";
+    let lastError = "";
     while (!this.#isStopping) {
       try {
         await tendVolumes(place, watched.claims.all, watched.volumes.all);
         await this.#enforcePolicies();
       } catch (error) {
         // The API server may be away, by a test's will; what is wrong for long is in the log.
-        if (messageOf(error) !== lastTrouble) {
-          lastTrouble = messageOf(error);
-          writeFileSync(join(this.#folder, "tend.log"), `${lastTrouble}\n`, { flag: "a" });
+        if (messageOf(error) !== lastError) {
+          lastError = messageOf(error);
+          writeFileSync(join(this.#folder, "tend.log"), `${lastError}\n`, { flag: "a" });
         }
       }
       await delay(clock, TEND_EVERY_MS);

@@ -22,7 +22,7 @@ export interface Leaf {
 
 const NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
 /** Its signature is proven for each request that a certificate is shown with: quick with RSA. */
-const NEW_AUTHORITY_KEY = ["-newkey", "rsa:2048", "-nodes"];
+const NEW_CA_KEY = ["-newkey", "rsa:2048", "-nodes"];
 
 export class CertificateFolder {
   readonly #folder: string;
@@ -36,14 +36,14 @@ export class CertificateFolder {
   }
 
   /** `ca.crt` and `ca.key`, and the key pair `service-accounts.{key,pub}` that signs tokens. */
-  async createAuthority(): Promise<void> {
+  async createCa(): Promise<void> {
     const files = ["-keyout", this.path("ca.key"), "-out", this.path("ca.crt")];
     const usage = ["-addext", "keyUsage=critical,keyCertSign,cRLSign"];
     await Promise.all([
       execute("openssl", [
         "req",
         "-x509",
-        ...NEW_AUTHORITY_KEY,
+        ...NEW_CA_KEY,
         ...files,
         ...usage,
         "-days",

@@ -120,7 +120,7 @@ export class ControlPlane {
     const local = placement ? [`IP:${placement.address}`] : [];
     const services = ["kubernetes", "kubernetes.default", "kubernetes.default.svc"].map((name) => `DNS:${name}`);
     const names = ["DNS:localhost", "IP:127.0.0.1", "IP:203.0.113.1", ...services, ...local];
-    await certificates.createAuthority();
+    await certificates.createCa();
     await certificates.issue([
       { name: "server", commonName: "kube-apiserver", names },
       { name: "admin", commonName: "admin", organization: "system:masters" },

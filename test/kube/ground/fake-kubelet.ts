@@ -50,7 +50,7 @@ interface Values extends KubeObject {
 }
 
 const clock = new SystemClock();
-const LOOK_EVERY_MS = 100;
+const POLL_EVERY_MS = 100;
 /** So long a pod needs to end, at least. */
 const ENDING_MS = 700;
 /** What managers wait for: a node is lost soon, but not while this process or the machine is busy for a few seconds. */
@@ -92,7 +92,7 @@ export class FakeKubelet {
     { readonly name: string; readonly nodeId: NodeId; readonly directory: string }
   >();
   /** What was said last of a pod's container, by the pod's UID. */
-  readonly #told = new Map<string, string>();
+  readonly #reported = new Map<string, string>();
   #isStopping = false;
   #working: Promise<void> = Promise.resolve();
   /** What each node says of its load with each heartbeat. */
@@ -192,7 +192,7 @@ export class FakeKubelet {
       } catch (error) {
         this.fault = error;
       }
-      await delay(clock, LOOK_EVERY_MS);
+      await delay(clock, POLL_EVERY_MS);
     }
   }
 
@@ -267,10 +267,10 @@ export class FakeKubelet {
     const { isReady, container } = await onEtcd.keep(pod);
     const { manager } = onEtcd;
     if (manager) this.#managers.set(cluster, { manager, secrets: [await onEtcd.secret()], set: setOf(pod) });
-    const told = JSON.stringify({ isReady, container });
-    if (this.#told.get(pod.metadata.uid) === told) return;
+    const reported = JSON.stringify({ isReady, container });
+    if (this.#reported.get(pod.metadata.uid) === reported) return;
     await this.#mark(pod, isReady, [container]);
-    this.#told.set(pod.metadata.uid, told);
+    this.#reported.set(pod.metadata.uid, reported);
   }
 
   /** Whether it runs: not before its cluster's metadata have a volume. */

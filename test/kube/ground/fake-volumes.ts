@@ -19,7 +19,7 @@ interface Claim extends KubeObject {
 }
 
 const clock = new SystemClock();
-const LOOK_EVERY_MS = 100;
+const POLL_EVERY_MS = 100;
 const VOLUMES = "/api/v1/persistentvolumes";
 const CLASSES = "/apis/storage.k8s.io/v1/storageclasses";
 
@@ -68,7 +68,7 @@ export class FakeVolumes {
       } catch (error) {
         this.fault = error;
       }
-      await delay(clock, LOOK_EVERY_MS);
+      await delay(clock, POLL_EVERY_MS);
     }
   }
 

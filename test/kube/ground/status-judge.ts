@@ -46,7 +46,7 @@ export function findStatusFaults(status: Written["status"], isFirst: boolean): r
 }
 
 export class StatusJudge {
-  readonly #told = new Set<string>();
+  readonly #reported = new Set<string>();
   readonly #faults: string[] = [];
   #count = 0;
 
@@ -75,16 +75,16 @@ export class StatusJudge {
     const uid = metadata?.uid;
     const [path] = request.path.split("?");
     this.#count++;
-    const faults = findStatusFaults(status, uid !== undefined && !this.#told.has(uid));
+    const faults = findStatusFaults(status, uid !== undefined && !this.#reported.has(uid));
     if (uid === undefined) this.#faults.push(`${path}: the write names no UID`);
     this.#faults.push(...faults.map((fault) => `${path}: ${fault}: ${JSON.stringify(status?.conditions)}`));
     try {
       const reply = await transport.send(request);
-      if (uid !== undefined) this.#told.add(uid);
+      if (uid !== undefined) this.#reported.add(uid);
       return reply;
     } catch (error) {
       // Without an answer it may have been written.
-      if (uid !== undefined && statusOf(error) === undefined) this.#told.add(uid);
+      if (uid !== undefined && statusOf(error) === undefined) this.#reported.add(uid);
       throw error;
     }
   }

@@ -270,8 +270,12 @@ describe.runIf(hasControlPlane())("bad input", () => {
     const isCounted = async () => (await other.api.get<{ status?: { hard?: object } }>(path)).status?.hard;
     await waitFor(isCounted, { timeoutMs: LONG_MS, what: "the quota" });
     await other.apply([of("PikaCluster", "demo", small)]);
-    const told = await other.until("pikaclusters", "demo", { type: "Ready", status: "Unknown", reason: "Forbidden" });
-    expect(conditionOf(told, "Ready")?.message).toContain("exceeded quota");
+    const reported = await other.until("pikaclusters", "demo", {
+      type: "Ready",
+      status: "Unknown",
+      reason: "Forbidden",
+    });
+    expect(conditionOf(reported, "Ready")?.message).toContain("exceeded quota");
     await other.api.delete(path);
     await other.ready("pikaclusters", "demo");
   }, 240_000);

@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { LateClock } from "../../support/clocks/late-clock.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
@@ -133,7 +133,7 @@ describe.runIf(hasControlPlane())("the operator's internal certificates", () => 
     await valid("True", "CertificatesValid");
     await place.ready("pikaclusters", "demo");
 
-    const expired = await TestAuthority.create("demo", { fromDays: -9, untilDays: -2 });
+    const expired = await TestCa.create("demo", { fromDays: -9, untilDays: -2 });
     await edit("demo-ca", { "ca.crt": expired.ca, "ca.key": await expired.key() });
     const ended = await valid("False", "CertificatesInvalid");
     expect(conditionOf(ended, "Ready")).toMatchObject({ status: "False", reason: "CertificatesInvalid" });

@@ -2,7 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { textsOf } from "../../../operator/controllers/tls/certificate-reader.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { base64 } from "../../support/operator/cluster-observations.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
@@ -42,7 +42,7 @@ describe.runIf(hasControlPlane())("for applications", () => {
       });
     const certify = async () => {
       const names = [`demo.${place.namespace}.svc`];
-      const { ca, cert, key } = await (await TestAuthority.create("ca")).identity("demo", { names, untilDays: 90 });
+      const { ca, cert, key } = await (await TestCa.create("ca")).identity("demo", { names, untilDays: 90 });
       await place.apply([secret("cert", { "ca.crt": ca, "tls.crt": cert, "tls.key": key })]);
       return ca;
     };

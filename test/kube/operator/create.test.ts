@@ -65,12 +65,14 @@ describe.runIf(hasControlPlane())("creating a cluster", () => {
     await untilRest(operator);
     // What is made for the first time is on its way and no failure, and events are in the order of their times.
     const events = await place.list<KubeEvent>("v1", "events");
-    const told = events.filter(({ reportingComponent }) => reportingComponent === "pika.io/operator");
+    const reported = events.filter(({ reportingComponent }) => reportingComponent === "pika.io/operator");
     expect(
-      told.filter(({ reason }) => /Unavailable|WithoutLeader|Behind|Failed|NotReady|Refused|FeatureLevel/.test(reason)),
+      reported.filter(({ reason }) =>
+        /Unavailable|WithoutLeader|Behind|Failed|NotReady|Refused|FeatureLevel/.test(reason),
+      ),
     ).toEqual([]);
-    expect(told.filter(({ lastTimestamp }) => !lastTimestamp)).toEqual([]);
-    expect(told.map(({ reason }) => reason)).toEqual(
+    expect(reported.filter(({ lastTimestamp }) => !lastTimestamp)).toEqual([]);
+    expect(reported.map(({ reason }) => reason)).toEqual(
       expect.arrayContaining(["Created", "WaitingForManagers", "Ready"]),
     );
   }, 120_000);

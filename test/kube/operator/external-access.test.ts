@@ -42,7 +42,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
       return all.flatMap(({ metadata }) => metadata.labels?.["pika.io/node"] ?? []);
     }, names);
   /** Waits until a node's topology has these addresses. */
-  const untilTold = (expected: readonly string[] | undefined) =>
+  const untilReported = (expected: readonly string[] | undefined) =>
     untilEqual(() => {
       const external = place.kubelet.topologies().get("demo-nodes-0")?.external;
       return external && Object.values(external.addresses).map(({ host, port }) => `${host}:${port}`);
@@ -87,7 +87,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     expect(conditionOf(pending, "AccessAtRisk")?.message).toContain("(open)");
     expect((await service("demo")).spec.ports[0].targetPort).toBe(6379);
     await assign(0, "203.0.113.10");
-    await untilTold(["203.0.113.10:6379"]);
+    await untilReported(["203.0.113.10:6379"]);
     await assign(1, "203.0.113.11");
     const { status } = await place.ready("pikaclusters", "demo");
     expect(status?.externalAddresses).toEqual([
@@ -96,18 +96,18 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     ]);
     expect((await service("demo")).spec.ports).toMatchObject([{ port: 6379, targetPort: 9224 }]);
     await assign(1, "203.0.113.21");
-    await untilTold(["203.0.113.10:6379", "203.0.113.21:6379"]);
+    await untilReported(["203.0.113.10:6379", "203.0.113.21:6379"]);
   });
 
   test("a scale-out creates a Service for the new node, and a scale-in deletes that Service", async () => {
     await edit({ nodes: { replicas: 3 } });
     await untilServices(["demo-nodes-0", "demo-nodes-1", "demo-nodes-2"]);
     await assign(2, "203.0.113.12");
-    await untilTold(["203.0.113.10:6379", "203.0.113.21:6379", "203.0.113.12:6379"]);
+    await untilReported(["203.0.113.10:6379", "203.0.113.21:6379", "203.0.113.12:6379"]);
     await place.ready("pikaclusters", "demo");
     await edit({ nodes: { replicas: 2 } });
     await untilServices(["demo-nodes-0", "demo-nodes-1"]);
-    await untilTold(["203.0.113.10:6379", "203.0.113.21:6379"]);
+    await untilReported(["203.0.113.10:6379", "203.0.113.21:6379"]);
   });
 
   test("with NodePort Services, each node announces its pod's current host IP", async () => {
@@ -118,11 +118,11 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
       ["demo-nodes-0", "demo-nodes-1"].map(async (name) => (await service(name)).spec.ports[0].nodePort),
     );
     await Promise.all([moveTo(0, "192.0.2.1"), moveTo(1, "192.0.2.2")]);
-    await untilTold([`192.0.2.1:${first}`, `192.0.2.2:${second}`]);
+    await untilReported([`192.0.2.1:${first}`, `192.0.2.2:${second}`]);
     const countServiceWrites = () => operator.writes().filter((write) => write.includes("/services/")).length;
     const before = countServiceWrites();
     await moveTo(1, "192.0.2.3");
-    await untilTold([`192.0.2.1:${first}`, `192.0.2.3:${second}`]);
+    await untilReported([`192.0.2.1:${first}`, `192.0.2.3:${second}`]);
     await place.ready("pikaclusters", "demo");
     expect(countServiceWrites()).toBe(before);
   });
@@ -133,7 +133,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     await edit({ service: { announce: null } });
     const ready = await place.ready("pikaclusters", "demo");
     await untilServices([]);
-    await untilTold(undefined);
+    await untilReported(undefined);
     expect((await service("demo")).spec.ports[0].targetPort).toBe(6379);
     expect(JSON.stringify(ready.status)).not.toMatch(/externalAddresses|AddressesAnnounced|AccessAtRisk/);
     expect(await listPods()).toEqual(pods);

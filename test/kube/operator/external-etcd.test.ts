@@ -6,7 +6,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { askEtcd, type Etcd, type EtcdTls, hasEtcd, startEtcd } from "../../support/managers/etcd.ts";
 import { EtcdMembersGround } from "../../support/managers/etcd-members.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
@@ -92,8 +92,8 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
 
     await etcd.kill("m-0");
     expect((await hindered("shop", "EtcdUnavailable")).message).toContain(`etcd at ${url} does not answer`);
-    const away = await place.custom("pikaclusters", "shop");
-    expect(away.status).toMatchObject({ clusterID: status?.clusterID, slots: { summary: "4/4" } });
+    const down = await place.custom("pikaclusters", "shop");
+    expect(down.status).toMatchObject({ clusterID: status?.clusterID, slots: { summary: "4/4" } });
     etcd.start("m-0");
     await etcd.allHealthy();
     expect((await ready("shop")).status?.clusterID).toBe(status?.clusterID);
@@ -137,11 +137,11 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
   describe("with TLS", () => {
     let tls: EtcdTls;
     let url = "";
-    let authority: TestAuthority;
+    let authority: TestCa;
     let etcd: Etcd;
     const expired = { fromDays: -9, untilDays: -2 };
     beforeEach(async () => {
-      authority = await TestAuthority.create("etcd");
+      authority = await TestCa.create("etcd");
       tls = { ca: authority.ca, server: await authority.issue("server"), client: await authority.issue("manager") };
       etcd = await startEtcd(tls);
       stops.push(() => etcd.stop());
@@ -151,7 +151,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
     const pair = () => ({ "tls.crt": tls.client.cert, "tls.key": tls.client.key });
 
     test("etcd is not trusted until the Secret has the right CA", async () => {
-      const stranger = await TestAuthority.create("etcd");
+      const stranger = await TestCa.create("etcd");
       await secret("etcd-tls", { "ca.crt": stranger.ca, ...pair() });
       await unavailable(/etcd at https:\S+ does not answer: .*certificate/);
       const before = await managerPod();

@@ -108,9 +108,9 @@ describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an ope
     // Watches of before give objects without the field, until the API server ends them.
     await place.until("pikaclusters", "demo", stalled);
     await place.edit("pikaclusters", "demo", { spec: { nodes: { replicas: 2 } } });
-    const told = await place.until("pikaclusters", "demo", stalled);
-    expect(conditionOf(told, "Stalled")?.message).toMatch(/^spec: .*"later".*upgrade the operator/);
-    expect(conditionOf(told, "Ready")?.status).toBe("False");
+    const reported = await place.until("pikaclusters", "demo", stalled);
+    expect(conditionOf(reported, "Stalled")?.message).toMatch(/^spec: .*"later".*upgrade the operator/);
+    expect(conditionOf(reported, "Ready")?.status).toBe("False");
     await place.edit("pikatables", "default", { spec: { clientRouting: "Redirect" } });
     await place.ready("pikatables", "default");
     expect(await children()).toEqual(before);
@@ -127,8 +127,8 @@ describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an ope
 
   test("reports an unknown field or value of a table, and recovers once it is removed", async () => {
     await setLater("pikatables", "default");
-    const told = await place.until("pikatables", "default", stalled);
-    expect(conditionOf(told, "Stalled")?.message).toMatch(/^spec: .*"later".*upgrade the operator/);
+    const reported = await place.until("pikatables", "default", stalled);
+    expect(conditionOf(reported, "Stalled")?.message).toMatch(/^spec: .*"later".*upgrade the operator/);
     const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "new" }, stringData: { k: "p" } };
     await place.apply([secret]);
     await place.edit("pikatables", "default", { spec: { passwordSecretRef: { name: "new", key: "k" } } });

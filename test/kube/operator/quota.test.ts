@@ -50,8 +50,8 @@ describe.runIf(hasControlPlane())("the operator under a ResourceQuota that rejec
     await place.ready("pikaclusters", "shop");
     const before = await uidOfNode();
     await place.edit("pikaclusters", "shop", { spec: { nodes: asking("3Gi") } });
-    const told = await place.until("pikaclusters", "shop", { ...refused, status: "False" });
-    expect(conditionOf(told, "Ready")?.message).toMatch(
+    const reported = await place.until("pikaclusters", "shop", { ...refused, status: "False" });
+    expect(conditionOf(reported, "Ready")?.message).toMatch(
       /^shop-nodes-0 is not restarted, .*exceeded quota: team, requested: requests.ephemeral-storage=3Gi/,
     );
     expect(await uidOfNode()).toBe(before);
@@ -66,12 +66,12 @@ describe.runIf(hasControlPlane())("the operator under a ResourceQuota that rejec
     await limit("2Gi");
     await place.operator();
     await place.apply([cluster(asking("3Gi"))]);
-    const told = await place.until("pikaclusters", "shop", { ...refused, status: "Unknown" });
+    const reported = await place.until("pikaclusters", "shop", { ...refused, status: "Unknown" });
     const isInWords = async () => {
       const now = conditionOf(await place.custom("pikaclusters", "shop"), "Ready")?.message ?? "";
       return /cannot create its pods: .*exceeded quota: team/.test(now);
     };
     await waitFor(isInWords, { timeoutMs: 60_000, what: "the words of the quota" });
-    expect(conditionOf(told, "Stalled")).toBeUndefined();
+    expect(conditionOf(reported, "Stalled")).toBeUndefined();
   }, 200_000);
 });

@@ -150,9 +150,9 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
     expect(conditionOf(await place.ready("pikatables", "orders"), "Placed")?.status).toBe("True");
     const held = (await nodes()).map(({ replicas, leads }) => `${leads} of ${replicas}`);
     expect(held.sort()).toEqual(["0 of 0", "0 of 8", "8 of 8"]);
-    const isTold = async () =>
+    const isReported = async () =>
       (await place.list<KubeObject & { reason: string }>("v1", "events")).some(({ reason }) => reason === "MovesEnded");
-    await waitFor(isTold, { timeoutMs: REST_MS, what: "the end to be told" });
+    await waitFor(isReported, { timeoutMs: REST_MS, what: "the end to be told" });
     expect(await members()).toEqual(before);
   }, 600_000);
 

@@ -35,7 +35,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
   let ground: OperatorGround;
   let place: Place;
   let operator: RunningOperator;
-  let areManagersAway = false;
+  let areManagersDown = false;
   /** Another manager was elected, and no node said how it is since then. */
   let isSettling = false;
   let vainLooks = 0;
@@ -57,7 +57,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
           vainLooks++;
           return async () => unknown(await target.status());
         }
-        if (!areManagersAway || name === "close") return call;
+        if (!areManagersDown || name === "close") return call;
         if (name === "status") vainLooks++;
         return () => Promise.reject(new OperatingError("ManagerUnavailable", "no manager answered (in this test)"));
       },
@@ -67,7 +67,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
   }, 60_000);
   beforeEach(async () => {
     place = await ground.place({ isPatient: true });
-    areManagersAway = false;
+    areManagersDown = false;
     isSettling = false;
     operator = await place.operator({ wrapManager });
     await place.apply(readSpreadQuickstart());
@@ -175,15 +175,15 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     };
     expect(await usages()).toMatchObject({ storageBytes: 3, keys: 0, bytes: 0, usageTime: expect.any(String) });
     place.kubelet.load = load;
-    const isTold = async (name: string) => Number((await place.custom("pikatables", name)).status?.keys) > 0;
-    await waitFor(async () => (await isTold("default")) && (await isTold("orders")), {
+    const isReported = async (name: string) => Number((await place.custom("pikatables", name)).status?.keys) > 0;
+    await waitFor(async () => (await isReported("default")) && (await isReported("orders")), {
       what: "the first data to be told",
     });
     // The cluster may have been Ready since before it had tables, and its status follows theirs.
     const tableCounts = async () => (await place.custom("pikaclusters", "demo")).status?.tables;
     await expect.poll(tableCounts).toEqual({ total: 2, ready: 2 });
     await place.ready("pikaclusters", "demo");
-    const told = await usages();
+    const reported = await usages();
     const before = writes().length;
     const versions = async () => {
       const objects = [
@@ -197,7 +197,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(round).toBeGreaterThan(20);
     expect(writes().slice(before)).toEqual([]);
     expect(await versions()).toEqual(known);
-    expect(await usages()).toEqual(told);
+    expect(await usages()).toEqual(reported);
     [keys, tableBytes, diskBytes] = [300_000, 400_000_000, 1e9];
     await waitFor(async () => (await usages()).keys === 900_000, { timeoutMs: 60_000, what: "the new number of keys" });
     await waitFor(async () => (await usages()).storageSize === "2.8GiB", {
@@ -210,19 +210,19 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
   test("reports unreachable managers only after the outage has lasted a few seconds", async () => {
     await looksAgain(2);
     const written = writes();
-    areManagersAway = true;
+    areManagersDown = true;
     await waitFor(() => vainLooks >= 3, { timeoutMs: 60_000, what: "looks in vain" });
-    areManagersAway = false;
+    areManagersDown = false;
     await looksAgain(2);
     expect(writes()).toEqual(written);
-    areManagersAway = true;
+    areManagersDown = true;
     const lost = { type: "Ready", status: "False", reason: "ManagerUnavailable" } as const;
     await place.until("pikaclusters", "demo", lost);
     await place.until("pikatables", "orders", lost);
-    areManagersAway = false;
+    areManagersDown = false;
     await place.ready("pikaclusters", "demo");
     await place.ready("pikatables", "orders");
-    areManagersAway = true;
+    areManagersDown = true;
     await edit({ nodes: { config: { idleSeconds: 60 } } });
     const edited = await place.until("pikaclusters", "demo", lost);
     expect(edited.status?.observedGeneration).toBe(edited.metadata.generation);
@@ -234,13 +234,13 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
       const events = await place.list<KubeEvent>("events.k8s.io/v1", "events");
       return events.filter(({ reason }) => /Unavailable|WithoutLeader|Behind|WaitingForNodes|Risk/.test(reason)).length;
     };
-    const [written, toldBad, before] = [writes(), await bad(), vainLooks];
+    const [written, reportedBad, before] = [writes(), await bad(), vainLooks];
     isSettling = true;
     await waitFor(() => vainLooks >= before + 5, { timeoutMs: 60_000, what: "looks in vain" });
     isSettling = false;
     await looksAgain(2);
     expect(writes()).toEqual(written);
-    expect(await bad()).toBe(toldBad);
+    expect(await bad()).toBe(reportedBad);
   }, 120_000);
 
   test("shares one poll of the managers among all PikaTables", async () => {
@@ -263,10 +263,10 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     const isShared = async () => (await reconciles()) - tablesSeen > 10 * (operator.looks() - looks);
     await waitFor(isShared, { timeoutMs: 60_000, what: "a look to serve more than ten tables" });
     const events = await place.list<KubeEvent>("events.k8s.io/v1", "events");
-    const told = (kind: string, name: string) =>
+    const reported = (kind: string, name: string) =>
       events.filter(({ regarding }) => regarding.kind === kind && regarding.name === name).map(({ reason }) => reason);
-    expect(told("PikaCluster", "demo")).toEqual(expect.arrayContaining(["Created", "Ready"]));
-    expect(told("PikaTable", "orders")).toContain("Ready");
-    expect(told("PikaTable", "t7").filter((reason) => reason === "Ready")).toHaveLength(1);
+    expect(reported("PikaCluster", "demo")).toEqual(expect.arrayContaining(["Created", "Ready"]));
+    expect(reported("PikaTable", "orders")).toContain("Ready");
+    expect(reported("PikaTable", "t7").filter((reason) => reason === "Ready")).toHaveLength(1);
   }, 200_000);
 });

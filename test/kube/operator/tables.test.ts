@@ -153,7 +153,7 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
 
   test("apply changes of replicas and clientRouting", async () => {
     await place.apply([cluster, table("t", { replicas: 1 })]);
-    const told = async (replicas: number, routing: string) => {
+    const reported = async (replicas: number, routing: string) => {
       const { status } = await place.ready("pikatables", "t");
       expect(status).toMatchObject({ replicas, slots: { summary: "4/4", underReplicated: 0 } });
       const [found] = await tables();
@@ -164,18 +164,18 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
         return nodes.reduce((sum, node) => sum + node.replicas, 0) === 4 * replicas;
       });
     };
-    await told(1, "Forward");
+    await reported(1, "Forward");
     for (const [replicas, clientRouting] of [
       [2, "Forward"],
       [1, "Redirect"],
     ] as const) {
       await place.edit("pikatables", "t", { spec: { replicas, clientRouting } });
-      await told(replicas, clientRouting);
+      await reported(replicas, clientRouting);
     }
     // Its name in the cluster may be said later, as the quickstart does since there may be two clusters in a namespace.
     const [before] = await tables();
     await place.apply([table("t", { replicas: 1, clientRouting: "Redirect", tableName: "t" })]);
-    await told(1, "Redirect");
+    await reported(1, "Redirect");
     expect((await tables()).map(({ id }) => id)).toEqual([before?.id]);
   }, 90_000);
 

@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { sha256 } from "../../../node/base/auth/mac.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { textsOf } from "../../../operator/controllers/tls/certificate-reader.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { base64 } from "../../support/operator/cluster-observations.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
@@ -277,7 +277,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
   test("a restore needs a client certificate if the cluster requires client certificates", async () => {
     const place = await ground.place();
     await place.operator({ release: RELEASE });
-    const { ca, cert, key } = await (await TestAuthority.create("ca")).identity("demo", { untilDays: 90 });
+    const { ca, cert, key } = await (await TestCa.create("ca")).identity("demo", { untilDays: 90 });
     const caSecretRef = { name: "cert", key: "ca.crt" };
     const tls = { mode: "Required", secretRef: { name: "cert" }, clientCertificates: { caSecretRef } };
     await place.apply([
@@ -312,7 +312,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
       // The operator polls every few seconds, and a change of the cluster wakes it at once.
       let edits = 0;
       const wake = () => place.edit("pikaclusters", "demo", { metadata: { annotations: { edit: `${++edits}` } } });
-      const clients = await TestAuthority.create("clients");
+      const clients = await TestCa.create("clients");
       const tls = {
         mode: "Required",
         certManager: { issuerRef: { name: "ca" } },
@@ -339,7 +339,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
       expect(names).toEqual(
         expect.arrayContaining([`demo.${place.namespace}.svc`, `*.demo-nodes.${place.namespace}.svc.cluster.local`]),
       );
-      const { ca, cert, key } = await (await TestAuthority.create("ca")).identity("demo", { names, untilDays: 90 });
+      const { ca, cert, key } = await (await TestCa.create("ca")).identity("demo", { names, untilDays: 90 });
       await place.api.patch(`${path}/status`, {
         status: { conditions: [{ type: "Ready", status: "True", observedGeneration: 1 }] },
       });

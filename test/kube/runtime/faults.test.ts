@@ -89,11 +89,11 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
         send(line);
       };
       await subject.start();
-      let told = 0;
-      subject.store.onChange(() => told++);
+      let reported = 0;
+      subject.store.onChange(() => reported++);
       await subject.edit(5);
       await subject.converge();
-      expect(told).toBeLessThanOrEqual(20);
+      expect(reported).toBeLessThanOrEqual(20);
     });
 
     test("the cache converges although events arrive late and out of order", async () => {
@@ -269,8 +269,8 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
       if (!("object" in applied)) return { requeueAfterMs: 100 };
       const conditions = [{ type: "Ready", status: "True", reason: "Fine", message }] as const;
       const status = { loadBalancer: {}, conditions };
-      const told = await runtime.status.write(applied.object, status, { resource: SERVICES, store: children });
-      return "retryAfterMs" in told ? { requeueAfterMs: told.retryAfterMs } : {};
+      const reported = await runtime.status.write(applied.object, status, { resource: SERVICES, store: children });
+      return "retryAfterMs" in reported ? { requeueAfterMs: reported.retryAfterMs } : {};
     };
     const has = (key: string) => owners.byKey(key) !== undefined;
     const deps = { reconciler: { reconcile }, keys: () => owners.keys(), has };

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { importBetween, makeFolder, startProxy, startRedis, startTable } from "../../support/backup/import-bench.ts";
 import { freePort } from "../../support/free-port.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 
 test("an import refuses an unsuitable source or target with the reason, and copies nothing", async () => {
   const [redis, other, halfUpgraded] = await Promise.all([startRedis(), startRedis(), startTable({ level: () => 1 })]);
@@ -47,7 +47,7 @@ test("an import connects with TLS and a password, and never prints the password"
     writeFileSync(join(folder, name), text);
     return join(folder, name);
   };
-  const { ca, cert, key } = await (await TestAuthority.create("test")).identity("redis");
+  const { ca, cert, key } = await (await TestCa.create("test")).identity("redis");
   const [caFile, tlsPort] = [write("ca", ca), await freePort()];
   const tls = [
     "--tls-port",

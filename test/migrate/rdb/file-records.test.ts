@@ -93,7 +93,7 @@ test(`a changed byte in an RDB file is always detected (seed ${SEED})`, async ()
 test(`corrupt RDB records cause only the parser's own errors (seed ${SEED})`, async () => {
   const random = new Prng(SEED);
   const pick = <Item>(items: readonly Item[]) => items[random.nextBelow(items.length)] as Item;
-  const telling = [
+  const revealing = [
     "00",
     "3f",
     "7f",
@@ -110,7 +110,7 @@ test(`corrupt RDB records cause only the parser's own errors (seed ${SEED})`, as
     let body = bytesOf([pick(RECORDS), pick(RECORDS)]);
     for (let left = 1 + random.nextBelow(3); left > 0; left--) {
       const at = random.nextBelow(body.length);
-      const inserted = pick([pick(telling), Buffer.of(random.nextBelow(256)), Buffer.of(random.nextBelow(40)), ""]);
+      const inserted = pick([pick(revealing), Buffer.of(random.nextBelow(256)), Buffer.of(random.nextBelow(40)), ""]);
       body = bytesOf([body.subarray(0, at), inserted, body.subarray(at + random.nextBelow(2))]);
     }
     const file = rdbFile(pick([8, 15, 15, 17, 80]), body);

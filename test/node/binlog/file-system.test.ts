@@ -17,14 +17,14 @@ describeFileSystem("NodeFileSystem", () => ({
 describeFileSystem("MemoryFileSystem", () => ({ files: new MemoryFileSystem(), directory: "/x" }));
 
 test("the listener is told of each blocking write and sync, also of one that fails", () => {
-  const told: boolean[] = [];
-  const files = new NodeFileSystem((isWriting) => told.push(isWriting));
+  const reported: boolean[] = [];
+  const files = new NodeFileSystem((isWriting) => reported.push(isWriting));
   const file = files.open(join(root, "listened"), "create");
   file.write(Buffer.from("a"), { start: 0, end: 1 }, 0);
   file.syncNow();
   file.close();
   expect(() => files.syncDirectory(join(root, "missing"))).toThrow("ENOENT");
-  expect(told).toEqual([true, false, true, false, true, false]);
+  expect(reported).toEqual([true, false, true, false, true, false]);
 });
 
 function contentOf(files: MemoryFileSystem, path: string): string {

@@ -58,7 +58,7 @@ async function start(node: number, read: string, version = 10) {
     isSlow = false;
     gate.resolve();
     const replies = (await Promise.all(clients.map((one) => one.replies))).flat();
-    await waitFor(() => harness.node(node).calls.asker.inFlightCount === 0);
+    await waitFor(() => harness.node(node).calls.forwardingClient.inFlightCount === 0);
     return { replies, executionCount };
   }
   return { clock, other, expected, send, abandon, finish, connectionOf, countMisses: () => missCount };

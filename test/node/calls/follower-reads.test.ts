@@ -40,7 +40,7 @@ async function connect(node: number, isReadOnly = false): Promise<Redis> {
 }
 
 /** The node that answers a GET of the client from its data. */
-async function answererOf(client: Redis): Promise<number> {
+async function servingNodeOf(client: Redis): Promise<number> {
   const before = lookupsAt(1);
   await client.get("k");
   return lookupsAt(1) - before;
@@ -76,12 +76,12 @@ it("a follower is a replica and reads its own data only after READONLY, and only
     role: (await client.role())[0],
     info: /role:(\w+)/.exec(await client.info("replication"))?.[1],
     hello: ((await client.call("hello")) as string[])[11],
-    answerer: await answererOf(client),
+    serving: await servingNodeOf(client),
   });
-  const master = { role: "master", info: "master", hello: "master", answerer: 0 };
+  const master = { role: "master", info: "master", hello: "master", serving: 0 };
   expect(await state()).toEqual(master);
   await client.readonly();
-  expect(await state()).toEqual({ role: "slave", info: "slave", hello: "replica", answerer: 1 });
+  expect(await state()).toEqual({ role: "slave", info: "slave", hello: "replica", serving: 1 });
   expect(await client.role()).toEqual(["slave", "127.0.0.1", portOf(0), "connected", expect.any(Number)]);
   for (const end of ["readwrite", "reset"]) {
     await client.call(end);
@@ -95,7 +95,7 @@ it("a follower is a replica and reads its own data only after READONLY, and only
 it("a table that redirects sends only writes away", async () => {
   nodes.publish({ clientRouting: "Redirect" });
   const client = await connect(1, true);
-  expect(await answererOf(client)).toBe(1);
+  expect(await servingNodeOf(client)).toBe(1);
   await expect(client.set("k", 1)).rejects.toThrow(/^MOVED/);
 });
 
@@ -115,10 +115,10 @@ it("a follower forwards while its leader is silent, and while it is far behind",
   const [writer, client] = [await connect(0), await connect(1, true)];
   const { peering, plane } = nodes.node(1);
   const silence = vi.spyOn(peering.replication.grants, "watch").mockReturnValue(nowMs - FRESH_MS - 1);
-  expect(await answererOf(client)).toBe(0);
+  expect(await servingNodeOf(client)).toBe(0);
   expect(await client.info("replication")).toContain("master_link_status:down");
   silence.mockImplementation(() => nowMs);
-  expect(await answererOf(client)).toBe(1);
+  expect(await servingNodeOf(client)).toBe(1);
   for (const shard of plane.executors.all()) vi.spyOn(shard, "replayRest").mockReturnValue(new Promise(() => {}));
   await writer.set("k", "new");
   await waitFor(() => peering.following().some(({ lagEntries }) => lagEntries > 0));
@@ -148,11 +148,11 @@ it("a connection that watches reads from the leader, so no deposit is lost", asy
     ).toEqual([[null, "OK"]]);
   }
   expect(await (await connect(0)).get("k")).toBe("30");
-  expect(await answererOf(client)).toBe(1);
+  expect(await servingNodeOf(client)).toBe(1);
   await client.watch("other");
-  expect(await answererOf(client)).toBe(0);
+  expect(await servingNodeOf(client)).toBe(0);
   await client.unwatch();
-  expect(await answererOf(client)).toBe(1);
+  expect(await servingNodeOf(client)).toBe(1);
 });
 
 it.each([0, 1, 2])("keys that a client of node %i tracks with BCAST are read from the leader", async (node) => {
@@ -161,29 +161,29 @@ it.each([0, 1, 2])("keys that a client of node %i tracks with BCAST are read fro
   stopReplay();
   await writer.set("cached:1", "new");
   expect(await client.get("cached:1")).toBe("new");
-  expect(await answererOf(client)).toBe(1);
+  expect(await servingNodeOf(client)).toBe(1);
 });
 
 it("a connection that tracks reads from the leader", async () => {
   const client = await connect(1, true);
   await client.call("client", "tracking", "on");
-  expect(await answererOf(client)).toBe(0);
+  expect(await servingNodeOf(client)).toBe(0);
 });
 
 it.each([
   ["optin", "yes", [1, 0, 1]],
   ["optout", "no", [0, 1, 0]],
-])("with %s, only the reads that are tracked go to the leader", async (mode, word, answerers) => {
+])("with %s, only the reads that are tracked go to the leader", async (mode, word, servingNodes) => {
   const client = await connect(1, true);
   await client.call("client", "tracking", "on", mode);
-  const first = await answererOf(client);
+  const first = await servingNodeOf(client);
   await client.call("client", "caching", word);
-  expect([first, await answererOf(client), await answererOf(client)]).toEqual(answerers);
+  expect([first, await servingNodeOf(client), await servingNodeOf(client)]).toEqual(servingNodes);
 });
 
 it("a connection reads the write that WAIT has confirmed", async () => {
   const client = await connect(1, true);
-  expect(await answererOf(client)).toBe(1);
+  expect(await servingNodeOf(client)).toBe(1);
   stopReplay();
   await client.set("k", "new");
   await waitFor(() =>

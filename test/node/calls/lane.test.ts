@@ -37,7 +37,7 @@ async function start(options: HarnessOptions = {}) {
     Object.assign(executorOf(slot), { missNext: 1, loaded: () => promise });
     return { missed: () => waitFor(() => executorOf(slot).missNext === 0), load: resolve };
   };
-  return { own, stall, handOver, executorOf, asker: own.node(0).calls.asker };
+  return { own, stall, handOver, executorOf, forwarder: own.node(0).calls.forwardingClient };
 }
 
 test("pipelines see one Redis while leaders change, slots stop serving, and records have to be read", async () => {
@@ -76,7 +76,7 @@ test("pipelines see one Redis while leaders change, slots stop serving, and reco
 });
 
 test("a new epoch stops a pipeline only if it changes a slot for which calls are on their way", async () => {
-  const { own, handOver, asker } = await start();
+  const { own, handOver, forwarder } = await start();
   const { statistics } = own.node(0).server;
   const release = own.links.hold("requests");
   const client = await own.client(0);
@@ -85,7 +85,7 @@ test("a new epoch stops a pipeline only if it changes a slot for which calls are
     handOver(changedSlot, 2);
     client.send(command("INCR", KEYS[1]));
     await waitFor(() => statistics.readCount === i + 1);
-    inFlight.push(asker.inFlightCount);
+    inFlight.push(forwarder.inFlightCount);
   }
   expect(inFlight).toEqual([1, 2, 2]);
   release();
@@ -125,7 +125,7 @@ test("a refusal does not take back an earlier read of another slot", async () =>
   const { missed, load } = stall(0);
   const release = own.links.hold("requests");
   const client = (await own.client(1)).send(command("EXISTS", KEYS[0]) + command("STRLEN", KEYS[3]));
-  await waitFor(() => own.nodes[1]?.calls.asker.inFlightCount === 2);
+  await waitFor(() => own.nodes[1]?.calls.forwardingClient.inFlightCount === 2);
   handOver(3, 2);
   release();
   await missed();

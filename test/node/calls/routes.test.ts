@@ -169,7 +169,7 @@ describe("a failover", () => {
     topology.lag(0);
     for (const link of links.peers[0]?.links ?? []) link.hold();
     client.send("INCR {b}1\r\nEXISTS {b}2\r\n");
-    await waitFor(() => cluster.node(1).calls.asker.inFlightCount === 3);
+    await waitFor(() => cluster.node(1).calls.forwardingClient.inFlightCount === 3);
     cluster.bar(0);
     const later = (await cluster.harness.client(1)).send("RPUSH b x\r\n");
     await cluster.settle();
@@ -212,12 +212,12 @@ describe("a failover", () => {
 
   test("is awaited by writes for a peer that misses heartbeats, until it answers one", async () => {
     const client = await start(1);
-    const { asker } = cluster.node(1).calls;
-    for (let round = 0; round < 3; round++) asker.noteRound();
+    const { forwardingClient: forwarder } = cluster.node(1).calls;
+    for (let round = 0; round < 3; round++) forwarder.noteRound();
     client.send("INCR b\r\n");
     await cluster.settle();
     expect(cluster.harness.links.arrived).toEqual([]);
-    for (const link of cluster.harness.links.peers[1]?.links ?? []) asker.noteHeard(link);
+    for (const link of cluster.harness.links.peers[1]?.links ?? []) forwarder.noteHeard(link);
     await client.expect(":1\r\n");
   });
 
@@ -251,10 +251,10 @@ describe("a blocking command whose time runs out between two leaders", () => {
     await waitFor(() => writer.received.endsWith("\r\n"));
     links.hold("requests");
     client.send(`${asked}\r\n`);
-    await waitFor(() => cluster.node(1).calls.asker.inFlightCount === 1);
+    await waitFor(() => cluster.node(1).calls.forwardingClient.inFlightCount === 1);
     cluster.serve(0, undefined);
     links.disconnect();
-    await waitFor(() => cluster.node(1).calls.asker.inFlightCount === 0);
+    await waitFor(() => cluster.node(1).calls.forwardingClient.inFlightCount === 0);
     await cluster.clock.advanceAsync(500);
     return client;
   }
@@ -311,10 +311,10 @@ describe("a node that stops", () => {
     const { links } = cluster.harness;
     const release = links.hold("requests");
     client.send("INCR b\r\n");
-    await waitFor(() => cluster.node(1).calls.asker.inFlightCount === 1);
+    await waitFor(() => cluster.node(1).calls.forwardingClient.inFlightCount === 1);
     const stopped = cluster
       .node(0)
-      .calls.answerer.stop()
+      .calls.forwardingServer.stop()
       .then(() => links.peers[0]?.stop());
     await cluster.settle();
     release();

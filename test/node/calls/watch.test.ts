@@ -128,7 +128,7 @@ test("an EXEC that is on the wire during a hand-over runs once", async () => {
   await client.send("WATCH b\r\n").expect(OK);
   const release = cluster.harness.links.hold("requests");
   client.send(EXEC);
-  await waitFor(() => cluster.node(1).calls.asker.inFlightCount === 1);
+  await waitFor(() => cluster.node(1).calls.forwardingClient.inFlightCount === 1);
   cluster.move(0, 2);
   release();
   await expectOneRun(client);
@@ -167,7 +167,7 @@ test("EXEC runs after the old leader has handed over and stopped in order", asyn
   const { links } = cluster.harness;
   await client.send("WATCH b\r\n").expect(OK);
   cluster.move(0, 2);
-  await cluster.node(0).calls.answerer.stop();
+  await cluster.node(0).calls.forwardingServer.stop();
   await links.peers[0]?.stop();
   await waitFor(() => [...(links.peers[1]?.links ?? [])].every(({ peer }) => peer !== cluster.node(0).id));
   await expectOneRun(client.send(EXEC));

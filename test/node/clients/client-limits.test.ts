@@ -282,7 +282,7 @@ it("a connection has 16 forwards on their way at first, at most 1,024 once its r
     client.send(command("INCR", "a").repeat(3000));
     await waitFor(() => own.links.arrived.length >= count);
     await isServed(own, 1);
-    expect(own.nodes[1]?.calls.asker.inFlightCount).toBe(count);
+    expect(own.nodes[1]?.calls.forwardingClient.inFlightCount).toBe(count);
     release();
     await client.expect(numbers(1 + 3000 * round, 3000));
   }

@@ -53,15 +53,15 @@ test.each(["before the question", "just before the answer"])(
     // V8 may finish before the answer, and then that round shows only the other case.
     for (let round = 0, wasMarking = false; !wasMarking; round++) {
       expect(round).toBeLessThan(100);
-      let isUnderWay = when === "before the question" ? beginMarking() : undefined;
+      let isInProgress = when === "before the question" ? beginMarking() : undefined;
       setImmediate(() => {
-        isUnderWay ??= beginMarking();
+        isInProgress ??= beginMarking();
       });
-      const [told, truth] = await new Promise<unknown[]>((resolve) =>
-        log.askIfMarking((isMarking) => resolve([isMarking, isUnderWay?.()])),
+      const [reported, truth] = await new Promise<unknown[]>((resolve) =>
+        log.askIfMarking((isMarking) => resolve([isMarking, isInProgress?.()])),
       );
-      expect(told).toBe(truth);
-      wasMarking = told === true;
+      expect(reported).toBe(truth);
+      wasMarking = reported === true;
     }
     collectAll();
     expect(await ask()).toBe(false);

@@ -5,19 +5,19 @@ import { transactionLimitBytes } from "../../../node/resp/transaction-limit.ts";
 
 const MIB = 1024 * 1024;
 
-test("a small container has a small cache, small write buffers, and refuses large values", () => {
-  const { cacheBytes, writeBufferBytes, commandBytes } = memoryBudget(200 * MIB, 0);
+test("a small container has a small cache, small memtables, and refuses large values", () => {
+  const { cacheBytes, memtableBytes, commandBytes } = memoryBudget(200 * MIB, 0);
   expect(cacheBytes).toBe(13 * MIB);
-  expect(writeBufferBytes).toBe(4 * MIB);
+  expect(memtableBytes).toBe(4 * MIB);
   expect(commandBytes).toBeLessThan(10 * MIB);
 });
 
 test("where there is room nothing is less than it was, and nobody's cache grows by itself", () => {
   const large = memoryBudget(16 * 1024 * MIB, 0);
-  expect(large).toMatchObject({ cacheBytes: 256 * MIB, writeBufferBytes: 16 * MIB, blockCacheBytes: 8 * MIB });
+  expect(large).toMatchObject({ cacheBytes: 256 * MIB, memtableBytes: 16 * MIB, blockCacheBytes: 8 * MIB });
   expect([large.commandBytes, large.replyBytes]).toEqual([1024 * MIB, 1024 * MIB]);
   expect(memoryBudget(16 * 1024 * MIB, 32 * MIB)).toMatchObject({
-    writeBufferBytes: 16 * MIB,
+    memtableBytes: 16 * MIB,
     blockCacheBytes: 8 * MIB,
   });
   expect(memoryBudget(Number.POSITIVE_INFINITY, 0)).toMatchObject({ cacheBytes: 256 * MIB, commandBytes: 1024 * MIB });
@@ -28,7 +28,7 @@ test.each([
   [64, 32],
   [4, 16],
 ])("without a limit, a chosen cache of %d MiB gives RocksDB memtables of %d MiB", (cacheMib, memtableMib) => {
-  expect(memoryBudget(Number.POSITIVE_INFINITY, cacheMib * MIB).rocks.writeBufferBytes).toBe(memtableMib * MIB);
+  expect(memoryBudget(Number.POSITIVE_INFINITY, cacheMib * MIB).rocks.memtableBytes).toBe(memtableMib * MIB);
 });
 
 test("a cache that was chosen is kept, also above the limit, and clients get what a fitting one would leave", () => {
@@ -56,7 +56,7 @@ test("sizing.md gives the largest command, transaction and reply for each size o
 
 test("the parts together stay within the limit", () => {
   for (let limitMib = 170; limitMib < 20_000; limitMib = Math.ceil(1.2 * limitMib)) {
-    const { cacheBytes, writeBufferBytes, clientBytes } = memoryBudget(limitMib * MIB, 0);
-    expect(cacheBytes + 2.5 * writeBufferBytes + clientBytes, `${limitMib} MiB`).toBeLessThan((limitMib - 110) * MIB);
+    const { cacheBytes, memtableBytes, clientBytes } = memoryBudget(limitMib * MIB, 0);
+    expect(cacheBytes + 2.5 * memtableBytes + clientBytes, `${limitMib} MiB`).toBeLessThan((limitMib - 110) * MIB);
   }
 });

@@ -21,8 +21,8 @@ test("a cache that is above the limit of memory is kept and named, with the limi
   expect(find({}).warnings).toEqual([]);
   const { limits, warnings } = find({ cacheBytes: 256 * MIB });
   expect(limits.memory.cacheBytes).toBe(256 * MIB);
-  const told = { option: "cacheBytes", cacheBytes: 256 * MIB, memoryLimit: 400 * MIB, neededBytes: 640 * MIB };
-  expect(warnings).toEqual([told]);
+  const reported = { option: "cacheBytes", cacheBytes: 256 * MIB, memoryLimit: 400 * MIB, neededBytes: 640 * MIB };
+  expect(warnings).toEqual([reported]);
 });
 
 test("memoryBytes stands for what is measured", () => {
@@ -43,7 +43,7 @@ test.each([
 test("I/O threads take memory and files from the budget, and leave the largest command and reply as they are", () => {
   const [none, two] = [find({ memoryBytes: 640 * MIB }).limits, find({ memoryBytes: 640 * MIB }, 4).limits];
   const sharedBytes = ({ memory }: typeof none) =>
-    memory.cacheBytes + 2.5 * memory.writeBufferBytes + (4 / 3) * memory.bufferBytes;
+    memory.cacheBytes + 2.5 * memory.memtableBytes + (4 / 3) * memory.bufferBytes;
   expect((sharedBytes(none) - sharedBytes(two)) / MIB).toBeCloseTo((2 * IO_THREAD_BYTES) / MIB);
   expect(two.memory).toMatchObject({ commandBytes: none.memory.commandBytes, replyBytes: none.memory.replyBytes });
   expect(none.openFiles.clients - two.openFiles.clients).toBe(16);

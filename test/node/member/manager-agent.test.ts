@@ -14,7 +14,7 @@ import {
   type RunningNode,
   waitForLeader,
 } from "../../support/managers/managers.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const play = new Playground();
@@ -125,11 +125,11 @@ describe("the manager's agent", () => {
 
   test("tells each kind of failure once, also where the first one says the least", async () => {
     const impostor = await startImpostor(403, { error: { code: "CertificateRefused", message: "it has expired" } });
-    const told: string[] = [];
-    const warn: Logger["warn"] = (fields) => told.push(String(fields.error));
+    const reported: string[] = [];
+    const warn: Logger["warn"] = (fields) => reported.push(String(fields.error));
     await play.node(["http://127.0.0.1:1", impostor.url], { logger: { ...silentLogger, warn } });
     await waitFor(() => impostor.calls.length >= 4, { what: "the node to have tried again" });
-    const about = (text: string) => told.filter((line) => line.includes(text)).length;
+    const about = (text: string) => reported.filter((line) => line.includes(text)).length;
     expect(about("CertificateRefused: it has expired")).toBeGreaterThan(0);
     // By heartbeats and by the long poll.
     expect(about("CertificateRefused: it has expired")).toBeLessThanOrEqual(2);
@@ -138,7 +138,7 @@ describe("the manager's agent", () => {
   });
 
   test("shows managers its certificate, and takes their word by https alone", async () => {
-    const authority = await TestAuthority.create("authority");
+    const authority = await TestCa.create("authority");
     const tls = fixedTls(await authority.identity("process"));
     const { manager } = await play.manager(await play.embedded(), { tls });
     await waitForLeader([manager]);
@@ -201,7 +201,7 @@ describe("the manager's agent", () => {
     const path = join(node.directory, "topology.json");
     const written = async () => JSON.parse(await readFile(path, "utf8")).tables.length;
     await waitFor(async () => (await written()) === 1);
-    await node.agent.keeper.idle();
+    await node.agent.topologySaver.idle();
     await rm(`${path}.new`);
     await mkdir(`${path}.new`);
     await client.putTable("u", putTableRequest({ slots: 2 }));
@@ -252,9 +252,9 @@ describe("the manager's agent", () => {
     const port = await freePort();
     let state: ReplicaPosition[3] = REPLICA_IN_SYNC;
     /** What the last heartbeat said. */
-    let told: ReplicaPosition[3] = state;
+    let reported: ReplicaPosition[3] = state;
     const isAnswerLost = () => {
-      if (told !== REPLICA_COPYING) return false;
+      if (reported !== REPLICA_COPYING) return false;
       state = REPLICA_IN_SYNC;
       return true;
     };
@@ -266,9 +266,9 @@ describe("the manager's agent", () => {
     await client.putTable("t", putTableRequest({ slots: 1, replicas: 1 }));
     let node: RunningNode | undefined;
     const positions = () => {
-      told = state;
+      reported = state;
       const slots = [...(node?.agent.current()?.assignments.values() ?? [])].flat();
-      return slots.flatMap(({ term, replicas }) => replicas.map(({ id }): ReplicaPosition => [id, term, 1, told]));
+      return slots.flatMap(({ term, replicas }) => replicas.map(({ id }): ReplicaPosition => [id, term, 1, reported]));
     };
     node = await play.node([proxy.url], { positions });
     const isReady = async () => (await client.table("t")).isReady;

@@ -17,7 +17,7 @@ describe("with a manager", () => {
   const playground = new Playground();
   afterEach(() => playground.stop());
 
-  /** Heartbeats are rare here, so only those that a change hurries can confirm it. */
+  /** Heartbeats are rare here, so only those that a change triggers can confirm it. */
   async function start(heartbeatMs: number, quotas: () => QuotaReport[] = () => []) {
     const { manager } = await playground.manager(await playground.embedded(), { heartbeatMs, grantMs: 60_000 });
     await waitForLeader([manager]);
@@ -78,7 +78,7 @@ describe("without an answer", () => {
       sent.push(call.body);
       return answer(call.timeoutMs, clock);
     };
-    const agent = { ask, current: () => topology, onChange: () => () => {}, hurry: () => {} };
+    const agent = { ask, current: () => topology, onChange: () => () => {}, heartbeatNow: () => {} };
     const { store } = new RelayedUsers({ agent: agent as RelayedUsersDeps["agent"], clock, log: silentLogger });
     const errors: string[] = [];
     const change = () => void store.setUser("t", "a", []).catch((error: Error) => errors.push(error.message));

@@ -95,16 +95,16 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
         });
         const limits = { pingIntervalMs: 20, maxSilentIntervals: 5, handshakeMs: 100 };
         const clock = new VirtualClock();
-        const asker = new PeerNode({ tls, number: 1, clock, limits });
-        const answerer = new PeerNode({ tls, number: 2, clock, limits, handlers });
-        await asker.start();
-        await answerer.start();
-        asker.knows([{ number: 2, port: await faultyNetwork(answerer.server.port, where) }]);
-        await until(clock, () => asker.pool.link(answerer.id) !== undefined, { ms: 10 });
+        const client = new PeerNode({ tls, number: 1, clock, limits });
+        const responder = new PeerNode({ tls, number: 2, clock, limits, handlers });
+        await client.start();
+        await responder.start();
+        client.knows([{ number: 2, port: await faultyNetwork(responder.server.port, where) }]);
+        await until(clock, () => client.pool.link(responder.id) !== undefined, { ms: 10 });
         const results = new Map<string, string>();
         for (let i = 0; i < count; i++) {
           const name = `command-${i}`;
-          void asker.ask(answerer.id, Argv.of("INCR", name)).then((result) => results.set(name, result));
+          void client.ask(responder.id, Argv.of("INCR", name)).then((result) => results.set(name, result));
           if (i % 4 === 3) await new Promise(setImmediate);
         }
         await until(clock, () => results.size === count, { ms: 10 });
@@ -114,39 +114,39 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
           else if (result === "unsent" || result === "refused") expect(executedCount).toBe(0);
           else expect([result, executedCount]).toEqual([name, 1]);
         }
-        await asker.stop();
-        await answerer.stop();
+        await client.stop();
+        await responder.stop();
       }),
       { numRuns: budget(60) },
     );
   });
 
   it("takes the answers that have arrived although a write finds the connection broken first", async () => {
-    const asker = new PeerNode({ tls, number: 1, clock: new VirtualClock() });
-    const answerer = new PeerNode({ tls, number: 2, handlers: answering((argv) => argv.view(1)) });
+    const client = new PeerNode({ tls, number: 1, clock: new VirtualClock() });
+    const responder = new PeerNode({ tls, number: 2, handlers: answering((argv) => argv.view(1)) });
     let kept: Buffer[] | undefined;
-    let toAsker: Socket | undefined;
+    let toClient: Socket | undefined;
     const network = createServer((inner) => {
-      const outer = connect({ host: "127.0.0.1", port: answerer.server.port });
-      toAsker = inner.setNoDelay(true);
+      const outer = connect({ host: "127.0.0.1", port: responder.server.port });
+      toClient = inner.setNoDelay(true);
       for (const socket of [inner, outer]) socket.on("error", () => {});
       inner.pipe(outer);
       inner.on("close", () => outer.destroy());
       outer.on("data", (chunk: Buffer) => (kept === undefined ? inner.write(chunk) : kept.push(chunk)));
     });
-    for (const node of [asker, answerer]) await node.start();
+    for (const node of [client, responder]) await node.start();
     await new Promise<void>((resolve) => network.listen({ host: "127.0.0.1", port: 0 }, resolve));
     cleanups.push(() => void network.close());
-    for (const node of [asker, answerer]) cleanups.push(() => node.stop());
-    asker.knows([{ number: 2, port: (network.address() as AddressInfo).port }]);
-    const link = await asker.linked(answerer);
+    for (const node of [client, responder]) cleanups.push(() => node.stop());
+    client.knows([{ number: 2, port: (network.address() as AddressInfo).port }]);
+    const link = await client.linked(responder);
     const value = "v".repeat(20_000);
     kept = [];
-    const answer = asker.ask(answerer.id, Argv.of("GET", value));
+    const answer = client.ask(responder.id, Argv.of("GET", value));
     await waitFor(() => Buffer.concat(kept ?? []).length > value.length);
-    // Without a turn of the event loop in between, so the asker is too busy to read. The second write meets the reset.
-    toAsker?.write(Buffer.concat(kept));
-    toAsker?.destroy();
+    // Without a turn of the event loop in between, so the client is too busy to read. The second write meets the reset.
+    toClient?.write(Buffer.concat(kept));
+    toClient?.destroy();
     for (let i = 0; i < 3; i++) {
       link.sendUrgent("ping", 0, {});
       link.flush();
@@ -156,41 +156,41 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
   });
 
   it("tells of room again whenever it said that there was none, and only then", async () => {
-    const asker = new PeerNode({ tls, number: 1, limits: { maxLargeQueuedBytes: 20_000 } });
-    const answerer = new PeerNode({ tls, number: 2 });
-    for (const node of [asker, answerer]) {
+    const client = new PeerNode({ tls, number: 1, limits: { maxLargeQueuedBytes: 20_000 } });
+    const responder = new PeerNode({ tls, number: 2 });
+    for (const node of [client, responder]) {
       await node.start();
       cleanups.push(() => node.stop());
     }
-    asker.knows([{ number: 2, port: answerer.server.port }]);
-    const link = await asker.linked(answerer);
+    client.knows([{ number: 2, port: responder.server.port }]);
+    const link = await client.linked(responder);
     for (let round = 1; round <= 5; round++) {
       while (link.hasLargeRoom) link.sendLarge("cancel", 0, []);
       expect(link.hasRoom).toBe(true);
-      await waitFor(() => asker.drainCount === round, { what: "room again" });
+      await waitFor(() => client.drainCount === round, { what: "room again" });
       expect(link.hasLargeRoom).toBe(true);
     }
     link.send("unwatch", 0, { watchId: 1 });
     await waitFor(() => link.queuedBytes === 0);
-    expect(asker.drainCount).toBe(5);
+    expect(client.drainCount).toBe(5);
   });
 
   it("carries long messages in both directions at once, though each side has more to write than it may", async () => {
     const value = Buffer.alloc(LONG_BYTES, 1);
     const handlers = answering((argv) => value.subarray(0, argv.text(0) === "GET" ? value.length : 1));
     const limits = { maxQueuedBytes: 64 * 1024, maxBulkQueuedBytes: 16 * 1024 };
-    const asker = new PeerNode({ tls, number: 1, limits });
-    const answerer = new PeerNode({ tls, number: 2, limits, handlers });
-    for (const node of [asker, answerer]) {
+    const client = new PeerNode({ tls, number: 1, limits });
+    const responder = new PeerNode({ tls, number: 2, limits, handlers });
+    for (const node of [client, responder]) {
       await node.start();
       cleanups.push(() => node.stop());
     }
-    asker.knows([{ number: 2, port: answerer.server.port }]);
-    await asker.linked(answerer);
-    const asked = [Argv.of("GET", "a"), Argv.of("SET", "a", value)].map((argv) => asker.ask(answerer.id, argv));
+    client.knows([{ number: 2, port: responder.server.port }]);
+    await client.linked(responder);
+    const asked = [Argv.of("GET", "a"), Argv.of("SET", "a", value)].map((argv) => client.ask(responder.id, argv));
     const sizes = (await Promise.all(asked)).map((reply) => reply.length);
     expect(sizes).toEqual([value.length, 1]);
-    expect([...asker.closed, ...answerer.closed]).toEqual([]);
+    expect([...client.closed, ...responder.closed]).toEqual([]);
   });
 
   it("takes a message that arrives slowly for a sign of life, and its absence not", async () => {
@@ -202,19 +202,25 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
       sizes.push(argv.lengthOf(1));
       return Buffer.from("+OK\r\n");
     });
-    const asker = new PeerNode({ tls, number: 1, clock, limits });
-    const answerer = new PeerNode({ tls, number: 2, clock, limits: { ...limits, maxSilentIntervals: 1000 }, handlers });
-    for (const node of [asker, answerer]) {
+    const client = new PeerNode({ tls, number: 1, clock, limits });
+    const responder = new PeerNode({
+      tls,
+      number: 2,
+      clock,
+      limits: { ...limits, maxSilentIntervals: 1000 },
+      handlers,
+    });
+    for (const node of [client, responder]) {
       await node.start();
       cleanups.push(() => node.stop());
     }
-    const slow = await slowNetwork(answerer.server.port);
-    asker.knows([{ number: 2, port: slow.port }]);
-    await until(clock, () => asker.pool.link(answerer.id) !== undefined, { ms: 0 });
+    const slow = await slowNetwork(responder.server.port);
+    client.knows([{ number: 2, port: slow.port }]);
+    await until(clock, () => client.pool.link(responder.id) !== undefined, { ms: 0 });
     const results: string[] = [];
     const value = Buffer.alloc(64 * 1024 * 1024, 1);
     slow.isSlow = true;
-    void asker.ask(answerer.id, Argv.of("SET", value)).then((result) => results.push(result));
+    void client.ask(responder.id, Argv.of("SET", value)).then((result) => results.push(result));
     let stepCount = 0;
     await until(clock, () => sizes.length > 0, {
       ms: 100,
@@ -230,10 +236,10 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     slow.allow(0);
     await until(clock, () => results.length > 0, { ms: 0 });
     expect(results).toEqual(["+OK\r\n"]);
-    expect(asker.closed).toEqual([]);
+    expect(client.closed).toEqual([]);
     slow.isSlow = true;
-    await until(clock, () => asker.closed.length > 0, { ms: 100 });
-    expect(asker.closed).toEqual(["the peer is silent"]);
+    await until(clock, () => client.closed.length > 0, { ms: 100 });
+    expect(client.closed).toEqual(["the peer is silent"]);
   });
 });
 

@@ -10,7 +10,7 @@ import {
   type TlsMaterial,
   type TlsSource,
 } from "../../../node/base/tls/credentials.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { PeerNode, type PeerNodeOptions } from "../../support/replication/peer-node.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -21,14 +21,14 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-let authority: TestAuthority;
-let other: TestAuthority;
+let authority: TestCa;
+let other: TestCa;
 let good: Identity;
 let expired: Identity;
 let stranger: Identity;
 
 beforeAll(async () => {
-  [authority, other] = await Promise.all([TestAuthority.create("authority"), TestAuthority.create("other")]);
+  [authority, other] = await Promise.all([TestCa.create("authority"), TestCa.create("other")]);
   good = await authority.identity("node");
   expired = await authority.identity("late", { fromDays: -9, untilDays: -1 });
   stranger = { ...(await other.issue("stranger")), ca: `${authority.ca}\n${other.ca}` };
@@ -58,7 +58,7 @@ interface Started {
   readonly node: PeerNode;
   readonly port: number;
   /** Why dialers were turned away. */
-  readonly turnedAway: string[];
+  readonly rejected: string[];
 }
 
 async function start(
@@ -66,14 +66,14 @@ async function start(
   tls: TlsSource | undefined,
   over: Partial<PeerNodeOptions> = {},
 ): Promise<Started> {
-  const turnedAway: string[] = [];
+  const rejected: string[] = [];
   const warn: Logger["warn"] = (fields, message) => {
-    if (message === "refused a peer connection") turnedAway.push(String(fields.reason));
+    if (message === "refused a peer connection") rejected.push(String(fields.reason));
   };
   const node = new PeerNode({ number, tls, logger: { ...silentLogger, warn }, ...over });
   await node.start();
   cleanups.push(() => node.stop());
-  return { node, port: node.server.port, turnedAway };
+  return { node, port: node.server.port, rejected };
 }
 
 /** Node 1 dials node 2; what keeps it from a link. */
@@ -110,7 +110,7 @@ describe("links over TLS", () => {
       const failure = await failureOf(tls, acceptor);
       expect(failure).toMatch(/^the peer refused the link: /);
       expect(failure).toMatch(why);
-      await waitFor(() => acceptor.turnedAway.some((reason) => why.test(reason)), { what: "the acceptor's word" });
+      await waitFor(() => acceptor.rejected.some((reason) => why.test(reason)), { what: "the acceptor's word" });
     }
   });
 
@@ -135,7 +135,7 @@ describe("links over TLS", () => {
     expect(await failureOf(fixedTls(good), plain)).toMatch(/TLS|closed/);
     const secure = await start(2, fixedTls(good));
     await failureOf(undefined, secure);
-    await waitFor(() => secure.turnedAway.some((reason) => /does not speak TLS/.test(reason)), { what: "its word" });
+    await waitFor(() => secure.rejected.some((reason) => /does not speak TLS/.test(reason)), { what: "its word" });
   });
 
   it("say nothing to garbage, and are not held up by connections that say nothing", async () => {
@@ -146,7 +146,7 @@ describe("links over TLS", () => {
     // Those beyond the limit are turned away at once; the others would be given their time.
     await waitFor(() => silent.filter((socket) => socket.closed).length === 300 - 256, { what: "the limit" });
     for (const socket of silent) socket.destroy();
-    await waitFor(() => acceptor.turnedAway.length >= 256, { what: "the others to be gone" });
+    await waitFor(() => acceptor.rejected.length >= 256, { what: "the others to be gone" });
     const socket = connectPlain(acceptor.port, "127.0.0.1");
     const closed = new Promise((resolve) => socket.on("close", resolve));
     socket.on("error", () => undefined);

@@ -17,7 +17,7 @@ let directory: string;
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), "pika-crash-check-"));
   const location = join(directory, "database");
-  const store = new LevelStore({ location, writeBufferBytes: 64 * 1024, blockCacheBytes: 64 * 1024 });
+  const store = new LevelStore({ location, memtableBytes: 64 * 1024, blockCacheBytes: 64 * 1024 });
   await store.open();
   for (let round = 0; round < 40; round++) {
     const batch = store.newBatch();
@@ -48,7 +48,7 @@ test("nothing is looked at after a stop in order, nor while another process work
 
 test("after a crash all tables are read beside the work, once", async () => {
   const check = crash();
-  expect(await check.look(signal)).toBeUndefined();
+  expect(await check.findDamage(signal)).toBeUndefined();
   expect(note()).toBe("1 0\n");
   expect(await check.readRest(signal)).toBeUndefined();
   expect(note()).toBe("");
@@ -57,20 +57,20 @@ test("after a crash all tables are read beside the work, once", async () => {
 test("a table that was cut short is found before the database is opened", async () => {
   const table = listLevelTables(join(directory, "database")).at(-1);
   truncateSync(table?.path ?? "", 10);
-  expect(await crash().look(signal)).toMatchObject({ path: table?.path });
+  expect(await crash().findDamage(signal)).toMatchObject({ path: table?.path });
 });
 
 test("who is ended again and again goes on reading where it stopped, in the end before it opens the database", async () => {
   const stopped = AbortSignal.abort();
   for (const ends of [1, 2]) {
     const check = crash();
-    expect(await check.look(signal)).toBeUndefined();
+    expect(await check.findDamage(signal)).toBeUndefined();
     expect(await check.readRest(stopped)).toBeUndefined();
     expect(note()).toBe(`${ends} 0\n`);
   }
   const check = crash();
   const last = listLevelTables(join(directory, "database")).at(-1)?.number;
-  expect(await check.look(signal)).toBeUndefined();
+  expect(await check.findDamage(signal)).toBeUndefined();
   expect(note()).toBe(`3 ${last}\n`);
 });
 

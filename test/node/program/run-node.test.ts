@@ -88,7 +88,7 @@ test("a node that does not come to its end is given up", async () => {
 });
 
 test("a disk that answers no more does not keep a node from its end", async () => {
-  const check = { look: async () => undefined, readRest: () => new Promise<undefined>(() => {}) };
+  const check = { findDamage: async () => undefined, readRest: () => new Promise<undefined>(() => {}) };
   const afterCrash = vi.spyOn(CrashCheck, "afterCrash").mockReturnValue(check as unknown as CrashCheck);
   onTestFinished(() => afterCrash.mockRestore());
   const options = readOptions(nodeOptions, [

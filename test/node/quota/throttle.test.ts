@@ -45,7 +45,7 @@ class Simulation {
       };
       every(this.clock, 100 + node, () => {
         throttle.tick(this.clock.monotonicMs());
-        if (throttle.hasNews) report();
+        if (throttle.hasUnreported) report();
       });
       return throttle;
     });

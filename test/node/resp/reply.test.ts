@@ -131,10 +131,10 @@ it("opens a bulk string that is given in pieces, and says when its memory is giv
   reply.raw(Buffer.from("cd"));
   reply.bulkEnd();
   expect(reply.buf.toString("latin1", 0, reply.length)).toBe("$4\r\nabcd\r\n");
-  expect(reply.isGivenAway).toBe(false);
+  expect(reply.isBufferDisposable).toBe(false);
   reply.bulkBegin(5 * 1024 * 1024);
   const { buf } = reply;
-  expect(reply.isGivenAway).toBe(true);
+  expect(reply.isBufferDisposable).toBe(true);
   reply.clear();
   expect(reply.buf).not.toBe(buf);
 });

@@ -92,11 +92,11 @@ function listen(node: TestDataPlane): string[] {
 }
 
 test.each([
-  { level: 5, isToldApart: true },
-  { level: 4, isToldApart: false },
+  { level: 5, isDistinguished: true },
+  { level: 4, isDistinguished: false },
 ])(
-  "at level $level, a promotion tells a client's HDEL from an expiry: $isToldApart",
-  async ({ level, isToldApart }) => {
+  "at level $level, a promotion tells a client's HDEL from an expiry: $isDistinguished",
+  async ({ level, isDistinguished }) => {
     const node = await new TestDataPlane(new TestDisk(), { ...OPTIONS, level: () => level }).lead(1);
     const isLastByClient = async () => {
       await node.endTurn();
@@ -113,7 +113,7 @@ test.each([
     await reap(node);
     expect(await isLastByClient()).toBe(false);
     await run(node, "HDEL h deleted");
-    expect(await isLastByClient()).toBe(isToldApart);
+    expect(await isLastByClient()).toBe(isDistinguished);
     await expectSameReplay(node);
   },
 );

@@ -13,10 +13,10 @@ async function sources(statistics: object = { groupCount: 0 }) {
   const lags = [
     { ...follower, slot: 0, appendedIndex: 1 },
     { ...follower, slot: 1, appendedIndex: 0, lagEntries: 1, isInSync: false },
-    { ...follower, slot: 1, node: "gone", mode: "away", appendedIndex: 0, isInSync: false },
+    { ...follower, slot: 1, node: "gone", mode: "disconnected", appendedIndex: 0, isInSync: false },
   ];
   const nodes = new Map([["b", { announceHost: "10.0.0.2", announcePort: 9221 }]]);
-  const told = {
+  const reported = {
     programVersion: "1.2.3",
     plane: node.plane,
     peering: {
@@ -27,25 +27,25 @@ async function sources(statistics: object = { groupCount: 0 }) {
     } as never,
     topology: () => ({ nodes }) as never,
   };
-  return { node, told };
+  return { node, reported };
 }
 
 test("each section says what its parts count", async () => {
-  const { node, told } = await sources();
-  expect(describeNode("server", told)).toEqual({ pika_version: "1.2.3" });
-  expect(describeNode("clients", told)).toEqual({ cluster_connections: 1 });
-  expect(describeNode("memory", told)).toMatchObject({ cache_entries: 2, cache_dirty_bytes: 0 });
-  const persistence = describeNode("persistence", told);
+  const { node, reported } = await sources();
+  expect(describeNode("server", reported)).toEqual({ pika_version: "1.2.3" });
+  expect(describeNode("clients", reported)).toEqual({ cluster_connections: 1 });
+  expect(describeNode("memory", reported)).toMatchObject({ cache_entries: 2, cache_dirty_bytes: 0 });
+  const persistence = describeNode("persistence", reported);
   expect(persistence).toMatchObject({ binlog_fsync: "always", binlog_segments: 1, aof_last_write_status: "ok" });
   expect(persistence.binlog_bytes).toBe(node.plane.log.sizeBytes());
   expect(persistence.flushes).toBeGreaterThan(0);
-  expect(describeNode("stats", told)).toMatchObject({ expired_keys: 0 });
-  expect(describeNode("cpu", told)).toEqual({});
+  expect(describeNode("stats", reported)).toMatchObject({ expired_keys: 0 });
+  expect(describeNode("cpu", reported)).toEqual({});
 });
 
 test("replication tells of the nodes that follow, and how far they are", async () => {
-  const { told } = await sources();
-  expect(describeNode("replication", told)).toEqual({
+  const { reported } = await sources();
+  expect(describeNode("replication", reported)).toEqual({
     connected_slaves: 1,
     slave0: "ip=10.0.0.2,port=9221,state=wait_bgsave,offset=1,lag=0,lag_entries=1",
     master_repl_offset: 2,
@@ -57,20 +57,20 @@ test("replication tells of the nodes that follow, and how far they are", async (
     following_in_sync: 0,
     following_lag_entries: 0,
   });
-  expect(describeNode("replication", { ...told, peering: undefined })).toMatchObject({ connected_slaves: 0 });
+  expect(describeNode("replication", { ...reported, peering: undefined })).toMatchObject({ connected_slaves: 0 });
 });
 
 test("replication has elections and commit lag on a node with consistent tables", async () => {
   const groups = { groupCount: 9, ledCount: 3, leaderlessCount: 1 };
   const elections = { electionCount: 6, wonCount: 5, stepDownCount: 2 };
-  const { told } = await sources({
+  const { reported } = await sources({
     ...groups,
     ...elections,
     uncommittedEntries: 4,
     uncommittedBytes: 700,
     commitLagMs: 7.6,
   });
-  expect(describeNode("replication", told)).toMatchObject({
+  expect(describeNode("replication", reported)).toMatchObject({
     consensus_groups: 9,
     consensus_groups_led: 3,
     consensus_groups_leaderless: 1,

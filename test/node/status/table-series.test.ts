@@ -101,7 +101,7 @@ test.each<[string, (table: ReturnType<typeof tableNamed>) => unknown]>([
   ["clients", (table) => (table.clientCount = 500)],
   ["replication lag", ({ led }) => (led.lagMs = 15_000)],
   ["commit lag", ({ led }) => (led.commitLagMs = 2000)],
-])("%s give a table its own series at the next update", (_, trouble) => {
+])("%s give a table its own series at the next update", (_, fault) => {
   const [quiet, loud] = [tableNamed("quiet"), tableNamed("loud")];
   const series = new TableSeries(1);
   const namesAt = (nowMs: number) => {
@@ -109,7 +109,7 @@ test.each<[string, (table: ReturnType<typeof tableNamed>) => unknown]>([
     return series.rows.map(({ name }) => name);
   };
   expect(namesAt(0)).toEqual(["quiet", OTHER_TABLES]);
-  trouble(loud);
+  fault(loud);
   expect(namesAt(15_000)).toEqual(["loud", OTHER_TABLES]);
 });
 

@@ -10,7 +10,7 @@ import { addImport } from "../../../operator/cli/import-verb.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { makeFolder, startProxy, startRedis } from "../../support/backup/import-bench.ts";
 import { freePort } from "../../support/free-port.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 
 async function run(args: readonly string[], environment: Readonly<Record<string, string>> = {}) {
   const seen = { exitCode: 0, errors: "", failure: "" };
@@ -65,7 +65,7 @@ test("a usage error of import does not print the password", async () => {
 
 test("import verifies the target's certificate against --target-tls-server-name, which a port-forward needs", async () => {
   const folder = makeFolder();
-  const pems = await (await TestAuthority.create("test")).identity("redis", { names: ["demo.default.svc"] });
+  const pems = await (await TestCa.create("test")).identity("redis", { names: ["demo.default.svc"] });
   for (const name of ["ca", "cert", "key"] as const) writeFileSync(join(folder, name), pems[name]);
   const port = String(await freePort());
   const tls = ["--tls-port", port, "--tls-cert-file", join(folder, "cert"), "--tls-key-file", join(folder, "key")];
@@ -81,7 +81,7 @@ test("import verifies the target's certificate against --target-tls-server-name,
 
 test("a client certificate is presented to a server that requires one", async () => {
   const folder = makeFolder();
-  const pems = await (await TestAuthority.create("test")).identity("redis", { names: ["db.example"] });
+  const pems = await (await TestCa.create("test")).identity("redis", { names: ["db.example"] });
   const [ca = "", cert = "", key = ""] = (["ca", "cert", "key"] as const).map((name) => {
     writeFileSync(join(folder, name), pems[name]);
     return join(folder, name);

@@ -88,9 +88,9 @@ test("a failed poll is shared by its callers, and the next poll tries again", as
 test("a retryable manager outage counts as brief for 15 seconds after the first failed poll", async () => {
   const { clock, port, poller } = setUp();
   const unavailable = new OperatingError("ManagerUnavailable", "no manager answered");
-  const away = { ...port, status: async () => Promise.reject(unavailable) } as unknown as ManagerPort;
+  const down = { ...port, status: async () => Promise.reject(unavailable) } as unknown as ManagerPort;
   const fail = async () => {
-    await expect(poller.poll(away, caller("a"))).rejects.toThrow("no manager");
+    await expect(poller.poll(down, caller("a"))).rejects.toThrow("no manager");
     return poller.isBrief("team/demo", unavailable);
   };
   expect(poller.isBrief("team/demo", unavailable)).toBe(false);
@@ -194,11 +194,11 @@ test("a write with an unknown outcome invalidates the last poll, but a read does
 /** Looks as objects at rest do, the first time after a while, until the time is over. */
 async function rest(
   world: ReturnType<typeof setUp>,
-  askers: readonly { caller: Caller; afterMs: number }[],
+  requesters: readonly { caller: Caller; afterMs: number }[],
   ms: number,
 ) {
   const { clock, poller, port } = world;
-  const due = askers.map(({ caller: one, afterMs }) => ({ one, atMs: clock.monotonicMs() + afterMs }));
+  const due = requesters.map(({ caller: one, afterMs }) => ({ one, atMs: clock.monotonicMs() + afterMs }));
   const endMs = clock.monotonicMs() + ms;
   for (;;) {
     const [next] = due.toSorted((a, b) => a.atMs - b.atMs);
@@ -212,12 +212,12 @@ const countIn = (calls: readonly string[]): number => calls.filter((name) => nam
 
 test("an idle cluster and its tables share one poll every five seconds, even if they began polling at different times", async () => {
   const world = setUp();
-  const askers = [0, 2100, 3300].map((afterMs, i) => ({ caller: caller(`object ${i}`), afterMs }));
-  await rest(world, askers, 10_000);
+  const requesters = [0, 2100, 3300].map((afterMs, i) => ({ caller: caller(`object ${i}`), afterMs }));
+  await rest(world, requesters, 10_000);
   const before = countIn(world.calls);
-  await rest(world, askers, 60_000);
+  await rest(world, requesters, 60_000);
   // Each that begins comes when it likes, once.
-  expect(countIn(world.calls) - before).toBeLessThanOrEqual(12 + askers.length);
+  expect(countIn(world.calls) - before).toBeLessThanOrEqual(12 + requesters.length);
 });
 
 test("with many clusters, polling slows down to 40 polls per second in total", async () => {

@@ -29,13 +29,13 @@ describe("a cached object", () => {
 
   test("is trimmed before it is stored or passed to listeners", () => {
     const store = new ObjectStore({ trim: ({ metadata }) => ({ metadata }) });
-    const told: unknown[] = [];
-    store.onChange(({ object: one, before }) => told.push(one, before));
+    const reported: unknown[] = [];
+    store.onChange(({ object: one, before }) => reported.push(one, before));
     const whole = { ...object("a", 10, { managedFields: [{ manager: "m" }] }), spec: { is: "large" } };
     store.put(whole);
     expect(store.get("ns", "a")).toEqual(object("a", 10));
     store.remove({ ...object("a", 11), spec: { is: "large" } } as KubeObject);
-    expect(told).toEqual([object("a", 10), undefined, object("a", 11), object("a", 10)]);
+    expect(reported).toEqual([object("a", 10), undefined, object("a", 11), object("a", 10)]);
   });
 
   test("is not brought back by late events after its deletion", () => {

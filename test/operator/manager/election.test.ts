@@ -322,17 +322,17 @@ describe("one election in virtual time", () => {
   test("a manager that still holds the leader key after a store outage resumes leading, even if the store refuses writes", async () => {
     const { clock, store, election, tokens } = setUp(new VirtualClock());
     const grantLease = store.grantLease.bind(store);
-    let isAway = false;
+    let isDown = false;
     store.grantLease = async (ttlMs) => {
       const lease = await grantLease(ttlMs);
-      return Object.assign(lease, { keepAlive: () => (isAway ? unavailable() : Promise.resolve()) });
+      return Object.assign(lease, { keepAlive: () => (isDown ? unavailable() : Promise.resolve()) });
     };
     await election.start();
     await clock.advanceAsync(TTL_MS);
-    isAway = true;
+    isDown = true;
     await clock.advanceAsync(2 * TTL_MS);
     expect(election.isLeading).toBe(false);
-    isAway = false;
+    isDown = false;
     store.commit = unavailable;
     await clock.advanceAsync(TTL_MS);
     expect([election.isLeading, tokens]).toEqual([true, [tokens[0], tokens[0]]]);

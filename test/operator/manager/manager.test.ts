@@ -73,10 +73,10 @@ describe("one manager on the embedded store", () => {
   test("keeps leading if the store is briefly unavailable after its election", async () => {
     const store = await play.embedded();
     const get = store.get.bind(store);
-    let isAway = true;
+    let isDown = true;
     store.get = (key) => {
-      if (!isAway || !key.endsWith("/cluster")) return get(key);
-      isAway = false;
+      if (!isDown || !key.endsWith("/cluster")) return get(key);
+      isDown = false;
       return Promise.reject(new OperatingError("StoreUnavailable", "no answer"));
     };
     const changes: string[] = [];
@@ -85,7 +85,7 @@ describe("one manager on the embedded store", () => {
     store.watch(leader, { onChanges, onLost: () => undefined });
     const { manager } = await play.manager(store);
     await waitForLeader([manager]);
-    expect([isAway, changes]).toEqual([false, ["put"]]);
+    expect([isDown, changes]).toEqual([false, ["put"]]);
   });
 
   test("gives a restarted node new terms for the slots that it leads, once per start", async () => {
@@ -119,19 +119,19 @@ describe("one manager on the embedded store", () => {
     await first.agent.stop();
     const stoppedMs = performance.now();
     await waitFor(async () => !(await client.node("n")).isAlive);
-    const awayMs = performance.now() - stoppedMs;
-    const whileAway = await (await fetch(`${manager.url}/metrics`)).text();
-    expect(whileAway).toContain("pika_manager_slots_without_leader_count 4\n");
-    expect(whileAway).toContain("pika_manager_slots_lost_count 0\n");
-    expect(whileAway).toContain("pika_manager_nodes_alive_count 0\n");
-    expect(whileAway).toContain("pika_manager_nodes_desired_count 1\n");
+    const downMs = performance.now() - stoppedMs;
+    const whileDown = await (await fetch(`${manager.url}/metrics`)).text();
+    expect(whileDown).toContain("pika_manager_slots_without_leader_count 4\n");
+    expect(whileDown).toContain("pika_manager_slots_lost_count 0\n");
+    expect(whileDown).toContain("pika_manager_nodes_alive_count 0\n");
+    expect(whileDown).toContain("pika_manager_nodes_desired_count 1\n");
     await play.node([manager.url], { ...first, name: "n" });
     const { lastPause } = await waitFor(async () => {
       const node = await client.node("n");
       return node.lastPause === null ? undefined : node;
     });
     expect(lastPause?.slots).toBe(4);
-    expect(lastPause?.durationMs).toBeGreaterThanOrEqual(Math.floor(awayMs));
+    expect(lastPause?.durationMs).toBeGreaterThanOrEqual(Math.floor(downMs));
     const metrics = await (await fetch(`${manager.url}/metrics`)).text();
     expect(metrics).toContain("pika_manager_led_slots_pause_seconds_count 1\n");
   });
@@ -294,15 +294,15 @@ describe("one manager on the embedded store", () => {
 const OURS = "a".repeat(32);
 const THEIRS = "b".repeat(32);
 
-/** The store, whose every call fails while `isAway`. */
+/** The store, whose every call fails while `isDown`. */
 function unreliable(store: MetadataStore) {
-  const weather = { isAway: true };
+  const weather = { isDown: true };
   const proxy = new Proxy(store, {
     get: (target, name) => {
       const member: unknown = Reflect.get(target, name);
       if (typeof member !== "function") return member;
       return (...args: unknown[]) => {
-        if (!weather.isAway || name === "close" || name === "watch") return Reflect.apply(member, target, args);
+        if (!weather.isDown || name === "close" || name === "watch") return Reflect.apply(member, target, args);
         return Promise.reject(new OperatingError("StoreUnavailable", "etcd at http://there:2379 does not answer"));
       };
     },
@@ -326,15 +326,15 @@ describe("a manager that is configured with a cluster id", () => {
       const { store, weather } = unreliable(first.store);
       const { manager, fatal } = await play.manager(store, { [option]: OURS });
       expect((await fetch(`${manager.url}/healthz`)).status).toBe(200);
-      const away = await readiness(manager.url);
-      expect(away.status).toBe(503);
-      expect(away.text).toContain("etcd at http://there:2379 does not answer");
+      const down = await readiness(manager.url);
+      expect(down.status).toBe(503);
+      expect(down.text).toContain("etcd at http://there:2379 does not answer");
       const nobody = { url: "http://127.0.0.1:1" };
       await expect(play.client([manager, nobody]).status()).rejects.toMatchObject({
         code: "StoreUnavailable",
         message: expect.stringContaining("etcd at http://there:2379 does not answer"),
       });
-      weather.isAway = false;
+      weather.isDown = false;
       await waitForLeader([manager]);
       expect(await readiness(manager.url)).toEqual({ status: 200, text: "ok\n" });
       expect(manager.clusterId).toBe(OURS);
@@ -349,7 +349,7 @@ describe("a manager that is configured with a cluster id", () => {
     await owner.manager.stop();
     const { store, weather } = unreliable(inner);
     const { manager, fatal } = await play.manager(store, { clusterId: OURS });
-    weather.isAway = false;
+    weather.isDown = false;
     await waitFor(() => fatal[0]);
     expect(fatal[0]).toMatchObject({ code: "WrongCluster", message: expect.stringContaining(THEIRS) });
     expect(manager.isLeading).toBe(false);

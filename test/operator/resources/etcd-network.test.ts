@@ -15,7 +15,7 @@ import { PORTS, type Role } from "../../../operator/resources/child-names.ts";
 import { etcdSet } from "../../../operator/resources/stateful-sets.ts";
 import { freePort } from "../../support/free-port.ts";
 import { etcdProgram, hasEtcd } from "../../support/managers/etcd.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { hasIPv6 } from "../../support/network/ipv6.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -59,7 +59,7 @@ function ask(client: Pick<typeof https, "get">, options: https.RequestOptions): 
 describe.runIf(hasEtcd())("the managed etcd", () => {
   const folder = mkdtempSync(join(tmpdir(), "pika-etcd-network-"));
   const ports = new Map<number, number>();
-  let authority: TestAuthority;
+  let authority: TestCa;
   let stop: (() => Promise<unknown>) | undefined;
   const identityOf = (role: Role) => authority.identity(role, { names: [...certificateNames(BLUEPRINT, role)] });
   const askAs = async (role: Role, port: number, where: https.RequestOptions) => {
@@ -69,7 +69,7 @@ describe.runIf(hasEtcd())("the managed etcd", () => {
   const askHealth = (host: string) => ask(http, { host, port: ports.get(PORTS.etcdHttp), path: "/health" });
 
   beforeAll(async () => {
-    authority = await TestAuthority.create("ca");
+    authority = await TestCa.create("ca");
     const { ca, cert, key } = await identityOf("etcd");
     for (const port of [PORTS.etcdClient, PORTS.etcdPeer, PORTS.etcdHttp]) ports.set(port, await freePort());
     const files = { "ca.crt": ca, "tls.crt": cert, "tls.key": key, "etcd.json": configurationIn(folder, ports) };

@@ -244,8 +244,8 @@ export class Cluster {
     const wanted = new Set<number>();
     for (const slots of this.newest?.assignments.values() ?? [])
       for (const { replicas } of slots) for (const { id } of replicas) wanted.add(id);
-    const keeper = this.machines.find(({ data }) => [...data.host.all()].some(({ replica }) => !wanted.has(replica)));
-    if (keeper !== undefined) return `${keeper.host} has a replica to drop`;
+    const holder = this.machines.find(({ data }) => [...data.host.all()].some(({ replica }) => !wanted.has(replica)));
+    if (holder !== undefined) return `${holder.host} has a replica to drop`;
     const { bars = {}, formerGranters } = state.settings.leases ?? {};
     if (formerGranters || Object.values(bars).some(({ isLifted }) => !isLifted))
       return "a bar or former granters are left";

@@ -129,7 +129,7 @@ export const FAULTS = {
   ),
   lateRequests: setting(({ managers }, _, isOn) => Object.assign(managers, { lateShare: isOn ? 0.3 : 0 })),
   badStore: setting(({ world }, _, isOn) => Object.assign(world, { lossShare: isOn ? 0.1 : 0, isCalm: !isOn })),
-  storeAway: setting(({ world }, _, isOn) => Object.assign(world, { lossShare: isOn ? 1 : 0 })),
+  storeDown: setting(({ world }, _, isOn) => Object.assign(world, { lossShare: isOn ? 1 : 0 })),
   killManagers: (cluster, _, durationMs) => {
     const { managers } = cluster;
     for (const [host, manager] of managers.running) {

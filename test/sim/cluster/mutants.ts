@@ -96,7 +96,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "stopOfEverything",
   },
   "count-only-followers-grants": {
-    file: "node/replication/leadership/grant-asker.ts",
+    file: "node/replication/leadership/lease-renewer.ts",
     edits: [
       [
         ".filter((node) => node !== self)",
@@ -119,7 +119,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "deathAmidSnapshots",
   },
   "fetch-snapshot-of-torn": {
-    file: "node/replication/leadership/position-answerer.ts",
+    file: "node/replication/leadership/position-server.ts",
     edits: [["isWithheld || ", ""]],
     foundBy: /^half a transaction/,
     story: "deathAmidSnapshots",

@@ -25,8 +25,8 @@ function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-function replayOf(seed: number, name: string | undefined, told = story ?? MUTANTS[name ?? ""]?.story): string {
-  return `make sim SEEDS=1 FIRST=${seed}${name ? ` MUTANT=${name}` : ""}${told ? ` STORY=${told}` : ""}`;
+function replayOf(seed: number, name: string | undefined, reported = story ?? MUTANTS[name ?? ""]?.story): string {
+  return `make sim SEEDS=1 FIRST=${seed}${name ? ` MUTANT=${name}` : ""}${reported ? ` STORY=${reported}` : ""}`;
 }
 
 async function simulate(): Promise<boolean> {
@@ -79,7 +79,7 @@ async function runEach(stories: readonly string[]): Promise<boolean> {
   let isPassed = true;
   for (const rung of stories) {
     // Two virtual hours take as long as hundreds of other seeds.
-    const count = rung === "managersAwayForHours" ? 1 : readCount("SEEDS", 6);
+    const count = rung === "managersDownForHours" ? 1 : readCount("SEEDS", 6);
     const results = await Array.fromAsync(runJob({ first, count, mutant, story: rung }));
     const failed = results.filter(({ failure }) => failure !== undefined);
     say(`${rung}: ${failed.length} of ${count} failed`);

@@ -73,14 +73,14 @@ async function plannedChanges(cluster: Cluster): Promise<void> {
   await finishUnnoticed(cluster);
 }
 
-function managersAway(cluster: Cluster): Promise<void> {
+function managersDown(cluster: Cluster): Promise<void> {
   return serveWithoutManagers(cluster);
 }
 
 async function serveWithoutManagers(cluster: Cluster, durationMs?: number): Promise<void> {
   const { world, clients } = cluster;
   const before = JSON.stringify(cluster.slots);
-  await inflict(cluster, world.pick(["killManagers", "storeAway", "pauseManager"]));
+  await inflict(cluster, world.pick(["killManagers", "storeDown", "pauseManager"]));
   await world.pass(durationMs ?? world.pick([4000, 4000, 8000, 20_000]));
   await finishUnnoticed(cluster);
   if (JSON.stringify(cluster.slots) !== before) world.fail("managers away: the slots have changed");
@@ -88,9 +88,9 @@ async function serveWithoutManagers(cluster: Cluster, durationMs?: number): Prom
     world.fail("managers away: a client waited");
 }
 
-async function managersAwayForHours(cluster: Cluster): Promise<void> {
+async function managersDownForHours(cluster: Cluster): Promise<void> {
   cluster.sendCommandsEvery(5000);
-  await inflict(cluster, "storeAway");
+  await inflict(cluster, "storeDown");
   await inflict(cluster, "killManagers");
   await serveWithoutManagers(cluster, 2 * HOUR_MS);
 }
@@ -403,7 +403,7 @@ const STORIES = [
   storm,
   hiddenLeader,
   storm,
-  managersAway,
+  managersDown,
   storm,
   deathDuringCopy,
   deathDuringMove,
@@ -414,7 +414,7 @@ const TRANSACTION_STORIES: readonly Story[] = [transactions, deathAmidSnapshots,
 export const OTHER_STORIES = [
   wrongClock,
   fullDisk,
-  managersAwayForHours,
+  managersDownForHours,
   autoscaler,
   cutThenDeath,
   powerCutBesideDeath,
@@ -429,7 +429,7 @@ export const OTHER_STORIES = [
 const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<Shape>>([
   [stopOfEverything, shapeOfStop],
   // Simulated clocks drift by up to 1 %, which over hours would be a reason to hand over.
-  [managersAwayForHours, () => ({ clocks: 1 })],
+  [managersDownForHours, () => ({ clocks: 1 })],
   [wrongClock, (nodes) => ({ nodes: Math.max(3, nodes) })],
   [fullDisk, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3 })],
   // With three nodes there is no spare one.

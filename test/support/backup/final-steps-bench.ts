@@ -33,7 +33,7 @@ export async function startSteps(
 }
 
 /** The outcome with its keys as sorted texts. `differing` has all keys that must be copied again. */
-export async function told(pending: Promise<FinalOutcome>) {
+export async function reported(pending: Promise<FinalOutcome>) {
   const { differing, unequal = [], busyKeys = [], ...rest } = await pending;
   const textsOf = (names: FinalOutcome["differing"]) => [...new Set(names.map(({ key }) => String(key)))].sort();
   return { ...rest, differing: textsOf([...differing, ...unequal]), busyKeys: textsOf(busyKeys) };

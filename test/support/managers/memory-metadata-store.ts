@@ -75,7 +75,7 @@ export class MemoryMetadata {
     if (changes.length > 0) {
       this.revision = revision;
       this.history.push({ revision, changes });
-      for (const watcher of this.watchers) tell(watcher, changes);
+      for (const watcher of this.watchers) notify(watcher, changes);
     }
     return { isCommitted: true, revision: this.revision };
   }
@@ -160,7 +160,8 @@ export class MemoryMetadataStore implements MetadataStore {
       if (!isOpen) return;
       this.#data.watchers.add(watcher);
       this.#watches.add(watcher);
-      for (const { revision, changes } of this.#data.history) if (revision > from.afterRevision) tell(watcher, changes);
+      for (const { revision, changes } of this.#data.history)
+        if (revision > from.afterRevision) notify(watcher, changes);
     });
     return {
       close: () => {
@@ -193,7 +194,7 @@ function toEntry({ key, value, createdRevision, modifiedRevision }: Stored): Met
   return { key, value, createdRevision, modifiedRevision };
 }
 
-function tell(watcher: Watcher, changes: readonly MetadataChange[]): void {
+function notify(watcher: Watcher, changes: readonly MetadataChange[]): void {
   const relevant = changes.filter((change) =>
     (change.kind === "put" ? change.entry.key : change.key).startsWith(watcher.prefix),
   );

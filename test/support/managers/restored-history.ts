@@ -90,7 +90,7 @@ export class RestoredHistory {
   /** Nodes talk to the manager while time passes. */
   async pass(durationMs: number, nodes: readonly HistoryNode[] = this.nodes): Promise<void> {
     for (let at = 0; at < durationMs; at += 200) {
-      const there = nodes.filter(({ isAway }) => !isAway);
+      const there = nodes.filter(({ isDown }) => !isDown);
       for (const node of there) await node.talk(this.session);
       for (const node of there) this.#replicate(node);
       await this.clock.advanceAsync(200);
@@ -101,7 +101,7 @@ export class RestoredHistory {
   #replicate(leader: HistoryNode): void {
     for (const { key, slot, held } of leader.led()) {
       const group = slot.replicas.flatMap(({ id, node }) => {
-        const other = this.nodes.find((one) => one.id === node && !one.isAway)?.held.get(key);
+        const other = this.nodes.find((one) => one.id === node && !one.isDown)?.held.get(key);
         return other?.replica === id ? [other] : [];
       });
       if (group.some(({ isWhole }) => isWhole)) held.isWhole = true;
@@ -120,9 +120,9 @@ export class HistoryNode {
   topology: Topology | undefined;
   held = new Map<string, Held>();
   /** Not of 0.1.0. */
-  canTell = true;
+  canReport = true;
   /** Stopped, or cut off. */
-  isAway = false;
+  isDown = false;
 
   constructor(world: RestoredHistory, name: string) {
     this.#world = world;
@@ -195,7 +195,7 @@ export class HistoryNode {
   async #follow(session: LeaderSession): Promise<void> {
     const from = this.topology?.epoch ?? 0;
     const asked = await this.#call(session, "GET", { query: { from, waitMs: 0 }, body: undefined });
-    if (asked.status === 409 && !this.canTell) return;
+    if (asked.status === 409 && !this.canReport) return;
     if (asked.status === 409 && this.topology) {
       const body = { topology: encodeTopology(this.topology) };
       await this.#call(session, "POST", { query: {}, body });

@@ -37,7 +37,7 @@ export interface TestLeaf {
   readonly untilDays?: number;
 }
 
-export class TestAuthority {
+export class TestCa {
   readonly #certificate: X509Certificate;
   readonly #keys: KeyPair;
   #serial = 1;
@@ -47,7 +47,7 @@ export class TestAuthority {
     this.#keys = keys;
   }
 
-  static async create(name: string, life: Pick<TestLeaf, "fromDays" | "untilDays"> = {}): Promise<TestAuthority> {
+  static async create(name: string, life: Pick<TestLeaf, "fromDays" | "untilDays"> = {}): Promise<TestCa> {
     const keys = await crypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
     const certificate = await X509CertificateGenerator.createSelfSigned({
       serialNumber: "01",
@@ -57,7 +57,7 @@ export class TestAuthority {
       keys,
       extensions: [new BasicConstraintsExtension(true, 1, true)],
     });
-    return new TestAuthority(certificate, keys);
+    return new TestCa(certificate, keys);
   }
 
   /** What a process of the cluster has: this authority's certificate, a leaf and its key. */

@@ -7,5 +7,5 @@ export const ABSENT_MANAGER: ManagerPort = {
   onKept: () => () => {},
   askGrant: async () => 0,
   reportSteppedDown: async () => false,
-  hurry: () => {},
+  heartbeatNow: () => {},
 };

@@ -26,7 +26,7 @@ export class HarnessLinks {
   async start(nodes: readonly Calls[], options: HarnessLinkOptions = {}): Promise<void> {
     const limits = { maxSilentIntervals: 1000, ...options.limits };
     for (const [index, calls] of nodes.entries()) {
-      const { forward, forwardRun, laneWatch } = calls.answerer.handlers;
+      const { forward, forwardRun, laneWatch } = calls.forwardingServer.handlers;
       const peer = new PeerNode({
         ...options,
         number: index + 1,

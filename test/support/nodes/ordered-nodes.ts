@@ -25,7 +25,8 @@ export interface OrderedNodes {
 export async function openOrdered(options: LinkedOptions): Promise<OrderedNodes> {
   const nodes = await openNodes(options);
   const calls = [0, 1, 2].map((index) => nodes.node(index).calls);
-  const isLinked = (one: Calls) => calls.every((other) => other === one || one.asker.find(other.routes.self));
+  const isLinked = (one: Calls) =>
+    calls.every((other) => other === one || one.forwardingClient.find(other.routes.self));
   await waitFor(() => calls.every(isLinked), { what: "links between all nodes" });
   const engines = [0, 1, 2].map((index) => nodes.node(index).plane.engine);
   const seeks = vi.spyOn(keyPieceCommand, "execute");

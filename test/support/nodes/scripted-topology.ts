@@ -57,10 +57,10 @@ export class ScriptedTopology implements TopologySource {
   sourceOf(node: number): TopologySource {
     const current = () => this.#stale.get(node) ?? this.current();
     const onChange = (changed: () => void) => {
-      let told = current();
+      let reported = current();
       return this.onChange(() => {
-        if (told === current()) return;
-        told = current();
+        if (reported === current()) return;
+        reported = current();
         changed();
       });
     };

@@ -111,7 +111,7 @@ export interface PeerNodeOptions {
   /** What asks and answers; by default a node that has no slots. */
   readonly calls?: Calls;
   /** In place of those of its calls. */
-  readonly handlers?: Partial<Calls["answerer"]["handlers"]>;
+  readonly handlers?: Partial<Calls["forwardingServer"]["handlers"]>;
   /** The protocol that it takes its links to speak, whatever their handshake chose. */
   readonly version?: number;
   readonly limits?: Partial<PeerLinkLimits>;
@@ -148,7 +148,7 @@ export class PeerNode implements PeerLinkEvents {
     const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
     this.calls = options.calls ?? createCalls();
     this.#version = options.version;
-    const { asker, answerer, bus } = this.calls;
+    const { forwardingClient, forwardingServer, bus } = this.calls;
     this.server = new PeerServer(
       { identity, host: "127.0.0.1", port: options.port ?? 0, limits },
       {
@@ -159,8 +159,13 @@ export class PeerNode implements PeerLinkEvents {
         explainsSilence,
         isRetired: options.isRetired ?? (() => false),
         atTurnEnd: queueMicrotask,
-        handlers: { ...IGNORED_BY_ACCEPTOR, ...answerer.handlers, ...bus.accepted.handlers, ...options.handlers },
-        listeners: [answerer, bus.accepted, this],
+        handlers: {
+          ...IGNORED_BY_ACCEPTOR,
+          ...forwardingServer.handlers,
+          ...bus.accepted.handlers,
+          ...options.handlers,
+        },
+        listeners: [forwardingServer, bus.accepted, this],
       },
     );
     this.pool = new PeerPool(
@@ -173,15 +178,15 @@ export class PeerNode implements PeerLinkEvents {
         explainsSilence,
         random: () => 0.5,
         atTurnEnd: setImmediate,
-        handlers: { ...IGNORED_BY_DIALER, ...asker.handlers, ...bus.dialled.handlers },
-        listeners: [this, asker, bus.dialled],
+        handlers: { ...IGNORED_BY_DIALER, ...forwardingClient.handlers, ...bus.dialled.handlers },
+        listeners: [this, forwardingClient, bus.dialled],
       },
     );
   }
 
   /** Forwards a command for slot 0 of table 1: the reply's text, "refused", "lost", or "unsent" without a link. */
   ask(node: NodeId, argv: Argv): Promise<string> {
-    const peer = this.calls.asker.find(node);
+    const peer = this.calls.forwardingClient.find(node);
     return new Promise((resolve) => (peer === undefined ? resolve("unsent") : peer.send(askedCall(argv, resolve))));
   }
 

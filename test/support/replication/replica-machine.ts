@@ -134,11 +134,11 @@ export class ReplicaMachine {
   async dropLog(): Promise<void> {
     const { plane } = this;
     await plane.save();
-    const { keeper } = plane;
-    const { limits } = keeper;
-    keeper.limits = { ...limits, followerBytes: 0, copyBytes: 0 };
-    const kept = keeper.keep();
-    keeper.limits = limits;
+    const { logTrimmer } = plane;
+    const { limits } = logTrimmer;
+    logTrimmer.limits = { ...limits, followerBytes: 0, copyBytes: 0 };
+    const kept = logTrimmer.trim();
+    logTrimmer.limits = limits;
     await kept;
   }
 }

@@ -60,10 +60,10 @@ interface Process extends Pick<Replication, "leader" | "follower" | "roles" | "c
 }
 
 function sideOf(node: NodeId, { handlers, listeners }: Replication["dialled" | "accepted"]): NetworkSide {
-  const tell = (event: "onOpen" | "onClose" | "onDrain") => (channel: Channel) => {
+  const notify = (event: "onOpen" | "onClose" | "onDrain") => (channel: Channel) => {
     for (const listener of listeners as readonly Pick<NetworkSide, typeof event>[]) listener[event]?.(channel);
   };
-  return { node, handlers, onOpen: tell("onOpen"), onClose: tell("onClose"), onDrain: tell("onDrain") };
+  return { node, handlers, onOpen: notify("onOpen"), onClose: notify("onClose"), onDrain: notify("onDrain") };
 }
 
 export class ScriptedReplicas {

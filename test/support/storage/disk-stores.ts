@@ -9,7 +9,7 @@ import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
 
 const MIB = 1024 * 1024;
 
-export const SMALL_TUNING = { writeBufferBytes: MIB, blockCacheBytes: MIB, indexBytes: 64 * MIB, descriptors: 1000 };
+export const SMALL_TUNING = { memtableBytes: MIB, blockCacheBytes: MIB, indexBytes: 64 * MIB, descriptors: 1000 };
 
 export function createDiskStore(engine: StorageEngine, location: string): DiskStore {
   return engine === "RocksDB"

@@ -8,7 +8,7 @@ import { clientPortOf } from "../cluster/ports.ts";
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
 import { BACKUP_NAME, KEY_LETTERS } from "../plan/fields.ts";
 import type { TableSettings } from "../plan/setup.ts";
-import type { Verdict } from "./verdict.ts";
+import type { SeedVerdict } from "./verdict.ts";
 
 const KEYS = [...KEY_LETTERS].flatMap((letter) => [`${letter}:doomed-0`, `${letter}:doomed-1`]);
 const VALUE = "before";
@@ -31,7 +31,11 @@ function callEach(table: TableSettings, commandOf: (key: string) => Words): Prom
 }
 
 /** Resolves when the backup is ready. The keys are destroyed as soon as the manager says that its moment is fixed. */
-export async function backUpAndDestroy(cluster: SwarmCluster, table: TableSettings, verdict: Verdict): Promise<void> {
+export async function backUpAndDestroy(
+  cluster: SwarmCluster,
+  table: TableSettings,
+  verdict: SeedVerdict,
+): Promise<void> {
   const write = (commandOf: (key: string) => Words) =>
     verdict.demand("archive", () => callEach(table, commandOf).then(() => []));
   const request = { id: randomUUID(), name: BACKUP_NAME, tables: [table.name] };
@@ -47,7 +51,7 @@ export async function backUpAndDestroy(cluster: SwarmCluster, table: TableSettin
   await awaitBackup(true);
 }
 
-export async function compareDoomedKeys(restored: TableSettings, verdict: Verdict): Promise<void> {
+export async function compareDoomedKeys(restored: TableSettings, verdict: SeedVerdict): Promise<void> {
   await verdict.demand("restore", async () => {
     const values = await callEach(restored, (key) => ["GET", key]);
     const wrong = KEYS.flatMap((key, at) => (values[at] === VALUE ? [] : `${key} was restored as ${values[at]}`));

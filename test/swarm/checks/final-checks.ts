@@ -10,12 +10,12 @@ import type { Contents } from "./episode.ts";
 import { checkNamedChanges } from "./named-changes.ts";
 import { checkProbeExpiry, checkProbeHistory, writeProbe } from "./probe-key.ts";
 import { markStoredMoment } from "./restore-clock.ts";
-import type { Verdict } from "./verdict.ts";
+import type { SeedVerdict } from "./verdict.ts";
 
 export interface Ground {
   readonly plan: Plan;
   readonly cluster: SwarmCluster;
-  readonly verdict: Verdict;
+  readonly verdict: SeedVerdict;
 }
 
 export async function compareReplicas({ cluster, verdict }: Ground): Promise<void> {

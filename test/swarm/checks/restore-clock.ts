@@ -2,14 +2,14 @@
 
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
 import { type Spec, valueAt, withField } from "../plan/setup.ts";
-import type { Verdict } from "./verdict.ts";
+import type { SeedVerdict } from "./verdict.ts";
 
 /**
  * Call it while no client writes and the store has every write.
  * @returns the function that gives the spec with which the restore is to run.
  */
 export async function markStoredMoment(
-  { cluster, verdict }: { readonly cluster: SwarmCluster; readonly verdict: Verdict },
+  { cluster, verdict }: { readonly cluster: SwarmCluster; readonly verdict: SeedVerdict },
   { spec, mayBeRefused }: { readonly spec: Spec; readonly mayBeRefused: boolean },
 ): Promise<() => Promise<Spec>> {
   // The store's times may be whole seconds.

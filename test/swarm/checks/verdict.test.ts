@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { Stuck, Verdict } from "./verdict.ts";
+import { SeedVerdict, Stuck } from "./verdict.ts";
 
-const create = (patienceMs: number) => new Verdict(patienceMs, () => undefined);
+const create = (patienceMs: number) => new SeedVerdict(patienceMs, () => undefined);
 
 test("problems and errors that pass are no violation", async () => {
   const verdict = create(60_000);

@@ -13,7 +13,7 @@ export type ListProblems = () => Promise<readonly string[]> | readonly string[];
 /** The later steps cannot run. The violation is recorded already. */
 export class Stuck extends Error {}
 
-export class Verdict {
+export class SeedVerdict {
   /** Each has the stage, the check and what is wrong. */
   readonly violations: string[] = [];
   stage = "start";

@@ -2,7 +2,7 @@
 
 import { WrongReply } from "../../support/clients/resp-client.ts";
 import type { Contents } from "../checks/episode.ts";
-import { Stuck, type Verdict } from "../checks/verdict.ts";
+import { type SeedVerdict, Stuck } from "../checks/verdict.ts";
 import { clientPortOf } from "../cluster/ports.ts";
 import type { Sequence } from "../plan/plan.ts";
 import { type Setup, type TableSettings, tableSettings } from "../plan/setup.ts";
@@ -10,7 +10,11 @@ import { logIn } from "./connection-kinds.ts";
 import { WORKLOADS } from "./workloads.ts";
 
 /** @throws Stuck if one cannot be read, or its parts contradict each other. */
-export async function readSequences(sequences: readonly Sequence[], setup: Setup, verdict: Verdict): Promise<Contents> {
+export async function readSequences(
+  sequences: readonly Sequence[],
+  setup: Setup,
+  verdict: SeedVerdict,
+): Promise<Contents> {
   const contents = new Map<string, readonly number[]>();
   for (const sequence of sequences) {
     await verdict.demand(`read of ${sequence.key}`, async () => {

@@ -6,7 +6,7 @@
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { startForwardProxy } from "../../support/network/forward-proxy.ts";
 import { ARCHIVE } from "../plan/fields.ts";
 import { type Spec, secret, valueAt } from "../plan/setup.ts";
@@ -77,7 +77,7 @@ export function s3Secret(identity: { readonly ca: string; readonly cert: string;
 
 /** Serves until the process ends, and so does a proxy that leads to it. @returns its Secret. */
 export async function startS3StandIn(clusterSpec: () => Spec, isLocked: boolean): Promise<object> {
-  const identity = await (await TestAuthority.create("swarm")).identity("s3", { names: S3_HOSTS });
+  const identity = await (await TestCa.create("swarm")).identity("s3", { names: S3_HOSTS });
   const server = createServer({ cert: identity.cert, key: identity.key }, (request, response) => {
     if (request.method === "PUT" && !followsSpec(request, clusterSpec())) {
       return void request

@@ -5,7 +5,7 @@ import { nodeOptions } from "../../../node/options/node-options.ts";
 import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
 import { formatProblem, readManifest } from "../../../operator/api/v1alpha1/manifest.ts";
 import { planLocalCluster } from "../../../operator/cli/local/plan.ts";
-import { TestAuthority } from "../../support/network/certificates.ts";
+import { TestCa } from "../../support/network/certificates.ts";
 import { schemaLines } from "../../support/reference/surface-schemas.ts";
 import { s3Secret } from "../cluster/s3-stand-in.ts";
 import { forVersion, TABLE_FIELDS } from "./fields.ts";
@@ -99,7 +99,7 @@ test.each(SCOPES)("every field of $kind in scope is edited, unless it is listed 
 });
 
 test("pika up accepts the manifests of every stage of a plan", async () => {
-  const secrets = [s3Secret(await (await TestAuthority.create("swarm")).identity("s3"))];
+  const secrets = [s3Secret(await (await TestCa.create("swarm")).identity("s3"))];
   const problems = PLANS.slice(0, 25)
     .flatMap(allSetupsOf)
     .flatMap((setup) => {

@@ -7,7 +7,7 @@
 
 import { momentsOf } from "../../../archive/core/chain.ts";
 import type { LogHeader } from "../../../archive/objects.ts";
-import type { ObjectNews } from "./void-ranges.ts";
+import type { ObjectAdditions } from "./void-ranges.ts";
 
 const CUT_BYTES = 32 * 1024 * 1024;
 /** A fixed cost that each log object adds to a cut's size, so that CUT_BYTES also limits a cut to 1,024 objects. */
@@ -78,21 +78,21 @@ export class MomentQueue {
    * Queues the time span that this log object makes restorable.
    * Nothing is queued if `isBehind` is set, which means that the standby is already past the object's log positions.
    */
-  take(logKey: string, header: LogHeader, news: ObjectNews & { readonly isBehind: boolean }): void {
+  take(logKey: string, header: LogHeader, additions: ObjectAdditions & { readonly isBehind: boolean }): void {
     const unmarked = this.#unmarked;
     unmarked.sizeBytes += header.runs.reduce((sum, { sizeBytes }) => sum + sizeBytes, OBJECT_BYTES);
-    unmarked.followsBreak ||= news.followsBreak;
+    unmarked.followsBreak ||= additions.followsBreak;
     const window = header.windows.at(-1);
     // Ignore an object whose window ends before the moments already queued, because it comes from a second archiver that lags.
     // If it has entries that no other object has, a failover has undone them.
     if (window === undefined || window.untilMs < this.coveredMs) return;
     if (header.slots.some(({ sinceMs }) => sinceMs === 0)) return;
     const chainsMs = header.slots.reduce((most, { sinceMs }) => Math.max(most, sinceMs), window.fromMs);
-    const fromMs = Math.max(chainsMs, Math.min(news.firstMs, this.coveredMs + 1));
+    const fromMs = Math.max(chainsMs, Math.min(additions.firstMs, this.coveredMs + 1));
     const untilMs = Math.max(this.coveredMs, momentsOf(header).at(-1)?.untilMs ?? -1);
     if (fromMs > untilMs) return;
     this.coveredMs = untilMs;
-    if (news.isBehind) return;
+    if (additions.isBehind) return;
     this.#marks.push({ logKey, fromMs, untilMs, ...unmarked, isVoid: false });
     this.#unmarked = { sizeBytes: 0, followsBreak: false };
   }

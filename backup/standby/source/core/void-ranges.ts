@@ -29,7 +29,7 @@ interface Loss {
 }
 
 /** Describes how a log object's entries relate to those of the objects read before it. */
-export interface ObjectNews {
+export interface ObjectAdditions {
   /** True if the log has a gap before this object, in at least one slot. */
   readonly followsBreak: boolean;
   /** The time of the earliest new entry in the log object, or Infinity if it has none. */
@@ -62,7 +62,7 @@ export class VoidRanges {
     return this.#trails.flatMap(({ state }, slot) => (state?.newestMs === Number.POSITIVE_INFINITY ? slot : []));
   }
 
-  take(header: LogHeader): ObjectNews {
+  take(header: LogHeader): ObjectAdditions {
     const endOf = (slot: number) => present(this.#trails[slot]?.state, "a slot's trail").end;
     const followsBreak = startsOf(header).some((start, slot) => start > endOf(slot).index);
     let firstMs = Number.POSITIVE_INFINITY;

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { workKeyOf } from "../../../../operator/redis/writer/work-keys.ts";
-import { startSteps, told } from "../../../support/backup/final-steps-bench.ts";
+import { reported, startSteps } from "../../../support/backup/final-steps-bench.ts";
 import { finish, follow, newStateFile } from "../../../support/backup/follow-bench.ts";
 import { openEnd, startProxy, startRedis, type TestEnd } from "../../../support/backup/import-bench.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
@@ -93,5 +93,5 @@ test("the sample check of import finish compares the existence, type, length and
   );
   const steps = await startSteps(source.url, target.url);
   for (const key of keys) steps.noteWritten(Buffer.from(key), 0);
-  expect((await told(steps.run())).differing).toEqual(differing);
+  expect((await reported(steps.run())).differing).toEqual(differing);
 });

@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { FinalSteps } from "../../../../migrate/import/follow/ports.ts";
 import { RecentNames } from "../../../../migrate/import/settle/recent-names.ts";
-import { SETTLED, startSteps, told } from "../../../support/backup/final-steps-bench.ts";
+import { reported, SETTLED, startSteps } from "../../../support/backup/final-steps-bench.ts";
 import { openEnd, startProxy, startRedis, startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
 import { freePort } from "../../../support/free-port.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
@@ -32,8 +32,8 @@ test("import finish mirrors the source's function libraries, and deletes the tar
   await source.ask("FUNCTION", "DELETE", "deleted");
   await Promise.all([load(source, "changed", { value: 2 }), load(source, "added", { name: "deleted", value: 3 })]);
   const runWith = async (options: Parameters<typeof startSteps>[2]) =>
-    await told((await startSteps(source.url, target.url, options)).run());
-  expect(await told(steps.run())).toEqual(SETTLED);
+    await reported((await startSteps(source.url, target.url, options)).run());
+  expect(await reported(steps.run())).toEqual(SETTLED);
   expect([await target.ask("FCALL", "changed", "0"), await target.ask("FCALL", "deleted", "0")]).toEqual([2, 3]);
   expect(await runWith({ skipsFunctions: true, deletesExtra: true })).toEqual(SETTLED);
   expect((await runWith({ isResumed: true })).losses).toEqual([expect.stringMatching(/"own": only the target has it/)]);
@@ -49,7 +49,7 @@ test("the final check returns recently written keys that differ, except those ab
   await target.ask("MSET", "equal", "1", "stale", "1", "undeleted", "3");
   await target.ask("SET", "expiring", "1", "PX", "900");
   note(steps, "equal", "stale", "missing", "undeleted", "expiring", "deleted");
-  expect(await told(steps.run())).toEqual({ ...SETTLED, differing: ["missing", "stale", "undeleted"] });
+  expect(await reported(steps.run())).toEqual({ ...SETTLED, differing: ["missing", "stale", "undeleted"] });
 });
 
 test.each([
@@ -61,9 +61,9 @@ test.each([
     const [source, target] = await Promise.all([startRedis(), start()]);
     const steps = await startSteps(source.url, target.url, { databases: [0, 1] });
     await target.send([["SELECT", "1"], ["FLUSHDB"]]);
-    expect([await told(steps.maintain()), await told(steps.run())]).toEqual([FLUSHED, SETTLED]);
+    expect([await reported(steps.maintain()), await reported(steps.run())]).toEqual([FLUSHED, SETTLED]);
     await steps.end();
-    expect(await told(steps.maintain())).toEqual(SETTLED);
+    expect(await reported(steps.maintain())).toEqual(SETTLED);
     expect(await target.send([["DBSIZE"], ["SELECT", "0"], ["DBSIZE"]])).toEqual([0, "OK", 0]);
   },
 );
@@ -79,11 +79,11 @@ test("an import detects a flush or evictions on any master of a target Redis Clu
     await waitFor(async () => String(await ask("CLUSTER", "INFO")).includes("state:ok"));
   const steps = await startSteps(source.url, one.url);
   await other.ask("FLUSHALL");
-  expect(await told(steps.maintain())).toEqual(FLUSHED);
+  expect(await reported(steps.maintain())).toEqual(FLUSHED);
   await other.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", "1");
   await waitFor(async () => (await other.ask("DBSIZE")) === 0);
   await other.ask("CONFIG", "SET", "maxmemory", "100mb");
-  expect(await told(steps.run())).toEqual({
+  expect(await reported(steps.run())).toEqual({
     ...SETTLED,
     eviction: expect.stringMatching(/^the target has evicted 1 key/),
   });
@@ -96,14 +96,14 @@ test("if the target reloads an older snapshot, the keys written since are recopi
     await steps.maintain();
     await target.ask("SAVE");
     note(steps, ...keys);
-    expect(await told(steps.maintain())).toEqual(SETTLED);
+    expect(await reported(steps.maintain())).toEqual(SETTLED);
     await target.ask("DEBUG", "RELOAD", "NOSAVE");
-    return await told(steps.maintain());
+    return await reported(steps.maintain());
   };
   note(steps, "saved");
   expect(await writeAndLose(["lost"])).toEqual({ ...SETTLED, differing: ["lost"] });
   note(steps, "acknowledged late");
-  expect(await told(steps.maintain())).toEqual({ ...SETTLED, differing: ["acknowledged late"] });
+  expect(await reported(steps.maintain())).toEqual({ ...SETTLED, differing: ["acknowledged late"] });
   const many = Array.from({ length: 20_000 }, (_, index) => `key ${index}`);
   expect((await writeAndLose(many)).resetReason).toMatch(/more writes than the import remembers/);
 });
@@ -117,7 +117,7 @@ test("import finish fails until a replica of the target has confirmed the last w
   process.kill(pid, "SIGSTOP");
   await expect(steps.run()).rejects.toThrow("no replica of the target has confirmed the last writes");
   process.kill(pid, "SIGCONT");
-  expect(await told(steps.run())).toEqual(SETTLED);
+  expect(await reported(steps.run())).toEqual(SETTLED);
 });
 
 test("a leader change in the target table marks unconfirmed keys for recopying, even if no connection breaks", async () => {
@@ -129,7 +129,7 @@ test("a leader change in the target table marks unconfirmed keys for recopying, 
   note(steps, "c");
   cluster.move(1, 2);
   expect(await target.ask("GET", "c")).toBe(null);
-  expect(await told(steps.maintain())).toEqual({ ...SETTLED, differing: ["c"] });
+  expect(await reported(steps.maintain())).toEqual({ ...SETTLED, differing: ["c"] });
 });
 
 test.each(["+@all", "-randomkey"])(
@@ -172,10 +172,13 @@ test("stream repair and flush detection also cover a database that joins the imp
   await source.ask("XGROUP", "CREATE", "s", "g", "0");
   steps.noteStream(Buffer.from("s"), 5);
   steps.noteWritten(Buffer.from("s"), 5);
-  expect([await told(steps.maintain()), await told(steps.run())]).toEqual([{ ...SETTLED, differing: ["s"] }, SETTLED]);
+  expect([await reported(steps.maintain()), await reported(steps.run())]).toEqual([
+    { ...SETTLED, differing: ["s"] },
+    SETTLED,
+  ]);
   expect(await target.ask("XINFO", "GROUPS", "s")).toHaveLength(1);
   await target.ask("FLUSHDB");
-  expect(await told(steps.maintain())).toEqual(FLUSHED);
+  expect(await reported(steps.maintain())).toEqual(FLUSHED);
 });
 
 test("if one stream still differs, the final steps copy the functions and report other losses anyway", async () => {
@@ -189,7 +192,7 @@ test("if one stream still differs, the final steps copy the functions and report
   for (const key of ["uncopied", "s"]) steps.noteStream(Buffer.from(key), 0);
   await steps.run();
   const losses = [expect.stringMatching(/^the consumer groups or the last id of "s"/)];
-  expect([await told(steps.run()), await listLibraries(target)]).toEqual([
+  expect([await reported(steps.run()), await listLibraries(target)]).toEqual([
     { ...SETTLED, differing: ["uncopied"], losses },
     ["library"],
   ]);
@@ -208,7 +211,7 @@ test("adding a database to the import does not mark writes as confirmed that the
   note(steps, "unconfirmed");
   await steps.maintain();
   databases.push(5);
-  expect([await told(steps.maintain()), await told(steps.maintain())]).toEqual([SETTLED, SETTLED]);
+  expect([await reported(steps.maintain()), await reported(steps.maintain())]).toEqual([SETTLED, SETTLED]);
   table.epoch++;
-  expect(await told(steps.maintain())).toEqual({ ...SETTLED, differing: ["unconfirmed"] });
+  expect(await reported(steps.maintain())).toEqual({ ...SETTLED, differing: ["unconfirmed"] });
 });

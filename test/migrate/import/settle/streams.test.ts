@@ -1,7 +1,7 @@
 /** Consumer groups at the end of a following import. */
 
 import { expect, test } from "vitest";
-import { SETTLED, startSteps, told } from "../../../support/backup/final-steps-bench.ts";
+import { reported, SETTLED, startSteps } from "../../../support/backup/final-steps-bench.ts";
 import {
   importBetween,
   startProxy,
@@ -65,7 +65,7 @@ test.each([
     const steps = await startSteps(source.url, await startProxy(target, (command) => sent.add(command[0]) && command));
     for (const key of ["s", "plain", "deleted"]) steps.noteStream(Buffer.from(key), 0);
     sent.clear();
-    expect(await told(steps.run())).toEqual(SETTLED);
+    expect(await reported(steps.run())).toEqual(SETTLED);
     for (const key of ["s", "plain"]) expect(await readState(target, key)).toEqual(await readState(source, key));
     expect(["XCLAIM", "XADD", "XRANGE", "RESTORE"].filter((name) => sent.has(name))).toEqual(["XCLAIM"]);
   },
@@ -81,7 +81,7 @@ test("if the stream names do not fit in memory, import finish finds them by SCAN
   const beforeMs = steps.expectedMs;
   await steps.maintain();
   expect(steps.expectedMs).toBeGreaterThan(beforeMs);
-  expect(await told(steps.run())).toEqual(SETTLED);
+  expect(await reported(steps.run())).toEqual(SETTLED);
   const groups = keys.map((key) => `XINFO GROUPS ${key}`);
   expect(await run(target, ...groups)).toEqual(await run(source, ...groups));
 });
@@ -103,7 +103,7 @@ test("import finish reports a stream as busy if a consumer runs XACK after the s
   const steps = await startSteps(url, target.url);
   steps.noteStream(KEY, 0);
   isRunning = true;
-  expect(await told(steps.run())).toEqual({ ...SETTLED, busyKeys: ["s"] });
+  expect(await reported(steps.run())).toEqual({ ...SETTLED, busyKeys: ["s"] });
 });
 
 test("import finish reports a stream as busy while a consumer keeps running XCLAIM, although nothing differs", async () => {
@@ -113,7 +113,7 @@ test("import finish reports a stream as busy while a consumer keeps running XCLA
   const claim = () => run(source, "XCLAIM s g c 0 1-0 JUSTID");
   await claim();
   let isRunning = true;
-  const outcome = told(steps.run()).finally(() => {
+  const outcome = reported(steps.run()).finally(() => {
     isRunning = false;
   });
   while (isRunning) await claim();
@@ -126,10 +126,10 @@ test("a stream that cannot be repaired is recopied once, and then reported as a 
   await run(target, "XADD s 1-0 f v", "XADD longer 1-0 f v", "ACL SETUSER default -xgroup");
   const steps = await startSteps(source.url, target.url);
   for (const key of ["s", "longer", "missing"]) steps.noteStream(Buffer.from(key), 0);
-  expect(await told(steps.run())).toEqual({ ...SETTLED, differing: ["longer", "missing", "s"] });
+  expect(await reported(steps.run())).toEqual({ ...SETTLED, differing: ["longer", "missing", "s"] });
   await run(target, "XADD longer 2-0 f v", "XADD missing 1-0 f v");
   const losses = [expect.stringMatching(/^the consumer groups or the last id of "s": the target answers: NOPERM/)];
-  expect(await told(steps.run())).toEqual({ ...SETTLED, losses });
+  expect(await reported(steps.run())).toEqual({ ...SETTLED, losses });
 });
 
 test("a consumer group's entries-read does not count as a difference if the target corrects an inconsistent value", async () => {
@@ -138,7 +138,7 @@ test("a consumer group's entries-read does not count as a difference if the targ
   await run(source, "XGROUP SETID s g 5-0 ENTRIESREAD 2");
   const steps = await startSteps(source.url, target.url);
   steps.noteStream(KEY, 0);
-  expect(await told(steps.run())).toEqual(SETTLED);
+  expect(await reported(steps.run())).toEqual(SETTLED);
 });
 
 test.runIf(hasNewerServers)(
@@ -150,8 +150,8 @@ test.runIf(hasNewerServers)(
     await importBetween(source.url, target.url);
     const steps = await startSteps(source.url, target.url);
     steps.noteStream(KEY, 0);
-    expect(await told(steps.run())).toEqual({ ...SETTLED, differing: ["s"] });
-    expect(await told(steps.run())).toEqual({
+    expect(await reported(steps.run())).toEqual({ ...SETTLED, differing: ["s"] });
+    expect(await reported(steps.run())).toEqual({
       ...SETTLED,
       losses: [expect.stringContaining('of "s": the target does not')],
     });

@@ -32,8 +32,8 @@ test("a file that is not named or not there is an error that says so", () => {
 
 test("is followed: what is wrong is told once, and what was right stays in use until it is right again", async () => {
   const clock = new VirtualClock();
-  const told: string[] = [];
-  const note = (_: object, message: string) => void told.push(message);
+  const reported: string[] = [];
+  const note = (_: object, message: string) => void reported.push(message);
   const logger = { debug: note, info: note, warn: note, error: note, child: () => logger };
   writeFileSync(file, "old\n");
   const followed = new SecretFile(file, { clock, logger });
@@ -44,13 +44,13 @@ test("is followed: what is wrong is told once, and what was right stays in use u
     return followed.secrets;
   };
   expect(await after("old\n")).toEqual(["old"]);
-  expect(told).toEqual([]);
+  expect(reported).toEqual([]);
   expect(await after("old\nnew\n")).toEqual(["old", "new"]);
   expect(await after("new\nold\n")).toEqual(["new", "old"]);
   expect(await after("")).toEqual(["new", "old"]);
   expect(await after("")).toEqual(["new", "old"]);
   expect(await after("new\n")).toEqual(["new"]);
-  expect(told.map((text) => text.split(":")[0])).toEqual([
+  expect(reported.map((text) => text.split(":")[0])).toEqual([
     "the cluster's secret has changed",
     "the cluster's secret has changed",
     "the cluster's secret cannot be read",

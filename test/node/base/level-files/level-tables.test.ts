@@ -14,7 +14,7 @@ afterEach(() => rmSync(join(location, ".."), { recursive: true, force: true }));
 
 /** Writes enough for several tables, some of which replace others. */
 async function fill(): Promise<readonly LevelTable[]> {
-  const store = new LevelStore({ location, writeBufferBytes: 64 * 1024, blockCacheBytes: 64 * 1024 });
+  const store = new LevelStore({ location, memtableBytes: 64 * 1024, blockCacheBytes: 64 * 1024 });
   await store.open();
   for (let round = 0; round < 40; round++) {
     const batch = store.newBatch();

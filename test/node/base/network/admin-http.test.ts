@@ -81,13 +81,13 @@ test("silent connections keep no probe out: the one that is silent for the longe
     await once(socket, "connect");
     return socket;
   };
-  const asker = await open();
+  const client = await open();
   const silent = [await open(), await open(), await open()];
-  asker.write("GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n");
-  await once(asker, "data");
+  client.write("GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n");
+  await once(client, "data");
   const probe = await fetch(`http://127.0.0.1:${admin.port}/readyz`, { headers: { connection: "close" } });
   expect(probe.status).toBe(200);
   await waitFor(() => silent[0]?.closed === true, { what: "the longest silent connection to be closed" });
-  expect([asker, ...silent.slice(1)].map(({ closed }) => closed)).toEqual([false, false, false]);
-  for (const socket of [asker, ...silent]) socket.destroy();
+  expect([client, ...silent.slice(1)].map(({ closed }) => closed)).toEqual([false, false, false]);
+  for (const socket of [client, ...silent]) socket.destroy();
 });

@@ -3,7 +3,7 @@ import { connect } from "node:tls";
 import { afterEach, beforeAll, expect, test } from "vitest";
 import { TlsAcceptor } from "../../../../node/base/tls/acceptor.ts";
 import { fixedTls, type TlsMaterial } from "../../../../node/base/tls/credentials.ts";
-import { TestAuthority } from "../../../support/network/certificates.ts";
+import { TestCa } from "../../../support/network/certificates.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const cleanups: (() => void)[] = [];
@@ -13,19 +13,19 @@ afterEach(() => {
 
 let good: Required<TlsMaterial>;
 beforeAll(async () => {
-  good = await (await TestAuthority.create("authority")).identity("good");
+  good = await (await TestCa.create("authority")).identity("good");
 });
 
 /** An acceptor behind a port; what it told. */
 async function listen() {
-  const told: string[] = [];
+  const reported: string[] = [];
   const acceptor = new TlsAcceptor(fixedTls(good), {
     onSecure: (socket, refusal) => {
-      told.push(refusal?.kind ?? "right");
+      reported.push(refusal?.kind ?? "right");
       socket.on("error", () => undefined);
       socket.on("data", (chunk) => socket.end(chunk));
     },
-    onFailed: (from, reason) => told.push(`${/^127\.0\.0\.1:\d+$/.test(from)} ${reason}`),
+    onFailed: (from, reason) => reported.push(`${/^127\.0\.0\.1:\d+$/.test(from)} ${reason}`),
   });
   const server = createServer((socket) => acceptor.accept(socket));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -37,14 +37,14 @@ async function listen() {
     cleanups.push(() => void socket.destroy());
     return socket;
   };
-  return { acceptor, told, port, dial };
+  return { acceptor, reported, port, dial };
 }
 
 test("gives a connection on once its handshake is done, and counts it until then", async () => {
-  const { acceptor, told, port, dial } = await listen();
+  const { acceptor, reported, port, dial } = await listen();
   const raw = dial();
   await waitFor(() => acceptor.pendingCount === 1, { what: "the connection" });
-  expect(told).toEqual([]);
+  expect(reported).toEqual([]);
   const socket = connect({ socket: raw, host: "127.0.0.1", ...good });
   let got = "";
   socket.on("data", (chunk) => {
@@ -52,31 +52,31 @@ test("gives a connection on once its handshake is done, and counts it until then
   });
   socket.write("hello");
   await waitFor(() => got === "hello", { what: "the echo" });
-  expect([told, acceptor.pendingCount]).toEqual([["right"], 0]);
+  expect([reported, acceptor.pendingCount]).toEqual([["right"], 0]);
   const nameless = connect({ host: "127.0.0.1", port, ca: good.ca });
   cleanups.push(() => void nameless.destroy());
-  await waitFor(() => told.length === 2, { what: "the second" });
-  expect(told[1]).toBe("none");
+  await waitFor(() => reported.length === 2, { what: "the second" });
+  expect(reported[1]).toBe("none");
 });
 
 test("tells why there was no handshake, once for each connection", async () => {
-  const { acceptor, told, dial } = await listen();
+  const { acceptor, reported, dial } = await listen();
   dial().write("GET / HTTP/1.1\r\n\r\n");
-  await waitFor(() => told.length === 1, { what: "the first" });
-  expect(told[0]).toMatch(/^true it does not speak TLS/);
+  await waitFor(() => reported.length === 1, { what: "the first" });
+  expect(reported[0]).toMatch(/^true it does not speak TLS/);
   const gone = dial();
   await waitFor(() => acceptor.pendingCount === 1, { what: "the connection" });
   gone.destroy();
-  await waitFor(() => told.length === 2, { what: "the second" });
-  expect(told[1]).toBe("true the connection was closed during the TLS handshake");
+  await waitFor(() => reported.length === 2, { what: "the second" });
+  expect(reported[1]).toBe("true the connection was closed during the TLS handshake");
   expect(acceptor.pendingCount).toBe(0);
 });
 
 test("ends what is under way when it is closed", async () => {
-  const { acceptor, told, dial } = await listen();
+  const { acceptor, reported, dial } = await listen();
   const sockets = [dial(), dial(), dial()];
   await waitFor(() => acceptor.pendingCount === 3, { what: "the connections" });
   acceptor.close();
-  await waitFor(() => sockets.every((socket) => socket.closed) && told.length === 3, { what: "their end" });
+  await waitFor(() => sockets.every((socket) => socket.closed) && reported.length === 3, { what: "their end" });
   expect(acceptor.pendingCount).toBe(0);
 });

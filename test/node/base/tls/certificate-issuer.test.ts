@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { connect, createServer } from "node:tls";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
-import { type Issued, issueAuthority, issueCertificate } from "../../../../node/base/tls/certificate-issuer.ts";
+import { type Issued, issueCa, issueCertificate } from "../../../../node/base/tls/certificate-issuer.ts";
 import { certificateNames, etcdClientName, etcdPeerName } from "../../../../operator/resources/certificates.ts";
 import type { CertificateRole } from "../../../../operator/resources/child-names.ts";
 import { canRun } from "../../../support/not-run.ts";
@@ -26,7 +26,7 @@ const issue = (role: CertificateRole, by: Issued, over: Partial<typeof validity>
   issueCertificate(by, { commonName: `demo-${role}`, names: certificateNames(PLACE, role), ...validity, ...over });
 
 beforeAll(async () => {
-  [authority, other] = await Promise.all([issueAuthority("demo", validity), issueAuthority("demo", validity)]);
+  [authority, other] = await Promise.all([issueCa("demo", validity), issueCa("demo", validity)]);
 });
 
 /** What a mutual handshake ends with: the name of the client as the server sees it, or why one side refuses the other. */

@@ -1,14 +1,14 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { createTlsCredentials, fixedTls, type TlsMaterial } from "../../../../node/base/tls/credentials.ts";
-import { TestAuthority } from "../../../support/network/certificates.ts";
+import { TestCa } from "../../../support/network/certificates.ts";
 
-let authority: TestAuthority;
-let other: TestAuthority;
+let authority: TestCa;
+let other: TestCa;
 let good: Required<TlsMaterial>;
 let strange: Required<TlsMaterial>;
 
 beforeAll(async () => {
-  [authority, other] = await Promise.all([TestAuthority.create("authority"), TestAuthority.create("other")]);
+  [authority, other] = await Promise.all([TestCa.create("authority"), TestCa.create("other")]);
   [good, strange] = await Promise.all([
     authority.identity("good", { fromDays: -3, untilDays: 5 }),
     other.identity("x"),
@@ -68,7 +68,7 @@ describe("credentials for TLS", () => {
   });
 
   test("an authority of the same name with another key is another one", async () => {
-    const twin = await TestAuthority.create("authority");
+    const twin = await TestCa.create("authority");
     expect(faultOf({ ...good, ca: twin.ca })).toContain("was not issued by a CA in");
   });
 });

@@ -13,18 +13,18 @@ import {
   type TlsSource,
 } from "../../../../node/base/tls/credentials.ts";
 import { refusalOf } from "../../../../node/base/tls/failures.ts";
-import { TestAuthority, type TestCertificate } from "../../../support/network/certificates.ts";
+import { TestCa, type TestCertificate } from "../../../support/network/certificates.ts";
 
 type Identity = TestCertificate & { readonly ca: string };
 
 const clock = new SystemClock();
 const stops: (() => void)[] = [];
-let authority: TestAuthority;
-let other: TestAuthority;
+let authority: TestCa;
+let other: TestCa;
 let identity: Identity;
 
 beforeAll(async () => {
-  [authority, other] = await Promise.all([TestAuthority.create("authority"), TestAuthority.create("other")]);
+  [authority, other] = await Promise.all([TestCa.create("authority"), TestCa.create("other")]);
   identity = await authority.identity("client");
 });
 afterAll(() => {

@@ -5,20 +5,20 @@ import type { TlsMaterial } from "../../../../node/base/tls/credentials.ts";
 import { InnerTls } from "../../../../node/base/tls/inner-tls.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { CertificateDirectory } from "../../../support/network/certificate-directory.ts";
-import { TestAuthority } from "../../../support/network/certificates.ts";
+import { TestCa } from "../../../support/network/certificates.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 type Identity = Required<TlsMaterial>;
 
 const DAY_MS = 86_400_000;
 const stops: (() => void | Promise<void>)[] = [];
-let authority: TestAuthority;
-let other: TestAuthority;
+let authority: TestCa;
+let other: TestCa;
 let first: Identity;
 let second: Identity;
 
 beforeAll(async () => {
-  [authority, other] = await Promise.all([TestAuthority.create("authority"), TestAuthority.create("other")]);
+  [authority, other] = await Promise.all([TestCa.create("authority"), TestCa.create("other")]);
   [first, second] = await Promise.all([
     authority.identity("first", { untilDays: 10 }),
     authority.identity("second", { untilDays: 20 }),

@@ -11,8 +11,8 @@ function start(options: HarnessOptions = {}): Promise<Harness> {
 }
 
 /** Waits until `count` clients of the first node are blocked. */
-async function blocked(asker: RespClient, count: number): Promise<void> {
-  await waitFor(async () => (await readInfoNumber(asker, "blocked_clients")) === count, {
+async function blocked(forwarder: RespClient, count: number): Promise<void> {
+  await waitFor(async () => (await readInfoNumber(forwarder, "blocked_clients")) === count, {
     what: `${count} blocked clients`,
   });
 }
@@ -20,94 +20,94 @@ async function blocked(asker: RespClient, count: number): Promise<void> {
 describe("here", () => {
   it("serves waiters in the order of their arrival, one element each", async () => {
     const own = await start();
-    const asker = await own.client();
+    const forwarder = await own.client();
     const clients: RespClient[] = [];
     for (let i = 0; i < 3; i++) {
       const client = await own.client();
       client.send(command("BLPOP", "other", "l", 0));
       clients.push(client);
-      await blocked(asker, i + 1);
+      await blocked(forwarder, i + 1);
     }
-    await asker.send(command("RPUSH", "l", "x", "y")).expect(":2\r\n");
+    await forwarder.send(command("RPUSH", "l", "x", "y")).expect(":2\r\n");
     await clients[0]?.expect("*2\r\n$1\r\nl\r\n$1\r\nx\r\n");
     await clients[1]?.expect("*2\r\n$1\r\nl\r\n$1\r\ny\r\n");
-    await blocked(asker, 1);
+    await blocked(forwarder, 1);
     clients[2]?.socket.destroy();
-    await blocked(asker, 0);
-    await asker.send(command("RPUSH", "l", "z") + command("LLEN", "l")).expect(":1\r\n:1\r\n");
+    await blocked(forwarder, 0);
+    await forwarder.send(command("RPUSH", "l", "z") + command("LLEN", "l")).expect(":1\r\n:1\r\n");
   });
 
   it("is not woken by a transaction that leaves the key empty or of another type", async () => {
     const own = await start();
-    const asker = await own.client();
+    const forwarder = await own.client();
     const client = await own.client();
     client.send(command("BLPOP", "l", 0));
-    await blocked(asker, 1);
-    asker.send(
+    await blocked(forwarder, 1);
+    forwarder.send(
       command("MULTI") + command("LPUSH", "l", 1) + command("DEL", "l") + command("SET", "l", "s") + command("EXEC"),
     );
-    await asker.expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n:1\r\n:1\r\n+OK\r\n");
-    await blocked(asker, 1);
-    asker.send(command("DEL", "l") + command("RPUSH", "l", 2));
-    await asker.expect(":1\r\n:1\r\n");
+    await forwarder.expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n:1\r\n:1\r\n+OK\r\n");
+    await blocked(forwarder, 1);
+    forwarder.send(command("DEL", "l") + command("RPUSH", "l", 2));
+    await forwarder.expect(":1\r\n:1\r\n");
     await client.expect("*2\r\n$1\r\nl\r\n$1\r\n2\r\n");
   });
 
   it("serves a waiter from the key that was written first, whatever its other keys hold", async () => {
     const own = await start();
-    const asker = await own.client();
+    const forwarder = await own.client();
     const [lists, sets, counted] = [await own.client(), await own.client(), await own.client()];
     lists.send(command("BLPOP", "a", "b", 0));
     sets.send(command("BZPOPMIN", "a", "z", 0));
     counted.send(command("BLMPOP", 0, 3, "a", "c", "d", "RIGHT", "COUNT", 2));
-    await blocked(asker, 3);
-    await asker.send(command("SET", "a", "x") + command("RPUSH", "b", 1)).expect("+OK\r\n:1\r\n");
+    await blocked(forwarder, 3);
+    await forwarder.send(command("SET", "a", "x") + command("RPUSH", "b", 1)).expect("+OK\r\n:1\r\n");
     await lists.expect("*2\r\n$1\r\nb\r\n$1\r\n1\r\n");
-    await asker.send(command("ZADD", "z", 1, "m") + command("RPUSH", "d", 1, 2, 3)).expect(":1\r\n:3\r\n");
+    await forwarder.send(command("ZADD", "z", 1, "m") + command("RPUSH", "d", 1, 2, 3)).expect(":1\r\n:3\r\n");
     await sets.expect("*3\r\n$1\r\nz\r\n$1\r\nm\r\n$1\r\n1\r\n");
     await counted.expect("*2\r\n$1\r\nd\r\n*2\r\n$1\r\n3\r\n$1\r\n2\r\n");
     // Without waiting, the first key that is there decides.
-    await asker.send(command("BLPOP", "a", "d", 0)).expect("-WRONGTYPE");
+    await forwarder.send(command("BLPOP", "a", "d", 0)).expect("-WRONGTYPE");
   });
 
   it("a move that waits for its source keeps nobody from its destination", async () => {
     const own = await start();
-    const asker = await own.client();
+    const forwarder = await own.client();
     const [mover, popper] = [await own.client(), await own.client()];
     mover.send(command("BLMOVE", "source", "l", "LEFT", "LEFT", 0));
-    await blocked(asker, 1);
+    await blocked(forwarder, 1);
     popper.send(command("BLPOP", "l", 0));
-    await blocked(asker, 2);
-    await asker.send(command("RPUSH", "l", 1)).expect(":1\r\n");
+    await blocked(forwarder, 2);
+    await forwarder.send(command("RPUSH", "l", 1)).expect(":1\r\n");
     await popper.expect("*2\r\n$1\r\nl\r\n$1\r\n1\r\n");
   });
 
   it("what serving one waiter changes serves the next", async () => {
     const own = await start();
-    const asker = await own.client();
+    const forwarder = await own.client();
     const first = await own.client();
     const second = await own.client();
     first.send(command("BLMOVE", "a", "b", "LEFT", "LEFT", 0));
-    await blocked(asker, 1);
+    await blocked(forwarder, 1);
     second.send(command("BLPOP", "b", 0));
-    await blocked(asker, 2);
-    await asker.send(command("RPUSH", "a", "v")).expect(":1\r\n");
+    await blocked(forwarder, 2);
+    await forwarder.send(command("RPUSH", "a", "v")).expect(":1\r\n");
     await first.expect("$1\r\nv\r\n");
     await second.expect("*2\r\n$1\r\nb\r\n$1\r\nv\r\n");
   });
 
   it("times out, and can be unblocked", async () => {
     const own = await start();
-    const asker = await own.client();
+    const forwarder = await own.client();
     const client = await own.client();
     await client.send(command("BLPOP", "l", 0.01) + command("CLIENT", "ID")).expect("*-1\r\n:2\r\n");
     client.send(command("BZPOPMIN", "z", 0));
-    await blocked(asker, 1);
-    await asker.send(command("CLIENT", "UNBLOCK", 2)).expect(":1\r\n");
+    await blocked(forwarder, 1);
+    await forwarder.send(command("CLIENT", "UNBLOCK", 2)).expect(":1\r\n");
     await client.expect("*-1\r\n");
     client.send(command("BLPOP", "l", 0) + command("PING"));
-    await blocked(asker, 1);
-    await asker
+    await blocked(forwarder, 1);
+    await forwarder
       .send(command("CLIENT", "UNBLOCK", 2, "ERROR") + command("CLIENT", "UNBLOCK", 99))
       .expect(":1\r\n:0\r\n");
     await client.expect("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n+PONG\r\n");
@@ -115,11 +115,11 @@ describe("here", () => {
 
   it("commands behind a blocked one wait", async () => {
     const own = await start();
-    const asker = await own.client();
+    const forwarder = await own.client();
     const client = await own.client();
     client.send(command("BLPOP", "l", 0) + command("SET", "after", 1));
-    await blocked(asker, 1);
-    await asker.send(command("EXISTS", "after") + command("RPUSH", "l", 1)).expect(":0\r\n:1\r\n");
+    await blocked(forwarder, 1);
+    await forwarder.send(command("EXISTS", "after") + command("RPUSH", "l", 1)).expect(":0\r\n:1\r\n");
     await client.expect("*2\r\n$1\r\nl\r\n$1\r\n1\r\n+OK\r\n");
   });
 });
@@ -127,19 +127,21 @@ describe("here", () => {
 describe("at a peer", () => {
   it("waits there, is served, times out, and is forgotten when the client leaves", async () => {
     const own = await start({ nodeCount: 2 });
-    const asker = await own.client(0);
+    const forwarder = await own.client(0);
     const client = await own.client(1);
     client.send(command("BLPOP", "l", 0));
     await waitFor(() => own.links.arrived.length === 1);
-    await asker.send(command("RPUSH", "l", 1)).expect(":1\r\n");
+    await forwarder.send(command("RPUSH", "l", 1)).expect(":1\r\n");
     await client.expect("*2\r\n$1\r\nl\r\n$1\r\n1\r\n");
     await client.send(command("BLPOP", "l", 0.01)).expect("*-1\r\n");
     client.send(command("BLPOP", "l", 0));
     await waitFor(() => own.links.arrived.length === 3);
     client.socket.destroy();
     await client.closed();
-    await waitFor(() => own.nodes[1]?.server.clients.count === 0 && own.nodes[1].calls.asker.inFlightCount === 0);
-    await asker.send(command("RPUSH", "l", 2) + command("LLEN", "l")).expect(":1\r\n:1\r\n");
+    await waitFor(
+      () => own.nodes[1]?.server.clients.count === 0 && own.nodes[1].calls.forwardingClient.inFlightCount === 0,
+    );
+    await forwarder.send(command("RPUSH", "l", 2) + command("LLEN", "l")).expect(":1\r\n:1\r\n");
   });
 });
 
@@ -156,18 +158,18 @@ it("a client that waits for data goes on waiting while its slot has no leader, a
 
 it("CLIENT UNBLOCK takes nothing away that a peer has served already", async () => {
   const own = await start({ nodeCount: 2, links: { version: 9 } });
-  const [pusher, asker, client] = [await own.client(0), await own.client(1), await own.client(1)];
+  const [pusher, forwarder, client] = [await own.client(0), await own.client(1), await own.client(1)];
   client.send(command("BLPOP", "l", 0));
   await waitFor(() => own.links.arrived.length === 1);
   await waitFor(() => own.nodes[1]?.server.clients.blockedCount === 1);
   const release = own.links.hold("answers");
   await pusher.send(command("RPUSH", "l", 1) + command("LLEN", "l")).expect(":1\r\n:0\r\n");
-  await asker.send(command("CLIENT", "UNBLOCK", own.clientId(1, 2))).expect(":1\r\n");
+  await forwarder.send(command("CLIENT", "UNBLOCK", own.clientId(1, 2))).expect(":1\r\n");
   release();
   await client.expect("*2\r\n$1\r\nl\r\n$1\r\n1\r\n");
   client.send(command("BLPOP", "l", 0));
   await waitFor(() => own.nodes[1]?.server.clients.blockedCount === 1);
   await waitFor(() => own.links.arrived.length === 2);
-  await asker.send(command("CLIENT", "UNBLOCK", own.clientId(1, 2), "ERROR")).expect(":1\r\n");
+  await forwarder.send(command("CLIENT", "UNBLOCK", own.clientId(1, 2), "ERROR")).expect(":1\r\n");
   await client.expect("-UNBLOCKED");
 });

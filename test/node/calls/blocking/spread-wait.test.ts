@@ -106,7 +106,7 @@ describe("a pop that waits", () => {
     expect(blockedCount(0)).toBe(1);
     slots.clock.advance(1);
     await timed.expect(NIL);
-    await waitFor(() => slots.node(0).calls.asker.inFlightCount === 0);
+    await waitFor(() => slots.node(0).calls.forwardingClient.inFlightCount === 0);
   });
 
   it.each([

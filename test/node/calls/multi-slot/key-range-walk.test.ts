@@ -115,7 +115,7 @@ test("the slots of a leader that stops its walk are walked by the client's node"
   const { overSlots } = KeyRangeWalk.prototype;
   vi.spyOn(KeyRangeWalk.prototype, "overSlots").mockImplementation(function (this: KeyRangeWalk, slots) {
     const task = overSlots.call(this, slots);
-    task.hurry?.();
+    task.finishNow?.();
     return task;
   });
   expect(await call("SCANX", "string", "k10097")).toEqual(["", ["k10097", "k10098", "k10099"]]);

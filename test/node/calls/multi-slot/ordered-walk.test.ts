@@ -167,7 +167,7 @@ test("the slots of a leader that stops its walk are merged by the client's node"
     question,
   ) {
     const task = overSlots.call(this, question);
-    task.hurry?.();
+    task.finishNow?.();
     return task;
   });
   expect(await clients[0].call("KEYS k*")).toEqual(numberedKeys("k", 30));
@@ -179,7 +179,9 @@ test("a consistent table's question does not wait for a leader that was replaced
   const index = (await nodes.elected()) === nodes.node(2) ? 1 : 2;
   await setKeys(clients[index], numberedKeys("k", 9));
   const { promise: reply, resolve } = Promise.withResolvers<Buffer>();
-  const hung = vi.spyOn(OrderedWalk.prototype, "overSlots").mockReturnValue({ reply, hurry: () => resolve(STOPPED) });
+  const hung = vi
+    .spyOn(OrderedWalk.prototype, "overSlots")
+    .mockReturnValue({ reply, finishNow: () => resolve(STOPPED) });
   const keys = clients[index].call("KEYS k*");
   await waitFor(() => hung.mock.calls.length > 0);
   // The routes name no leader until the question is taken back, as they would during an election.

@@ -25,7 +25,9 @@ const errorWith = (text: string) => ({ error: expect.stringContaining(text) });
 async function open(options: LinkedOptions, quota?: TableQuota): Promise<LinkedNodes> {
   const nodes = await openNodes({ quota, firstKeys, ...options });
   const all = [0, 1, 2].map((index) => nodes.node(index).calls);
-  await waitFor(() => all.every((one) => all.every((other) => one === other || one.asker.find(other.routes.self))));
+  await waitFor(() =>
+    all.every((one) => all.every((other) => one === other || one.forwardingClient.find(other.routes.self))),
+  );
   return nodes;
 }
 

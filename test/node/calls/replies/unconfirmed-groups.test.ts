@@ -13,7 +13,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 const TABLE = tableId(1);
 /** The slots of the keys `b` and `a`. */
 const [B, A] = [0, 3];
-const AWAY = -1;
+const DOWN = -1;
 
 describe("at a leader", () => {
   const listeners = new Set<() => void>();
@@ -91,7 +91,7 @@ describe("at a leader", () => {
 
   it("a transaction is refused while any slot lacks its followers, and other writes go on", async () => {
     const [first, second] = await start();
-    acknowledge(A, AWAY);
+    acknowledge(A, DOWN);
     acknowledge(B, 9);
     first.send("MSET a 5 b 5\r\n");
     await settle();
@@ -106,7 +106,7 @@ describe("at a leader", () => {
     await first.send("MSET a 1 b 1\r\n").expect("+OK\r\n");
     await second.send("MULTI\r\nINCR b\r\nINCR a\r\n").expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n");
     changeTable({ leaders: undefined });
-    acknowledge(A, AWAY);
+    acknowledge(A, DOWN);
     await second.send("EXEC\r\n").until(() => second.received.includes("CROSSSLOT"));
   });
 });

@@ -26,9 +26,9 @@ test("a percentile is never below the truth, and at most a quarter above it", ()
       fc.integer({ min: 1, max: 100 }),
       (micros, percent) => {
         const truth = micros.toSorted((a, b) => a - b)[Math.ceil((micros.length * percent) / 100) - 1] as number;
-        const told = histogramOf(micros).percentileMicros(percent);
-        expect(told).toBeGreaterThanOrEqual(truth);
-        expect(told).toBeLessThanOrEqual(1.26 * truth + 1);
+        const reported = histogramOf(micros).percentileMicros(percent);
+        expect(reported).toBeGreaterThanOrEqual(truth);
+        expect(reported).toBeLessThanOrEqual(1.26 * truth + 1);
       },
     ),
   );

@@ -132,8 +132,9 @@ it("closes a monitor that does not read, and tells one how many commands a slow 
   const release = cluster.links.hold("requests");
   for (let i = 0; i < 12; i++) await client.call(long);
   release();
-  const isTold = () => monitor.pushes.some((line) => /^\[0 pika:0] "\(\d+ commands were not shown/.test(String(line)));
-  await waitFor(async () => (await client.call("PING")) && isTold());
+  const isReported = () =>
+    monitor.pushes.some((line) => /^\[0 pika:0] "\(\d+ commands were not shown/.test(String(line)));
+  await waitFor(async () => (await client.call("PING")) && isReported());
   monitor.socket.pause();
   const { clients } = cluster.node(0).server;
   while (clients.count > 0) await client.call(long);

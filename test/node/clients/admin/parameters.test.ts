@@ -55,7 +55,7 @@ test("the log's limits, the watermark and the level of log lines change at once"
   const { plane, log, set } = await setUp();
   expect(set("follower-log-bytes", "3mb")).toBeUndefined();
   expect(set("copy-log-bytes", "4mb")).toBeUndefined();
-  expect(plane.keeper.limits).toMatchObject({ followerBytes: 3 * 2 ** 20, copyBytes: 4 * 2 ** 20 });
+  expect(plane.logTrimmer.limits).toMatchObject({ followerBytes: 3 * 2 ** 20, copyBytes: 4 * 2 ** 20 });
   expect(set("segment-bytes", "2mb")).toBeUndefined();
   expect(plane.log.writer.segmentBytes).toBe(2 * 2 ** 20);
   set("disk-watermark-bytes", "5");

@@ -261,8 +261,10 @@ it("a table that was deleted and made again is another one: its password is want
   const client = await own.client();
   await client.send(command("AUTH", "orders", "secret") + command("GET", "a")).expect("+OK\r\n$-1\r\n");
   const { tables } = own.topology.value;
-  const remade = [...tables.values()].map((table) => (table.name === "orders" ? { ...table, id: tableId(7) } : table));
-  own.topology.replace({ tables: new Map(remade.map((table) => [table.id, table])) });
+  const recreated = [...tables.values()].map((table) =>
+    table.name === "orders" ? { ...table, id: tableId(7) } : table,
+  );
+  own.topology.replace({ tables: new Map(recreated.map((table) => [table.id, table])) });
   await client.closed();
   const again = await own.client();
   await again.send(command("SELECT", "orders")).expect("-NOPERM");

@@ -12,7 +12,7 @@ import { type ClientSocket, type SocketHost, writeShort } from "../../../../node
 import { LocalSockets } from "../../../../node/clients/connection/local-sockets.ts";
 import { RING_BYTES } from "../../../../node/clients/io/protocol.ts";
 import { ThreadSockets } from "../../../../node/clients/io/thread-sockets.ts";
-import { TestAuthority } from "../../../support/network/certificates.ts";
+import { TestCa } from "../../../support/network/certificates.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
@@ -22,7 +22,7 @@ const MUCH = randomBytes(24 * MIB);
 let ca: string;
 let tls: TlsSource;
 beforeAll(async () => {
-  const authority = await TestAuthority.create("authority");
+  const authority = await TestCa.create("authority");
   ca = authority.ca;
   tls = { current: createServerCredentials(await authority.issue("node")), onRenewed: () => () => {} };
 });

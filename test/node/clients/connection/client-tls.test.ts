@@ -11,7 +11,7 @@ import { GATE_MS, MAX_SURPLUS } from "../../../../node/clients/connection/tls-ga
 import { command, RespClient } from "../../../support/clients/resp-client.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { CertificateDirectory } from "../../../support/network/certificate-directory.ts";
-import { TestAuthority, type TestCertificate } from "../../../support/network/certificates.ts";
+import { TestCa, type TestCertificate } from "../../../support/network/certificates.ts";
 import { Harness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
@@ -20,12 +20,12 @@ const FULL = "-ERR max number of clients reached\r\n";
 /** The beginning of a handshake, and no more. */
 const HALF_HELLO = Buffer.from([22, 3, 1, 2, 0, 1]);
 
-let authority: TestAuthority;
+let authority: TestCa;
 let first: TestCertificate;
 const cleanups: (() => unknown)[] = [];
 
 beforeAll(async () => {
-  authority = await TestAuthority.create("authority");
+  authority = await TestCa.create("authority");
   first = await authority.issue("first");
 });
 afterEach(async () => {
@@ -147,7 +147,7 @@ test("handshakes that hang count against maxclients until their time is over, an
 test("a place is free at once when a handshake fails or its client leaves", async () => {
   const { harness, server, secure, accepted } = await start("required", 1);
   await (await harness.client()).send(`\x16${"garbage".repeat(9)}`).closed();
-  await expect(secure({ ca: (await TestAuthority.create("other")).ca })).rejects.toThrow();
+  await expect(secure({ ca: (await TestCa.create("other")).ca })).rejects.toThrow();
   await waitFor(() => server.tlsCounts.failedHandshakes === 2);
   for (const bytes of [HALF_HELLO, Buffer.alloc(0)]) {
     const leaving = await harness.client();
@@ -177,7 +177,7 @@ const UNTRUSTED = "-ERR the client certificate is refused: its CA is not trusted
 test.each(["TLSv1.2", "TLSv1.3"] as const)(
   "with client CAs, only their valid certificates are served over %s",
   async (maxVersion) => {
-    const clients = await TestAuthority.create("clients");
+    const clients = await TestCa.create("clients");
     const { harness, server, secure } = await start("preferred", 100, clients.ca);
     const refuse = async (client: RespClient, reply: string) => {
       await client.send(command("SET", "k", "refused")).expect(reply);
@@ -202,7 +202,7 @@ test.each(["TLSv1.2", "TLSv1.3"] as const)(
 );
 
 test("client CAs are reloaded, a bad file leaves them in use, and no session outlives its CA", async () => {
-  const [old, next] = [await TestAuthority.create("old"), await TestAuthority.create("next")];
+  const [old, next] = [await TestCa.create("old"), await TestCa.create("next")];
   const [ofOld, ofNext] = [await old.issue("a"), await next.issue("b")];
   const { server, clock, directory, secure } = await start("required", 100, old.ca);
   const open = await secure(ofOld);

@@ -304,13 +304,13 @@ it("what a client did not ask for goes out by itself, or behind the replies that
   const client = await own.client(1);
   await client.send(command("PING")).expect("+PONG\r\n");
   const [connection] = own.nodes[1]?.server.clients.all() ?? [];
-  const tell = (text: string) => connection?.queue.add().answer([Buffer.from(text)]);
-  tell("+first\r\n");
+  const notify = (text: string) => connection?.queue.add().answer([Buffer.from(text)]);
+  notify("+first\r\n");
   await client.expect("+first\r\n");
   const release = own.links.hold("answers");
   client.send(command("INCR", "a"));
   await waitFor(() => own.links.arrived.length === 1);
-  tell("+second\r\n");
+  notify("+second\r\n");
   release();
   await client.expect(":1\r\n+second\r\n");
 });

@@ -10,7 +10,7 @@ import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { command, RespClient } from "../../../support/clients/resp-client.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { CertificateDirectory } from "../../../support/network/certificate-directory.ts";
-import { TestAuthority } from "../../../support/network/certificates.ts";
+import { TestCa } from "../../../support/network/certificates.ts";
 import { Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
@@ -205,7 +205,7 @@ describe("on a full node", () => {
   });
 
   it.each(["disabled", "preferred"] as const)("silent connections keep no table out (TLS %s)", async (tlsMode) => {
-    const authority = await TestAuthority.create("authority");
+    const authority = await TestCa.create("authority");
     const directory = new CertificateDirectory({ ca: "", ...(await authority.issue("node")) });
     cleanups.push(() => directory.remove());
     const tls = { tlsMode, tlsDir: directory.path };

@@ -42,7 +42,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     const theirs = () => new RespClient(redis.socketPath);
     const subscribers = [await harness.client(0), theirs()];
     const publishers = [await harness.client(0), theirs()];
-    const askers = [await harness.client(1), theirs()];
+    const requesters = [await harness.client(1), theirs()];
     const both = async (clients: RespClient[], ...commands: string[][]) => {
       const [own, its] = await Promise.all(clients.map((client) => exchange(client, commands)));
       expect(own, JSON.stringify(commands)).toBe(its);
@@ -52,9 +52,14 @@ describe.runIf(hasRedis)("beside redis-server", () => {
       if (random.chance(0.1)) await Promise.all(subscribers.map((client) => exchange(client, [["hello", "3"]])));
       await both(subscribers, ...(random.chance(0.2) ? [["multi"], ...commands, ["exec"]] : commands));
       await both(publishers, [random.pick(["publish", "spublish"]), random.pick(CHANNELS), String(round)]);
-      await both(askers, ["pubsub", "numpat"], ["pubsub", "shardnumsub", ...CHANNELS], ["pubsub", "channels", "?b"]);
+      await both(
+        requesters,
+        ["pubsub", "numpat"],
+        ["pubsub", "shardnumsub", ...CHANNELS],
+        ["pubsub", "channels", "?b"],
+      );
     }
     await both(subscribers, ["reset"], ["unsubscribe"], ["punsubscribe"], ["sunsubscribe"]);
-    for (const client of [...subscribers, ...publishers, ...askers]) client.socket.destroy();
+    for (const client of [...subscribers, ...publishers, ...requesters]) client.socket.destroy();
   });
 });

@@ -137,9 +137,9 @@ test("each subscriber that may know hears of a new master once, from its own nod
 
 test("a time without a leader is one switch, from the old master to the new", async () => {
   const { cluster, place } = await start();
-  const [listener, asker] = [await cluster.owner(2, "SUBSCRIBE +switch-master"), await cluster.owner(2)];
+  const [listener, requester] = [await cluster.owner(2, "SUBSCRIBE +switch-master"), await cluster.owner(2)];
   place(ORDERS);
-  expect(await asker.call("SENTINEL GET-MASTER-ADDR-BY-NAME orders")).toBe(null);
+  expect(await requester.call("SENTINEL GET-MASTER-ADDR-BY-NAME orders")).toBe(null);
   place(ORDERS, 1);
   expect(await heardBy(listener)).toEqual([["message", "+switch-master", switchOf("orders", 0, 1)]]);
 });

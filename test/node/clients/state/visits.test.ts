@@ -110,7 +110,7 @@ describe("BCAST over other tables", () => {
     cluster.client(0, "HELLO 3", ...login, `CLIENT TRACKING on BCAST ${options}`.trim());
 
   /** Writes two keys that different nodes lead in each table. Returns the names that the client is told. */
-  async function told(client: RespClient): Promise<unknown[]> {
+  async function reported(client: RespClient): Promise<unknown[]> {
     const admin = await cluster.client(0, ADMIN);
     for (const name of TABLES) {
       if ((await admin.call(`SELECT ${name}`)) === "OK") await admin.pipeline("SET b 1", "SET c 1");
@@ -127,26 +127,26 @@ describe("BCAST over other tables", () => {
     ["a prefix of a table with a password", [], "PREFIX __table@orders__:", []],
     ["a prefix of all tables", [], "PREFIX __table@*__:c", [...of("default", "c"), ...of("open", "c")]],
   ])("tells %s of those that it could enter", async (_, login, options, names) => {
-    expect(await told(await track(login, options))).toEqual(names);
+    expect(await reported(await track(login, options))).toEqual(names);
   });
 
   it("says to forget all when a table can no longer be entered", async () => {
     const client = await track([], "PREFIX __table@open__:");
     const unlock = changeOpen({ passwordHashes: ["00"] });
     expect(await client.takePushes(1)).toEqual([["invalidate", null]]);
-    expect(await told(client)).toEqual([]);
+    expect(await reported(client)).toEqual([]);
     unlock();
     await client.call("CLIENT TRACKING on BCAST PREFIX x");
-    expect(await told(client)).toEqual(of("open", "b", "c"));
+    expect(await reported(client)).toEqual(of("open", "b", "c"));
   });
 
   it("ends with the administrator's rights, and with tracking", async () => {
     const client = await track([ADMIN], "");
     await client.call("AUTH default any");
     expect(await client.takePushes(1)).toContainEqual(["invalidate", null]);
-    expect((await told(client)).filter((name) => name !== null)).toEqual(["b", "c"]);
+    expect((await reported(client)).filter((name) => name !== null)).toEqual(["b", "c"]);
     await client.pipeline(ADMIN, "CLIENT TRACKING off");
-    expect(await told(client)).toEqual([]);
+    expect(await reported(client)).toEqual([]);
     await waitFor(() => cluster.nodes.every(({ calls }) => calls.changes.listener === undefined));
   });
 });

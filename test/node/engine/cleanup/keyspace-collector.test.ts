@@ -140,8 +140,8 @@ test("a scan of a small database reads nothing of a large one", async () => {
 test("the expirer names the database that a key is in by now, and none that was flushed", async () => {
   const harness = await EngineHarness.open();
   const { expirer, flusher } = harness.engine;
-  const told: string[] = [];
-  expirer.listeners.push((_, database, key) => told.push(`${database} ${key}`));
+  const reported: string[] = [];
+  expirer.listeners.push((_, database, key) => reported.push(`${database} ${key}`));
   for (const database of [0, 1, 2]) await fill(harness, database, 2);
   await flusher.flushAll();
   await fill(harness, 3, 2);
@@ -149,7 +149,7 @@ test("the expirer names the database that a key is in by now, and none that was 
   await flush(harness, 2);
   harness.space.advanceTime(harness.nowMs + 100_000);
   await expirer.runRound();
-  expect([told.sort(), expirer.expiredCount]).toEqual([["0 key 1", "3 key 1", "9 key 1"], 3]);
+  expect([reported.sort(), expirer.expiredCount]).toEqual([["0 key 1", "3 key 1", "9 key 1"], 3]);
   expect([await countOf(harness, 9), harness.space.expiringCount]).toEqual([[3, 0, 3], 0]);
 });
 

@@ -17,7 +17,7 @@ beforeAll(async () => {
   const onAbandoned = (sizeBytes: number) => {
     abandonedBytes += sizeBytes;
   };
-  store = new LevelStore({ location, writeBufferBytes: MIB, blockCacheBytes: MIB, onAbandoned });
+  store = new LevelStore({ location, memtableBytes: MIB, blockCacheBytes: MIB, onAbandoned });
   await store.open();
   const batch = store.newBatch();
   for (let key = 0; key < 100; key++) batch.put(Buffer.from([key]), Buffer.alloc(PAGE_BYTES, key));

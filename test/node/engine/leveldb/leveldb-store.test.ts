@@ -8,7 +8,7 @@ import { LevelStore } from "../../../../node/engine/leveldb/leveldb-store.ts";
 import { describeStore } from "../../../contract/store.contract.ts";
 import { canMount, SmallDisk } from "../../../support/limits/small-disk.ts";
 
-const options = { writeBufferBytes: 1 << 20, blockCacheBytes: 1 << 20 };
+const options = { memtableBytes: 1 << 20, blockCacheBytes: 1 << 20 };
 let root: string;
 let count = 0;
 

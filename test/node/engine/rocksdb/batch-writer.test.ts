@@ -47,7 +47,7 @@ test.each(["ends", "fails"])(
     onTestFinished(() => database.close());
     const held = Promise.withResolvers<void>();
     Object.defineProperty(database, "syncWal", { value: held.promise.then.bind(held.promise) });
-    const writer = new BatchWriter(database, SMALL_TUNING.writeBufferBytes);
+    const writer = new BatchWriter(database, SMALL_TUNING.memtableBytes);
     const synced = writer.sync();
     const batch = new PackedBatch();
     for (const key of keysOf(0)) batch.put(key, Buffer.alloc(200));
@@ -67,7 +67,7 @@ test.each(["ends", "fails"])(
 
 test.each([
   ["nothing", 0, false],
-  ["cur-size-all-mem-tables", 2 * SMALL_TUNING.writeBufferBytes, true],
+  ["cur-size-all-mem-tables", 2 * SMALL_TUNING.memtableBytes, true],
   ["actual-delayed-write-rate", 1000, true],
   ["is-write-stopped", 1, true],
 ])("a commit leaves the thread only if it may stall: %s is %d", async (property, value, leavesThread) => {
@@ -81,7 +81,7 @@ test.each([
   const batch = new PackedBatch();
   batch.put(Buffer.from("k"), Buffer.from("v"));
   let isWritten = false;
-  const written = new BatchWriter(database, SMALL_TUNING.writeBufferBytes).write(batch.take(), true).then(() => {
+  const written = new BatchWriter(database, SMALL_TUNING.memtableBytes).write(batch.take(), true).then(() => {
     isWritten = true;
   });
   // Another thread's answer cannot arrive between microtasks.

@@ -74,7 +74,7 @@ test.runIf(canMount())("a compaction that fills the disk is an error, and loses 
 
 test("the room for a compaction covers the oldest quarter of the blob files, which can hold nearly all bytes", async () => {
   const location = newLocation();
-  const store = await opened(location, { ...SMALL_TUNING, writeBufferBytes: 64 * 1024 * 1024 });
+  const store = await opened(location, { ...SMALL_TUNING, memtableBytes: 64 * 1024 * 1024 });
   for (const [at, length] of [1000, 1, 1, 1].entries()) {
     await putAll(store, entries(1000 * at, length, 4096));
     await store.compact({ gte: keyOf(1000 * at), lt: keyOf(1000 * at + 1) });

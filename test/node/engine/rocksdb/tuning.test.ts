@@ -2,13 +2,13 @@ import { expect, test } from "vitest";
 import {
   allOpenFiles,
   estimateNeed,
+  fitMemtable,
   fitOpenFiles,
-  fitWriteBuffer,
   reviseOpenFiles,
 } from "../../../../node/engine/rocksdb/tuning.ts";
 
 const MIB = 1024 * 1024;
-const tuning = { writeBufferBytes: MIB, blockCacheBytes: MIB, indexBytes: 200 * MIB, descriptors: 1000 };
+const tuning = { memtableBytes: MIB, blockCacheBytes: MIB, indexBytes: 200 * MIB, descriptors: 1000 };
 /** What RocksDB makes of the option: ten less, in 64 shards that round up. */
 const filesOf = (option: number) => 64 * Math.ceil((option - 10) / 64);
 
@@ -54,5 +54,5 @@ test("a growing database is reopened once for each step, and a shrinking one get
 });
 
 test("a small disk gets small memtables", () => {
-  expect([32, 1024, 10_240].map((diskMib) => fitWriteBuffer(64 * MIB, diskMib * MIB) / MIB)).toEqual([1, 16, 64]);
+  expect([32, 1024, 10_240].map((diskMib) => fitMemtable(64 * MIB, diskMib * MIB) / MIB)).toEqual([1, 16, 64]);
 });

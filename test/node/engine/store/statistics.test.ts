@@ -22,7 +22,7 @@ function newDirectory(): string {
 
 test.each(STORAGE_ENGINES)("%s counts compactions and stalls, and goes on after it is opened again", async (engine) => {
   const location = newDirectory();
-  const tuning = { ...SMALL_TUNING, writeBufferBytes: 64 * 1024 };
+  const tuning = { ...SMALL_TUNING, memtableBytes: 64 * 1024 };
   const store = engine === "RocksDB" ? new RocksStore({ location, tuning }) : new LevelStore({ location, ...tuning });
   await store.open();
   onTestFinished(() => store.close());

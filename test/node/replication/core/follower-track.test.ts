@@ -35,7 +35,7 @@ it("is in sync once it has had everything, until its stream ends", () => {
   expect(track.isInSync).toBe(true);
   track.acknowledged(12, 12, 500);
   expect(track.isInSync).toBe(true);
-  track.become("away");
+  track.become("disconnected");
   expect([track.isInSync, track.appendedIndex]).toEqual([false, 12]);
 });
 
@@ -66,14 +66,14 @@ it("needs the log behind its copy until it has caught up or gone", () => {
   expect(track.needsLogForCopy).toBe(false);
   track.copies(50);
   expect([track.needsLogForCopy, track.appendedIndex]).toEqual([true, 50]);
-  track.become("away");
+  track.become("disconnected");
   expect(track.needsLogForCopy).toBe(false);
   track.begin(50, 100);
   track.sent(5, 10);
   expect(track.needsLogForCopy).toBe(true);
   track.acknowledged(55, 55, 55);
   expect(track.needsLogForCopy).toBe(false);
-  track.become("away");
+  track.become("disconnected");
   track.begin(55, 100);
   expect(track.needsLogForCopy).toBe(false);
 });

@@ -8,8 +8,8 @@ import type { Topology } from "../../../../node/meta/topology/topology.ts";
 import type { Channel } from "../../../../node/replication/channel.ts";
 import { grantedByPeersUntilMs } from "../../../../node/replication/core/lease.ts";
 import { ClockWatch } from "../../../../node/replication/leadership/clock-watch.ts";
-import { GrantAsker } from "../../../../node/replication/leadership/grant-asker.ts";
 import { Granter } from "../../../../node/replication/leadership/granter.ts";
+import { LeaseRenewer } from "../../../../node/replication/leadership/lease-renewer.ts";
 import { Lease } from "../../../../node/shard/replica/lease.ts";
 import { NEWEST_PROTOCOL_VERSION } from "../../../../node/wire/protocol-version.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
@@ -27,7 +27,7 @@ function sourceOf(count: number) {
 /** Node 0 asks, and the others answer after their `delayMs`. */
 function setUp(count: number) {
   const clock = new VirtualClock();
-  const world = { sleptMs: 0, managerGrantMs: 0, managerCalls: 0, hurries: 0, missed: [] as NodeId[] };
+  const world = { sleptMs: 0, managerGrantMs: 0, managerCalls: 0, earlyHeartbeats: 0, missed: [] as NodeId[] };
   const lease = new Lease({
     after: clock.after,
     monotonicMs: () => clock.monotonicMs(),
@@ -39,22 +39,22 @@ function setUp(count: number) {
   };
   const source = sourceOf(count);
   const clocks = new ClockWatch({ clock, logger: silentLogger });
-  const asker = new GrantAsker({
+  const renewer = new LeaseRenewer({
     self: SELF,
     clock,
     source,
     lease,
     clocks,
-    manager: { askGrant, hurry: () => world.hurries++ },
+    manager: { askGrant, heartbeatNow: () => world.earlyHeartbeats++ },
     onMissed: (node) => world.missed.push(node),
   });
-  asker.apply(source.current());
-  asker.start();
+  renewer.apply(source.current());
+  renewer.start();
   const link = (number: number, version = NEWEST_PROTOCOL_VERSION) => {
     const source = sourceOf(count);
     const peer = { source, granter: new Granter(source, clock, clocks), delayMs: 1, askedCount: 0, skippedPings: 0 };
     const reply = (_: string, id: number, message: never) =>
-      clock.after(peer.delayMs, () => asker.handlers.heartbeatReply(there, id, message));
+      clock.after(peer.delayMs, () => renewer.handlers.heartbeatReply(there, id, message));
     const back = { peer: SELF, sendUrgent: reply } as unknown as Channel;
     const ask = (_: string, id: number, message: never) => {
       peer.askedCount++;
@@ -68,7 +68,7 @@ function setUp(count: number) {
       skipPing: () => peer.skippedPings++,
     };
     const there = channel as unknown as Channel;
-    asker.onOpen(there);
+    renewer.onOpen(there);
     return Object.assign(peer, { channel });
   };
   const isHeldAfter = async (durationMs: number) => {
@@ -78,7 +78,7 @@ function setUp(count: number) {
     }
     return lease.isHeld;
   };
-  return { clock, world, lease, source, asker, link, isHeldAfter };
+  return { clock, world, lease, source, renewer, link, isHeldAfter };
 }
 
 test("those who grant and those who promise always share a node", () => {
@@ -104,7 +104,7 @@ test("of five nodes two others keep the lease, or the manager, which is asked on
 test("the manager is told of a new link at once", () => {
   const { world, link } = setUp(2);
   link(1);
-  expect(world.hurries).toBe(1);
+  expect(world.earlyHeartbeats).toBe(1);
 });
 
 test("a grant counts from its request", async () => {
@@ -114,7 +114,7 @@ test("a grant counts from its request", async () => {
 });
 
 test("a promise outlasts the lease, and a lifted bar helps only a node that has carried its epoch out", async () => {
-  const { asker, link, isHeldAfter } = setUp(2);
+  const { renewer, link, isHeldAfter } = setUp(2);
   const { source, granter } = link(1);
   await isHeldAfter(900);
   source.leases.bars[SELF] = { epoch: 2, isLifted: false };
@@ -122,20 +122,20 @@ test("a promise outlasts the lease, and a lifted bar helps only a node that has 
   expect(await isHeldAfter(600)).toBe(false);
   expect(granter.promises(source.current())).toEqual([[SELF, 7]]);
   source.leases.bars[SELF] = { epoch: 4, isLifted: true };
-  asker.noteCarriedOut(3);
+  renewer.noteCarriedOut(3);
   expect(await isHeldAfter(300)).toBe(false);
-  asker.noteCarriedOut(4);
+  renewer.noteCarriedOut(4);
   expect(await isHeldAfter(300)).toBe(true);
   source.nodes.delete(SELF);
   expect(await isHeldAfter(600)).toBe(false);
 });
 
 test("a node that has just started counts as having granted, and one that sees its own bar stops at once", async () => {
-  const { clock, source, asker, lease, link, isHeldAfter } = setUp(2);
+  const { clock, source, renewer, lease, link, isHeldAfter } = setUp(2);
   link(1);
   expect(await isHeldAfter(1000)).toBe(true);
   source.leases.bars[SELF] = { epoch: 2, isLifted: false };
-  asker.apply(source.current());
+  renewer.apply(source.current());
   expect(lease.isHeld).toBe(false);
   expect(
     new Granter(source, clock, new ClockWatch({ clock, logger: silentLogger })).promises(source.current()),
@@ -151,15 +151,20 @@ test("a machine that was suspended drops its grants, and those that were on thei
 });
 
 test.each([1000, 2000, 3000])("a node is missed after exactly %i ms of silence, until it answers", async (ms) => {
-  const { world, source, asker, link, isHeldAfter } = setUp(2);
+  const { world, source, renewer, link, isHeldAfter } = setUp(2);
   Object.assign(source.leases, { detectionMs: ms });
   // The link's first heartbeat is answered at once, and the next is sent 150 ms later.
   link(1).delayMs = ms + 350;
   await isHeldAfter(800);
-  world.hurries = 0;
+  world.earlyHeartbeats = 0;
   const observeAfter = async (durationMs: number) => {
     await isHeldAfter(durationMs);
-    return [asker.isMissed(nodeIdOf(1)), asker.isReportedMissed(nodeIdOf(1)), world.missed.length, world.hurries];
+    return [
+      renewer.isMissed(nodeIdOf(1)),
+      renewer.isReportedMissed(nodeIdOf(1)),
+      world.missed.length,
+      world.earlyHeartbeats,
+    ];
   };
   expect(await observeAfter(ms - 810)).toEqual([false, false, 0, 0]);
   expect(await observeAfter(10)).toEqual([true, true, 1, 1]);
@@ -174,11 +179,11 @@ test.each([
   const { world, source, link, isHeldAfter } = setUp(2);
   Object.assign(source.leases, { detectionMs: row.detectionMs });
   link(1).delayMs = 1e9;
-  world.hurries = 0;
+  world.earlyHeartbeats = 0;
   await isHeldAfter(740);
-  expect(world.hurries).toBe(0);
+  expect(world.earlyHeartbeats).toBe(0);
   await isHeldAfter(200);
-  expect(world.hurries).toBe(row.reports);
+  expect(world.earlyHeartbeats).toBe(row.reports);
 });
 
 test("an answer between the last round and the detection time ends the silence", async () => {
@@ -210,13 +215,13 @@ test.each([
 });
 
 test("a large cluster skips no heartbeat on a link that works, is watched or owes an answer", async () => {
-  const { asker, peers, isHeldAfter } = await setUpIdle(13);
+  const { renewer, peers, isHeldAfter } = await setUpIdle(13);
   present(peers[2], "a peer").delayMs = 1e9;
   await isHeldAfter(450);
   for (const peer of peers) peer.askedCount = 0;
   for (let round = 0; round < 9; round++) {
     present(peers[0], "a peer").channel.workCount++;
-    asker.watch(nodeIdOf(2));
+    renewer.watch(nodeIdOf(2));
     await isHeldAfter(150);
   }
   expect(peers.slice(0, 4).map(({ askedCount }) => askedCount)).toEqual([9, 9, 9, 3]);
@@ -236,15 +241,15 @@ test.each([0, 150, 300])("a large cluster keeps the lease when peers fall silent
 
 test("skipped heartbeats delay neither the notice of a hung peer, nor the report of most witnesses", async () => {
   const countMissed = async (count: number) => {
-    const { asker, peers, isHeldAfter } = await setUpIdle(count);
+    const { renewer, peers, isHeldAfter } = await setUpIdle(count);
     const hung = peers.slice(0, 3);
     for (const peer of hung) peer.delayMs = 1e9;
     const counts = { noticed: [] as number[], reported: [] as number[] };
     await isHeldAfter(1650);
     for (let round = 0; round < 4; round++) {
       await isHeldAfter(150);
-      counts.noticed.push(hung.filter(({ channel }) => asker.isMissed(channel.peer)).length);
-      counts.reported.push(hung.filter(({ channel }) => asker.isReportedMissed(channel.peer)).length);
+      counts.noticed.push(hung.filter(({ channel }) => renewer.isMissed(channel.peer)).length);
+      counts.reported.push(hung.filter(({ channel }) => renewer.isReportedMissed(channel.peer)).length);
     }
     return counts;
   };

@@ -8,23 +8,23 @@ const MARKED = { successor: replicaId(2) };
 /** Node 0 leads one slot, and node 1 follows. */
 async function startNodePair() {
   const cluster = await ScriptedReplicas.start({ isPair: true, isPrompt: true, slotCount: 1 });
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   const manager = Object.assign(cluster.manager, {
     askGrant: async () => 600,
-    reportSteppedDown: async (slots: unknown) => told.push(slots) > 0,
+    reportSteppedDown: async (slots: unknown) => reported.push(slots) > 0,
   });
   Object.defineProperty(manager, "kept", { get: () => cluster.topology, configurable: true });
   const serving = () => [0, 1].map((node) => cluster.replica(0, node).shard.isServing);
-  return { cluster, manager, told, serving };
+  return { cluster, manager, reported, serving };
 }
 
 test("a leader under writes steps down when its successor has them all, and only a new term lets anybody serve", async () => {
-  const { cluster, told, serving } = await startNodePair();
+  const { cluster, reported, serving } = await startNodePair();
   const unmarked = cluster.assignments;
   cluster.change(0, MARKED);
   for (let ms = 0; ms < 200; ms++, await cluster.pass(1)) if (serving()[0]) cluster.machine(0).write(0, 3, ms);
   await cluster.pass(2000);
-  expect([serving(), told]).toEqual([[false, false], [[[TABLE, 0, 1]]]]);
+  expect([serving(), reported]).toEqual([[false, false], [[[TABLE, 0, 1]]]]);
   expect(cluster.replica(0, 0).last.index).toBeGreaterThan(3);
   expect(cluster.replica(0, 1).applied).toEqual(cluster.replica(0, 0).last);
   cluster.assignments = unmarked;
@@ -34,7 +34,7 @@ test("a leader under writes steps down when its successor has them all, and only
 });
 
 test("a fence ends by itself when the successor does not acknowledge the last entry", async () => {
-  const { cluster, manager, told, serving } = await startNodePair();
+  const { cluster, manager, reported, serving } = await startNodePair();
   manager.askGrant = async () => {
     for (const { link } of cluster.links.values()) link.isSilent = true;
     cluster.machine(0).write(0);
@@ -44,7 +44,7 @@ test("a fence ends by itself when the successor does not acknowledge the last en
   await cluster.pass(100);
   expect(serving()).toEqual([false, false]);
   await cluster.pass(300);
-  expect([serving(), told]).toEqual([[true, false], []]);
+  expect([serving(), reported]).toEqual([[true, false], []]);
 });
 
 test("no fence begins before the mark is on disk, or while no manager answers", async () => {

@@ -14,7 +14,7 @@ interface Table {
 /** The followers 1 and 2 of one table, without a link to their leader. */
 class Followers {
   readonly clock = new VirtualClock();
-  readonly stream = { state: "away", isFetch: false, isInSync: false, keepsUp: false };
+  readonly stream = { state: "disconnected", isFetch: false, isInSync: false, keepsUp: false };
   readonly machine: ReplicaMachine;
   readonly intact: IntactReplicas;
   /** The leader's epoch. By default it knows every change. */
@@ -62,7 +62,7 @@ class Followers {
   catchUp(): void {
     Object.assign(this.stream, { state: "streaming", isInSync: true });
     this.clock.advance(100);
-    Object.assign(this.stream, { state: "away", isInSync: false });
+    Object.assign(this.stream, { state: "disconnected", isInSync: false });
   }
 
   async isSuspectAfterRestart(): Promise<boolean | undefined> {

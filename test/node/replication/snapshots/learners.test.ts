@@ -44,7 +44,7 @@ describe.each(["snapshot", "log"])("a copy by %s", (way) => {
     const cluster = await startFilled(3, 3);
     // The report of the new roles is over by then.
     await cluster.pass(500);
-    const hurry = vi.spyOn(cluster.manager, "hurry");
+    const heartbeatNow = vi.spyOn(cluster.manager, "heartbeatNow");
     await cluster.pass(1500);
     expect(copiedBytes(cluster)).toBeLessThan(2.3 * MIB);
     expect(
@@ -52,12 +52,12 @@ describe.each(["snapshot", "log"])("a copy by %s", (way) => {
         .copies()
         .map(({ copiedBytes }) => copiedBytes > 0.6 * MIB),
     ).toEqual([true, true]);
-    expect(hurry).not.toHaveBeenCalled();
+    expect(heartbeatNow).not.toHaveBeenCalled();
     cluster.copyLimits = { bandwidthMiBps: 100, maxConcurrentMoves: 1 };
     cluster.publish();
     await cluster.pass(1500);
     // Each node reports the new epoch, and the target each learner that has caught up.
-    expect(hurry).toHaveBeenCalledTimes(3 + 2);
+    expect(heartbeatNow).toHaveBeenCalledTimes(3 + 2);
     expect(await agrees(cluster, 0)).toBe(true);
     expect(cluster.machine(TARGET).watch.copiedSlots).toHaveLength(way === "log" ? 0 : 2);
   });

@@ -44,8 +44,8 @@ test.each([false, true])("a third copy waits until copyLogBytes is raised (learn
   expect(stateOf(cluster)).toBe("opening");
   const report = { table: TABLE, reason: expect.stringContaining("copyLogBytes") };
   expect(target(cluster).failingCopies()).toEqual(isLearner ? [] : [report]);
-  const { keeper } = cluster.machine(0).plane;
-  keeper.limits = { ...keeper.limits, copyBytes: 2 * keeper.limits.copyBytes };
+  const { logTrimmer } = cluster.machine(0).plane;
+  logTrimmer.limits = { ...logTrimmer.limits, copyBytes: 2 * logTrimmer.limits.copyBytes };
   await cluster.pass(800);
   expect(stateOf(cluster)).not.toBe("opening");
   expect(await agrees(cluster, 0)).toBe(true);

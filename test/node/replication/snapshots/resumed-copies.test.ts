@@ -123,8 +123,8 @@ test("a copy that outlasts the source's log says so, and is resumed", async () =
 
 test("the log that a learner catches up from is kept while it restarts", async () => {
   const cluster = await startCopy();
-  const { keeper } = cluster.machine(0).plane;
-  keeper.limits = { ...keeper.limits, followerBytes: 0 };
+  const { logTrimmer } = cluster.machine(0).plane;
+  logTrimmer.limits = { ...logTrimmer.limits, followerBytes: 0 };
   await fill(cluster, 0, MIB);
   await cluster.passUntil(() => target(cluster).statuses()[0]?.state === "streaming");
   await restart(cluster, TARGET, "kill");
@@ -132,7 +132,7 @@ test("the log that a learner catches up from is kept while it restarts", async (
     cluster
       .machine(0)
       .plane.save()
-      .then(() => keeper.keep()),
+      .then(() => logTrimmer.trim()),
   );
   cluster.connect();
   expect(await agrees(cluster, 0)).toBe(true);

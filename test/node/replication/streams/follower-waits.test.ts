@@ -58,7 +58,7 @@ test("what is there already is answered at once: the smallest number of the slot
   expect(source.listeners.size).toBe(0);
 });
 
-test("it waits for acknowledgements, for its time, or for the asker", async () => {
+test("it waits for acknowledgements, for its time, or for the caller", async () => {
   const { clock, source, leaving, wait } = scene();
   const first = wait(2, 0);
   source.set(0, [5, 4]);

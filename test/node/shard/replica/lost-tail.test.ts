@@ -106,7 +106,7 @@ async function trimmedTail(): Promise<[TestDataPlane, TestDataPlane]> {
   await copy(old, next);
   await lead(old, 2, EVERY_TYPE);
   await old.plane.save();
-  await old.plane.keeper.keep();
+  await old.plane.logTrimmer.trim();
   expect(old.replica(0).firstIndex).toBeGreaterThan(old.replica(0).last.index);
   await lead(next, 3, ["SET newer 1"]);
   return [old, next];

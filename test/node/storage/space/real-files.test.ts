@@ -25,7 +25,7 @@ const sizeOf = (location: string) =>
 
 /** Blob files with 12 MiB in all, in each of which every second value is dead. */
 async function halfDeadStore(fileCount: number) {
-  const store = new RocksStore({ location: makeFolder(), tuning: { ...SMALL_TUNING, writeBufferBytes: 64 * MIB } });
+  const store = new RocksStore({ location: makeFolder(), tuning: { ...SMALL_TUNING, memtableBytes: 64 * MIB } });
   await store.open();
   onTestFinished(() => store.close());
   const values = Array.from({ length: 768 }, (_, i) => [keyOf(1000 + i), randomBytes(16_384)] as const);

@@ -52,8 +52,8 @@ describe.each(customResourceDefinitions().map((definition) => [definition] as co
 
   test("has printer columns for the reason and message of the Ready condition", () => {
     const columns = version.additionalPrinterColumns as { name: string; jsonPath: string }[];
-    const told = columns.filter(({ jsonPath }) => /"Ready"\)\]\.(reason|message)$/.test(jsonPath));
-    expect(told.map(({ name }) => name)).toEqual(["Status", "Message"]);
+    const reported = columns.filter(({ jsonPath }) => /"Ready"\)\]\.(reason|message)$/.test(jsonPath));
+    expect(reported.map(({ name }) => name)).toEqual(["Status", "Message"]);
   });
 });
 

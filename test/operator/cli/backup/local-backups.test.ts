@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { issueAuthority, issueCertificate } from "../../../../node/base/tls/certificate-issuer.ts";
+import { issueCa, issueCertificate } from "../../../../node/base/tls/certificate-issuer.ts";
 import type { NamedBackup, RestoreStatus } from "../../../../node/meta/api/backup-api.ts";
 import type { StatusReply } from "../../../../node/meta/api/manager-api.ts";
 import { LocalBackups } from "../../../../operator/cli/backup/local-backups.ts";
@@ -132,7 +132,7 @@ test("a restore is retried automatically after a transient failure, but needs an
 test("with required TLS, a restore uses the name in the cluster's certificate as the TLS server name", async () => {
   const { backups, launched } = setUp();
   const validity = { notBeforeMs: 0, notAfterMs: 2 ** 42 };
-  const authority = await issueAuthority("demo", validity, "trial");
+  const authority = await issueCa("demo", validity, "trial");
   const leaf = await issueCertificate(authority, { ...validity, commonName: "demo", names: ["db.example.com"] });
   const secret = secretText("tls", {
     "tls.crt": leaf.certificate,
@@ -160,15 +160,15 @@ test("the list of held backups is sent when it changes, and again to a new manag
 
 test("`apply --wait` waits first for restores and then for PikaBackups, and reports a failed backup as a blocker", async () => {
   const { backups, clock, known } = setUp();
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   const settled = backups.settle(
     planOf(FILES, CLONE, namedBackupText("a")),
-    (wait) => told.push(wait),
+    (wait) => reported.push(wait),
     new AbortController().signal,
   );
   const expectNext = async (wait: object) => {
     await clock.advanceAsync(1000);
-    expect(told.at(-1)).toEqual(wait);
+    expect(reported.at(-1)).toEqual(wait);
   };
   await expectNext({ text: "restoring clone: closed to clients, no progress reported yet" });
   known.restore = { state: "restored" };

@@ -32,7 +32,7 @@ function prepare(record: Pick<ClusterRecord, "supervisor" | "children">) {
   );
   const state = new StateDirectory(root, "demo");
   state.prepare();
-  const tell = (generation: number, phase: ClusterRecord["phase"]) =>
+  const notify = (generation: number, phase: ClusterRecord["phase"]) =>
     state.writeRecord({
       schema: "local-cluster",
       version: 1,
@@ -47,7 +47,7 @@ function prepare(record: Pick<ClusterRecord, "supervisor" | "children">) {
       message: "",
       ...record,
     });
-  tell(1, "ready");
+  notify(1, "ready");
   const deps = {
     output: new Output({ isTty: false, columns: 80, write: () => undefined }),
     clock: new VirtualClock(),
@@ -55,7 +55,7 @@ function prepare(record: Pick<ClusterRecord, "supervisor" | "children">) {
     nodeOptions,
   };
   return {
-    tell,
+    notify,
     clock: deps.clock,
     apply: (waits: boolean) => runApply({ files: [file], dataDir: root, waits }, deps),
   };
@@ -85,15 +85,15 @@ test.each([
     const child = spawn(process.execPath, ["-e", script, "bin/pika.ts"], { stdio: ["ignore", "pipe", "ignore"] });
     children.push(child);
     await once(child.stdout, "data");
-    const { apply, tell, clock } = prepare({ supervisor: markOf(child.pid as number), children: [] });
+    const { apply, notify, clock } = prepare({ supervisor: markOf(child.pid as number), children: [] });
     const outcome = apply(waits).then(() => "applied", codeOf);
     const passMinute = () => {
       clock.advance(60_000);
       return settle();
     };
-    tell(2, "starting");
+    notify(2, "starting");
     for (let minute = 0; minute < 12; minute++) await passMinute();
-    tell(2, "ready");
+    notify(2, "ready");
     await passMinute();
     expect(await outcome).toBe(end);
   },

@@ -9,7 +9,7 @@ import {
   writeClientCertificates,
 } from "../../../../operator/cli/local/client-certificates.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
-import { TestAuthority } from "../../../support/network/certificates.ts";
+import { TestCa } from "../../../support/network/certificates.ts";
 
 const dataDir = mkdtempSync(join(tmpdir(), "local-client-certificates-"));
 afterAll(() => rmSync(dataDir, { recursive: true }));
@@ -32,7 +32,7 @@ function plan(stringData: Readonly<Record<string, string>>) {
 }
 
 test("a restore's client certificate is validated and written to files, with the key readable only by its owner", async () => {
-  const { ca, cert, key } = await (await TestAuthority.create("ca")).identity("restore");
+  const { ca, cert, key } = await (await TestCa.create("ca")).identity("restore");
   const { files, problems } = plan({ "ca.crt": ca, "tls.crt": cert, "tls.key": key });
   expect(problems).toEqual([]);
   const state = new StateDirectory(dataDir, "demo");

@@ -149,18 +149,18 @@ describe("LocalCluster", () => {
   });
 
   test("does not count a five-minute etcd outage against its timeout", async () => {
-    const away = new OperatingError("StoreUnavailable", "etcd at x does not answer");
+    const down = new OperatingError("StoreUnavailable", "etcd at x does not answer");
     const clock = new VirtualClock();
     const startMs = clock.monotonicMs();
     const passedMs = () => clock.monotonicMs() - startMs;
     let puts = 0;
     const manager: Partial<ManagerPort> = {
       putCluster: async () => {
-        if (passedMs() < 300_000) throw away;
+        if (passedMs() < 300_000) throw down;
         puts++;
       },
       status: async () => {
-        if (passedMs() < 330_000) throw away;
+        if (passedMs() < 330_000) throw down;
         return statusOf(passedMs() > 380_000);
       },
     };
@@ -171,10 +171,10 @@ describe("LocalCluster", () => {
   });
 
   test.each(["putCluster", "status"])("gives up after etcd has been down for ten minutes during %s", async (call) => {
-    const away = async () => {
+    const down = async () => {
       throw new OperatingError("StoreUnavailable", "etcd at x does not answer");
     };
-    const { applied, clock } = setUp({ [call]: away });
+    const { applied, clock } = setUp({ [call]: down });
     await expect(run(clock, applied, 1000)).rejects.toThrow("not ready after 601 s: etcd at x does not answer");
   });
 

@@ -7,7 +7,7 @@ import { readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
 import { writeBindings, writeCertificate } from "../../../../operator/cli/local/secrets.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { describeReady, planManifest } from "../../../../operator/cli/local/up.ts";
-import { TestAuthority } from "../../../support/network/certificates.ts";
+import { TestCa } from "../../../support/network/certificates.ts";
 
 const dataDir = mkdtempSync(join(tmpdir(), "local-secrets-"));
 afterAll(() => rmSync(dataDir, { recursive: true }));
@@ -39,7 +39,7 @@ test("the generated test certificate is reused until it is old, and a certificat
   expect(trial.notices.join()).toContain("there is no Secret cert in these files");
   const first = await shown(trial);
   expect(statSync(join(state.tlsDirectory, "tls.key")).mode & 0o777).toBe(0o600);
-  const { cert, key } = await (await TestAuthority.create("own")).issue("own");
+  const { cert, key } = await (await TestCa.create("own")).issue("own");
   const own = plan(
     { mode: "Required", secretRef: { name: "cert" } },
     secret({ "tls.crt": cert, "tls.key": key }),

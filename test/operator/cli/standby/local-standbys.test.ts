@@ -101,16 +101,16 @@ test.each([
 
 test("`apply --wait` shows the progress of a standby's initial copy, and reports a problem as a blocker only if it persists", async () => {
   const { standbys, clock, world } = setUp();
-  const told: unknown[] = [];
-  const settled = standbys.settle((wait) => told.push(wait), new AbortController().signal);
+  const reported: unknown[] = [];
+  const settled = standbys.settle((wait) => reported.push(wait), new AbortController().signal);
   world.tables = [knownAs({ state: "Waiting", problem: { reason: "X", message: "why" } })];
   await clock.advanceAsync(10_000);
-  expect(told.at(-1)).toEqual({ text: "standby copy: looking for its source in the archive: why" });
+  expect(reported.at(-1)).toEqual({ text: "standby copy: looking for its source in the archive: why" });
   await clock.advanceAsync(40_000);
-  expect(told.at(-1)).toMatchObject({ obstacle: "standby copy: why" });
+  expect(reported.at(-1)).toMatchObject({ obstacle: "standby copy: why" });
   world.tables = [knownAs({ state: "Filling", copy: { cause: "Fill", doneSlots: 1, totalSlots: 2, copiedBytes: 9 } })];
   await clock.advanceAsync(1000);
-  expect(told.at(-1)).toEqual({ text: "standby copy: filling, 1/2 slots copied (9 B)" });
+  expect(reported.at(-1)).toEqual({ text: "standby copy: filling, 1/2 slots copied (9 B)" });
   world.tables = [knownAs({ state: "Following" })];
   await clock.advanceAsync(1000);
   await settled;

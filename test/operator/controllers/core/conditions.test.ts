@@ -16,7 +16,7 @@ import { type Condition, withTransitionTimes } from "../../../../operator/kube/c
 
 const brief = { kind: "Unavailable", isBrief: true };
 const settling = { ...brief, code: "ManagerSettling" };
-const away = retry("ManagerUnavailable", "no manager answered");
+const down = retry("ManagerUnavailable", "no manager answered");
 
 const progress = (over: {
   status?: "True" | "False";
@@ -34,7 +34,7 @@ const progress = (over: {
     },
   ],
   generation: 2,
-  blocker: "blocker" in over ? over.blocker : away,
+  blocker: "blocker" in over ? over.blocker : down,
   nowMs: 0,
   deadlineMs: 600_000,
   progressedMs: 0,

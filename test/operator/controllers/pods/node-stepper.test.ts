@@ -13,7 +13,7 @@ interface Scene {
 
 function scene({ isLeading = () => true, refusal, now }: Scene = {}) {
   const asked: unknown[] = [];
-  const told: string[] = [];
+  const reported: string[] = [];
   let epoch = 7;
   const answer = (verb: string) => async (id: string, request: object) => {
     asked.push([verb, id, request]);
@@ -26,7 +26,7 @@ function scene({ isLeading = () => true, refusal, now }: Scene = {}) {
         return isLeading();
       },
       events: {
-        record: ({ reason, message }: { reason: string; message: string }) => told.push(`${reason}: ${message}`),
+        record: ({ reason, message }: { reason: string; message: string }) => reported.push(`${reason}: ${message}`),
       },
     },
     port: {
@@ -38,7 +38,7 @@ function scene({ isLeading = () => true, refusal, now }: Scene = {}) {
     cluster: { metadata: { name: "demo", generation: 1 } },
     epoch,
   };
-  return { asked, told, call: call as unknown as StepCall };
+  return { asked, reported, call: call as unknown as StepCall };
 }
 
 const steps: NodeStep[] = [
@@ -48,7 +48,7 @@ const steps: NodeStep[] = [
 ];
 
 test("each drain or retire request names the node by id, expects the epoch from the previous reply, and emits an event", async () => {
-  const { asked, told, call } = scene();
+  const { asked, reported, call } = scene();
   expect(await stepNodes(steps, call)).toBeUndefined();
   const owner = "operator";
   expect(asked).toEqual([
@@ -56,7 +56,7 @@ test("each drain or retire request names the node by id, expects the epoch from 
     ["drain", "id of demo-nodes-3", { expectedEpoch: 8, isDraining: false, owner }],
     ["retire", "id of demo-nodes-2", { expectedEpoch: 9, isForced: false }],
   ]);
-  expect(told).toEqual([
+  expect(reported).toEqual([
     "Draining: demo-nodes-4 is being removed: it gets no new replicas, and holds 3",
     "Undrained: demo-nodes-3 is no longer being removed and takes replicas again",
     "Retired: demo-nodes-2 has left the cluster permanently",
@@ -75,21 +75,21 @@ test("an operator that does not lead, or loses its Lease midway, sends no furthe
 const refusal = new OperatingError("EpochChanged", "the cluster is at epoch 9");
 
 test("a refused drain is retried at once if only the epoch has changed", async () => {
-  const { asked, told, call } = scene({ refusal });
+  const { asked, reported, call } = scene({ refusal });
   expect(await stepNodes(steps, call)).toBeUndefined();
   expect(asked[1]).toMatchObject(["drain", "id of demo-nodes-4", { expectedEpoch: 9 }]);
-  expect(told).toHaveLength(3);
+  expect(reported).toHaveLength(3);
 });
 
 test.each([{ generation: 2 }, { node: { drainedBy: "cli" } }, { node: { isAlive: false } }])(
   "a refused drain is not retried until the next reconcile if the spec or the node has changed since it was planned: %j",
   async (now) => {
-    const { asked, told, call } = scene({ refusal, now });
+    const { asked, reported, call } = scene({ refusal, now });
     expect(await stepNodes(steps, call)).toMatchObject({
       kind: "Retry",
       reason: "ScalingIn",
       message: "demo-nodes-4: the cluster is at epoch 9",
     });
-    expect([asked.length, told.length]).toEqual([1, 0]);
+    expect([asked.length, reported.length]).toEqual([1, 0]);
   },
 );

@@ -27,7 +27,7 @@ function open(scene: Scene) {
   const { isSafe, allowInterruption, isLeading = true, refusal, silence, generation = 2 } = scene;
   const found = "found" in scene ? scene.found : pod;
   const evicted: string[] = [];
-  const told: string[] = [];
+  const reported: string[] = [];
   const call = {
     runtime: {
       isLeading,
@@ -39,7 +39,7 @@ function open(scene: Scene) {
           return true;
         },
       },
-      events: { record: ({ message }: { message: string }) => told.push(message) },
+      events: { record: ({ message }: { message: string }) => reported.push(message) },
     },
     port: {
       restartSafety: async () => {
@@ -51,20 +51,20 @@ function open(scene: Scene) {
     spec: clusterSpec.parse({ nodes: {}, update: { allowInterruption } }),
     signal: new AbortController().signal,
   };
-  return { call: call as unknown as RestartCall, evicted, told };
+  return { call: call as unknown as RestartCall, evicted, reported };
 }
 
 const reasonOf = (held: Blocker | undefined) => (held?.kind === "Retry" ? held.reason : undefined);
 
 async function renew(scene: Scene, isBroken = false) {
-  const { call, evicted, told } = open(scene);
+  const { call, evicted, reported } = open(scene);
   const step = { pod, role: "node", isBroken } as const;
   const asked = reasonOf(await findRestartBlocker(step, call));
-  expect([evicted, told]).toEqual([[], []]);
+  expect([evicted, reported]).toEqual([[], []]);
   const reason = reasonOf(await restartPod(step, call));
   // What may not go is known before anything is opened for it.
   if (reason === "RestartUnsafe" || reason === "EvictionBlocked") expect(asked).toBe(reason);
-  return { evicted: evicted.length, reason, told: told.join() };
+  return { evicted: evicted.length, reason, reported: reported.join() };
 }
 
 test("a healthy node whose restart would interrupt slots is evicted only with allowInterruption, and with a warning", async () => {
@@ -74,7 +74,7 @@ test("a healthy node whose restart would interrupt slots is evicted only with al
     reason: "RestartUnsafe",
   });
   const interrupted = await renew({ isSafe: false, allowInterruption: true });
-  expect(interrupted).toMatchObject({ evicted: 1, told: expect.stringContaining("1 slots") });
+  expect(interrupted).toMatchObject({ evicted: 1, reported: expect.stringContaining("1 slots") });
   expect(await renew({ isSafe: false, allowInterruption: false }, true)).toMatchObject({ evicted: 1 });
 });
 
@@ -159,6 +159,6 @@ test.each([
   expect(await renew({ isSafe: true, allowInterruption: true, found })).toEqual({
     evicted: 0,
     reason: undefined,
-    told: "",
+    reported: "",
   });
 });

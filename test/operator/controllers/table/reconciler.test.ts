@@ -42,12 +42,12 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
   });
   tables.put(created as unknown as LiveTable);
   const manager = leads(3);
-  const told: string[] = [];
+  const reported: string[] = [];
   const known: TableReply[] = [];
   const world = { refusal: undefined as Error | undefined };
   const answer = (verb: string) => async (name: string) => {
     const statuses = api.requests.filter((request) => request.endsWith("/status"));
-    told.push(`${verb} ${name} after ${statuses.length} statuses`);
+    reported.push(`${verb} ${name} after ${statuses.length} statuses`);
     if (world.refusal) throw world.refusal;
     return {};
   };
@@ -98,7 +98,7 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
     const stored = api.objects.get(PATH);
     tables.put(api.put(PATH, { ...stored, metadata: { ...stored?.metadata, generation: 2 } }) as unknown as LiveTable);
   };
-  return { api, clusters, edit, world, told, known, events, messages, step, said, now, clock };
+  return { api, clusters, edit, world, reported, known, events, messages, step, said, now, clock };
 }
 
 test("a PikaTable reports an unexpected error of a step as Failed", async () => {
@@ -112,10 +112,10 @@ test("a PikaTable reports an unexpected error of a step as Failed", async () => 
 
 describe("a table that a manager refuses", () => {
   test("reports the refusal, is retried every ten seconds, and becomes Stalled after the progress deadline", async () => {
-    const { world, told, events, step, said, clock } = scene();
+    const { world, reported, events, step, said, clock } = scene();
     world.refusal = FULL;
     await step();
-    expect(told).toEqual(["put orders after 1 statuses"]);
+    expect(reported).toEqual(["put orders after 1 statuses"]);
     expect(said()).toEqual(["Reconciling Applying: sending the spec to the managers"]);
     await step();
     const full = `EtcdUnavailable: ${FULL.message}`;
@@ -142,13 +142,13 @@ describe("a table that a manager refuses", () => {
   });
 
   test("gets a status update for each edit before the edited spec is sent to the manager", async () => {
-    const { edit, world, told, step, said, now } = scene();
+    const { edit, world, reported, step, said, now } = scene();
     world.refusal = OLD;
     await step();
     await step();
     edit();
     await step();
-    expect(told.at(-1)).toBe("put orders after 3 statuses");
+    expect(reported.at(-1)).toBe("put orders after 3 statuses");
     expect(now()?.status?.observedGeneration).toBe(2);
     expect(said()).toEqual(["Reconciling Applying: sending the spec to the managers"]);
     await step();
@@ -156,13 +156,13 @@ describe("a table that a manager refuses", () => {
   });
 
   test("is not sent to the manager until its status write has succeeded", async () => {
-    const { api, told, step } = scene();
+    const { api, reported, step } = scene();
     // Somebody else changes it meanwhile.
     api.before = ({ path }) => {
       if (path.includes("/status")) api.put(PATH, api.objects.get(PATH) ?? {});
     };
     await step();
-    expect(told).toEqual([]);
+    expect(reported).toEqual([]);
   });
 
   test("the reconciler rethrows its own TypeError instead of reporting it as the manager's refusal", async () => {
@@ -241,7 +241,7 @@ describe("a table that is being deleted with its data", () => {
       it.api.put(PATH, { ...stored, metadata: { ...stored.metadata, generation: 2 }, spec });
     };
     for (let i = 0; i < 3; i++) await it.step();
-    expect(it.told).toEqual([]);
+    expect(it.reported).toEqual([]);
     expect(it.now()?.metadata.finalizers).toEqual([]);
   });
 
@@ -251,7 +251,7 @@ describe("a table that is being deleted with its data", () => {
     const spec = { clusterRef: { name: "demo" }, tableName: "orders", slots: 4 };
     it.api.put(`${PATH}-renamed`, { metadata: { namespace: "team", name: "orders-renamed" }, spec });
     await it.step();
-    expect(it.told).toEqual([]);
+    expect(it.reported).toEqual([]);
     expect(it.events).toEqual(["TableRetained"]);
     expect(it.now()?.metadata.finalizers).toEqual([]);
   });
@@ -259,7 +259,7 @@ describe("a table that is being deleted with its data", () => {
   test("loses its finalizer at once with Retain, even if its spec has unknown fields", async () => {
     const it = scene({ ...ending, spec: { deletionPolicy: "Retain", later: "soon" } });
     await it.step();
-    expect([it.now()?.metadata.finalizers, it.told]).toEqual([[], []]);
+    expect([it.now()?.metadata.finalizers, it.reported]).toEqual([[], []]);
   });
 
   test("gets its finalizer even if `deletionPolicy: Delete` is set while no manager is reachable", async () => {

@@ -21,7 +21,7 @@ async function remove(scene: Scene, given: readonly object[] = claims) {
   const found = "cluster" in scene ? scene.cluster : cluster;
   const deleted: unknown[] = [];
   const asked: unknown[] = [];
-  const told: string[] = [];
+  const reported: string[] = [];
   const call = {
     runtime: {
       isLeading,
@@ -38,13 +38,13 @@ async function remove(scene: Scene, given: readonly object[] = claims) {
           return !isGone;
         },
       },
-      events: { record: ({ message }: { message: string }) => told.push(message) },
+      events: { record: ({ message }: { message: string }) => reported.push(message) },
     },
     cluster,
     signal: new AbortController().signal,
   };
   await removeClaims(given as never, call as unknown as ClusterCall);
-  return { deleted, asked, told };
+  return { deleted, asked, reported };
 }
 
 test("a claim is deleted with UID and version preconditions, after the API server confirms that its pod is gone", async () => {
@@ -53,7 +53,9 @@ test("a claim is deleted with UID and version preconditions, after the API serve
     deleted: [
       ["persistentvolumeclaims", { namespace: "team", name: "data-demo-nodes-2" }, { uid: "u", resourceVersion: "5" }],
     ],
-    told: ["deleted the volume data-demo-nodes-2 of a removed node, because spec.nodes.storage.onScaleIn is Delete"],
+    reported: [
+      "deleted the volume data-demo-nodes-2 of a removed node, because spec.nodes.storage.onScaleIn is Delete",
+    ],
   });
 });
 
@@ -69,13 +71,13 @@ test.each([
   ["is being deleted", { metadata: { ...cluster.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } }],
   ["is gone", undefined],
 ])("no claim is deleted on the basis of a stale PikaCluster: the live object %s", async (_, found) => {
-  expect(await remove({ cluster: found })).toEqual({ asked: [], deleted: [], told: [] });
+  expect(await remove({ cluster: found })).toEqual({ asked: [], deleted: [], reported: [] });
 });
 
 test("deleting a claim ignores a conflict or an already deleted claim, but throws a server error", async () => {
   const conflict = new ApiError("changed", { status: 409, reason: "Conflict" });
-  expect((await remove({ refusal: conflict })).told).toEqual([]);
-  expect((await remove({ isGone: true })).told).toEqual([]);
+  expect((await remove({ refusal: conflict })).reported).toEqual([]);
+  expect((await remove({ isGone: true })).reported).toEqual([]);
   await expect(remove({ refusal: new ApiError("away", { status: 500, reason: "InternalError" }) })).rejects.toThrow(
     "away",
   );

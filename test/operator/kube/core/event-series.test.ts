@@ -7,12 +7,12 @@ test("the first event is created at once, and repeats update its series at growi
   const series = new EventSeries();
   expect(series.judge("o", "k", 0)).toEqual({ kind: "create" });
   series.created("k", "name");
-  const told: number[] = [];
+  const reported: number[] = [];
   for (let minute = 1; minute <= 100; minute++) {
     const verdict = series.judge("o", "k", minute * MINUTE);
-    if (verdict.kind !== "drop") told.push(minute);
+    if (verdict.kind !== "drop") reported.push(minute);
   }
-  expect(told).toEqual([1, 3, 7, 15, 31, 63]);
+  expect(reported).toEqual([1, 3, 7, 15, 31, 63]);
 });
 
 test("an event series' count includes the repeats that rate limiting suppressed", () => {

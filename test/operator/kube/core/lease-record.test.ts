@@ -41,8 +41,8 @@ test("if another holder's Lease is deleted, an elector waits for the lease durat
 test("a recreated Lease counts as changed, even with the same resourceVersion", () => {
   const record = new LeaseRecord("me");
   record.observe(lease("other"), 0);
-  const anew = lease("other");
-  record.observe({ ...anew, metadata: { ...anew.metadata, uid: "second" } }, 14_000);
+  const again = lease("other");
+  record.observe({ ...again, metadata: { ...again.metadata, uid: "second" } }, 14_000);
   expect(record.step(16_000)).toBe("wait");
 });
 

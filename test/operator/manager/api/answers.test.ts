@@ -90,10 +90,10 @@ test("a node's growing count of lost writes is reported as one incident, even af
     }
     return present(statusOf(play).incidents, "incidents").map(({ text }) => text);
   };
-  const told = await report(0, 0, 0, 2, 5, 5, 5, 5);
-  expect(told).toEqual([expect.stringMatching(/demo-nodes-0 has found 5 lost log entries.*pika lost-writes/)]);
+  const reported = await report(0, 0, 0, 2, 5, 5, 5, 5);
+  expect(reported).toEqual([expect.stringMatching(/demo-nodes-0 has found 5 lost log entries.*pika lost-writes/)]);
   await play.elect();
-  expect(await report(5)).toEqual(told);
+  expect(await report(5)).toEqual(reported);
 });
 
 test.each([

@@ -10,17 +10,17 @@ import { createTlsCredentials, fixedTls, type TlsMaterial } from "../../../../no
 import type { Manager } from "../../../../operator/manager/manager.ts";
 import { Playground, waitForLeader } from "../../../support/managers/managers.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "../../../support/managers/memory-metadata-store.ts";
-import { TestAuthority } from "../../../support/network/certificates.ts";
+import { TestCa } from "../../../support/network/certificates.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const clock = new SystemClock();
 const play = new Playground();
 /** Why the managers refused callers. */
-const told: string[] = [];
-const warn: Logger["warn"] = (fields) => told.push(String(fields.reason));
+const reported: string[] = [];
+const warn: Logger["warn"] = (fields) => reported.push(String(fields.reason));
 const listeners = new Set<() => void>();
-let authority: TestAuthority;
-let other: TestAuthority;
+let authority: TestCa;
+let other: TestCa;
 /** Of the managers: renewed by the last test. */
 const source = {
   current: undefined as unknown as ReturnType<typeof createTlsCredentials>,
@@ -34,7 +34,7 @@ let second: Manager;
 let operator: Required<TlsMaterial>;
 
 beforeAll(async () => {
-  [authority, other] = await Promise.all([TestAuthority.create("authority"), TestAuthority.create("other")]);
+  [authority, other] = await Promise.all([TestCa.create("authority"), TestCa.create("other")]);
   source.current = createTlsCredentials(await authority.identity("manager"));
   operator = await authority.identity("operator");
   const metadata = new MemoryMetadata(clock);
@@ -117,7 +117,9 @@ describe("the managers' API over TLS", () => {
     await expect(play.client([asTls], { tls: operator }).status()).rejects.toThrow("it does not speak TLS");
     await expect(play.client([plain], { tls: operator }).status()).rejects.toThrow("use https://");
     expect(await answerTo(Buffer.from("GET /v1/status HTTP/1.1\r\nHost: x\r\n\r\n"))).not.toContain("HTTP/1.1");
-    await waitFor(() => told.some((reason) => reason.includes("does not speak TLS")), { what: "the manager's word" });
+    await waitFor(() => reported.some((reason) => reason.includes("does not speak TLS")), {
+      what: "the manager's word",
+    });
   });
 
   test("an older version of TLS is refused", async () => {

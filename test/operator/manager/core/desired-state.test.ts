@@ -68,19 +68,19 @@ describe("desired state", () => {
   test("configEpoch and credentialsEpoch advance only when the node options or the admin passwords change", () => {
     const spec = { nodes: 2, adminPasswordHashes: [] };
     const wish = (change: object, generation = 1) => ({ owner: "o", generation, spec: { ...spec, ...change } });
-    const told = (from: typeof state, request: ReturnType<typeof wish>) => {
+    const reported = (from: typeof state, request: ReturnType<typeof wish>) => {
       const result = putCluster(from, request);
       if (!result.ok) throw new Error(result.fault.message);
       return result.state;
     };
-    const first = told({ ...state, epoch: 6 }, wish({}));
+    const first = reported({ ...state, epoch: 6 }, wish({}));
     expect(first.settings).toMatchObject({ configEpoch: undefined, credentialsEpoch: undefined });
-    const limited = told({ ...first, epoch: 7 }, wish({ nodeConfig: { maxClients: "5" } }, 2));
+    const limited = reported({ ...first, epoch: 7 }, wish({ nodeConfig: { maxClients: "5" } }, 2));
     expect(limited.settings).toMatchObject({ configEpoch: 8, credentialsEpoch: undefined });
-    expect(told(limited, wish({ nodeConfig: { maxClients: "5" } }, 2))).toBe(limited);
-    const guarded = told({ ...limited, epoch: 9 }, wish({ adminPasswordHashes: ["a".repeat(64)] }, 3));
+    expect(reported(limited, wish({ nodeConfig: { maxClients: "5" } }, 2))).toBe(limited);
+    const guarded = reported({ ...limited, epoch: 9 }, wish({ adminPasswordHashes: ["a".repeat(64)] }, 3));
     expect(guarded.settings).toMatchObject({ configEpoch: 10, credentialsEpoch: 10 });
-    const larger = told({ ...guarded, epoch: 20 }, wish({ nodes: 3, adminPasswordHashes: ["a".repeat(64)] }, 4));
+    const larger = reported({ ...guarded, epoch: 20 }, wish({ nodes: 3, adminPasswordHashes: ["a".repeat(64)] }, 4));
     expect(larger.settings).toMatchObject({ configEpoch: 10, credentialsEpoch: 10, desired: { generation: 4 } });
   });
 

@@ -89,11 +89,11 @@ function assertBest(state: ClusterState): void {
 }
 
 const machinesArbitrary = fc.array(fc.constantFrom(...MACHINES), { minLength: 1, maxLength: 8 });
-const wishArbitrary = fc.record({
+const desiredArbitrary = fc.record({
   replicas: fc.integer({ min: 1, max: 4 }),
   leaders: fc.constantFrom("Spread", "Together"),
 });
-const tablesArbitrary = fc.tuple(wishArbitrary, wishArbitrary).map(([large, small]) => [
+const tablesArbitrary = fc.tuple(desiredArbitrary, desiredArbitrary).map(([large, small]) => [
   { ...large, slots: 16 },
   { ...small, slots: 2 },
 ]);

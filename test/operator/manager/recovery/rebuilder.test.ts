@@ -14,7 +14,7 @@ async function loseMetadata() {
   const [first, second] = [await playground.node([url], { name: "a" }), await playground.node([url], { name: "b" })];
   await client.putCluster(putClusterRequest(2));
   await client.putTable("orders", putTableRequest({ slots: 2 }));
-  await waitFor(() => [first, second].every(({ agent }) => agent.keeper.kept?.assignments.size === 1));
+  await waitFor(() => [first, second].every(({ agent }) => agent.topologySaver.kept?.assignments.size === 1));
   const { clusterId } = await client.status();
   await manager.stop();
   await second.agent.stop();

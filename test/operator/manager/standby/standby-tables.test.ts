@@ -50,9 +50,9 @@ class Standby extends ScriptedBackup {
   static async following(replicaOf: Partial<StandbySpec> = {}): Promise<Standby> {
     const cluster = await Standby.cluster();
     await cluster.put(replicaOf);
-    await cluster.tell({ source: SOURCE });
+    await cluster.notify({ source: SOURCE });
     await cluster.play.pass(1000);
-    await cluster.tell({ isFilled: true, reachedMs: cluster.nowMs });
+    await cluster.notify({ isFilled: true, reachedMs: cluster.nowMs });
     return cluster;
   }
 
@@ -68,7 +68,7 @@ class Standby extends ScriptedBackup {
     return this.putTable("s", { slots: 0, replicaOf: { ...REPLICA_OF, ...replicaOf }, ...spec });
   }
 
-  async tell(report: Partial<StandbyReport>) {
+  async notify(report: Partial<StandbyReport>) {
     return standbyReplySchema.parse(
       await this.play.post("/v1/tables/s/standby", { run: "a".repeat(16), claim: 1, ...report }),
     );
@@ -76,7 +76,7 @@ class Standby extends ScriptedBackup {
 
   async promote(): Promise<void> {
     await this.put({ promote: {} });
-    await this.tell({ promoted: { reachedMs: 7000, shortfall: SHORTFALL } });
+    await this.notify({ promoted: { reachedMs: 7000, shortfall: SHORTFALL } });
   }
 }
 
@@ -91,9 +91,9 @@ test("a standby joins the topology only once the replicator has found its source
   expect(cluster.status).toMatchObject({ isReady: true, slots: { total: 2, underReplicated: 0 } });
   expect(cluster.table("s")).toMatchObject({ standby: { state: "Waiting" }, readOnly: { state: "Enforced" } });
   expect(cluster.reasons).toEqual(["StandbyFilling"]);
-  expect(await cluster.tell({ isFilled: true })).not.toHaveProperty("tableId");
+  expect(await cluster.notify({ isFilled: true })).not.toHaveProperty("tableId");
   await cluster.play.elect();
-  const reply = await cluster.tell({ source: RANGES, isFilled: true });
+  const reply = await cluster.notify({ source: RANGES, isFilled: true });
   expect(reply).toMatchObject({ tableId: cluster.sent("s").id, source: { folder: "orders-1" }, isPromoted: false });
   await cluster.play.pass(2000);
   const { clusterId: _clusterId, folder: _folder, ...shape } = RANGES;
@@ -118,7 +118,7 @@ test.each<[StandbySpec["shape"], Partial<TableSpec>, StandbySource, string]>([
   async (shape, spec, source, text) => {
     const cluster = await Standby.cluster();
     await cluster.put({ shape }, spec);
-    await cluster.tell({ source });
+    await cluster.notify({ source });
     const problem = { reason: "ShapeMismatch", message: expect.stringContaining(text) };
     expect(cluster.standby).toMatchObject({ state: "Waiting", problem });
   },
@@ -147,15 +147,15 @@ test("a spec change that a standby does not support is refused with the path of 
     isStandby,
   );
   expect(await cluster.play.post("/v1/backups", { id: "1", name: "b", tables: ["s"] })).toMatchObject(isStandby);
-  expect(await cluster.tell({ promoted: { reachedMs: 1 } })).toMatchObject({
+  expect(await cluster.notify({ promoted: { reachedMs: 1 } })).toMatchObject({
     isPromoted: false,
     spec: { delaySeconds: 9 },
   });
   await cluster.put({ promote: { timeMs: 5 } });
   expect(await cluster.put()).toMatchObject(refusal("Immutable", "spec.replicaOf.promote"));
   await cluster.put({ promote: { backup: "b" } });
-  expect((await cluster.tell({})).spec.promote).toEqual({ backup: "b" });
-  await cluster.tell({ tableId: cluster.sent("t").id, promoted: { reachedMs: 1 } });
+  expect((await cluster.notify({})).spec.promote).toEqual({ backup: "b" });
+  await cluster.notify({ tableId: cluster.sent("t").id, promoted: { reachedMs: 1 } });
   expect(cluster.standby.state).toBe("Promoting");
   expect(cluster.sent("s").standby).toBe("following");
   expect(cluster.sent("s")).not.toHaveProperty("isArchived");
@@ -165,14 +165,14 @@ test("a promotion makes a standby writable and starts archiving it in the same e
   const cluster = await Standby.following();
   await cluster.put({ promote: {} });
   const { epoch } = cluster.play.state;
-  const reply = await cluster.tell({ promoted: { reachedMs: 7000, shortfall: SHORTFALL } });
+  const reply = await cluster.notify({ promoted: { reachedMs: 7000, shortfall: SHORTFALL } });
   const promoted = { state: "Promoted", reachedMs: 7000, promotedMs: cluster.nowMs, shortfall: SHORTFALL };
   expect(reply).toMatchObject({ epoch: epoch + 1, isPromoted: true });
   expect(cluster.reasons).toEqual(["PromotionIncomplete"]);
   expect(cluster.play.session.insight.timeline.list()?.[0]?.text).toContain(
     "was promoted at its source's moment 1970-01-01T00:00:07Z",
   );
-  await cluster.tell({ isFilled: false });
+  await cluster.notify({ isFilled: false });
   expect(cluster.sent("s")).not.toHaveProperty("standby");
   expect(cluster.sent("s").isArchived).toBe(true);
   expect(await cluster.put({ promote: { timeMs: 1 } })).toMatchObject(refusal("Immutable", "spec.replicaOf.promote"));
@@ -192,7 +192,7 @@ test.each([
   async (promote, reason) => {
     const cluster = await Standby.following();
     await cluster.put({ promote });
-    await cluster.tell({ promoted: { reachedMs: 7000 }, promotionTag: tagOfPromotion({ backup: "b" }) });
+    await cluster.notify({ promoted: { reachedMs: 7000 }, promotionTag: tagOfPromotion({ backup: "b" }) });
     expect([cluster.standby.state, cluster.standby.shortfall?.reason]).toEqual(["Promoted", reason]);
   },
 );
@@ -205,7 +205,7 @@ test.each([
   async (level, isOrdered) => {
     const cluster = await Standby.cluster(level);
     await cluster.put();
-    await cluster.tell({ source: { ...SOURCE, orderedKeys: true } });
+    await cluster.notify({ source: { ...SOURCE, orderedKeys: true } });
     await cluster.play.pass(1000);
     expect(cluster.sent("s").orderedKeys).toBe(isOrdered);
     await cluster.promote();
@@ -216,7 +216,7 @@ test.each([
 
 test("a standby whose source is read-only gets StandbySourceReadOnly until its promotion is requested", async () => {
   const cluster = await Standby.following();
-  await cluster.tell({ isFilled: true, reachedMs: cluster.nowMs, isSourceReadOnly: true });
+  await cluster.notify({ isFilled: true, reachedMs: cluster.nowMs, isSourceReadOnly: true });
   expect(cluster.reasons).toEqual(["StandbySourceReadOnly"]);
   await cluster.put({ promote: { backup: "switch" } });
   expect(cluster.reasons).toEqual([]);
@@ -225,21 +225,21 @@ test("a standby whose source is read-only gets StandbySourceReadOnly until its p
 test("a standby's lag grows while its replicator is silent, and a replaced replicator's reports are ignored", async () => {
   const cluster = await Standby.following({ delaySeconds: 60 });
   const reachedMs = cluster.nowMs;
-  await cluster.tell({ claim: 2, isFilled: true, reachedMs });
-  expect(await cluster.tell({ claim: 1, isFilled: false })).toMatchObject({ activeClaim: 2 });
+  await cluster.notify({ claim: 2, isFilled: true, reachedMs });
+  expect(await cluster.notify({ claim: 1, isFilled: false })).toMatchObject({ activeClaim: 2 });
   await cluster.skip(10_000);
-  expect(await cluster.tell({ claim: 0 })).toMatchObject({ activeClaim: 0 });
+  expect(await cluster.notify({ claim: 0 })).toMatchObject({ activeClaim: 0 });
   expect(cluster.standby).toEqual({ state: "Following", reachedMs, lagSeconds: 10, reportedMs: cluster.nowMs });
   await cluster.skip(30_000);
   expect(cluster.standby).toMatchObject({ lagSeconds: 40, problem: { reason: "ReplicatorSilent" } });
   expect(cluster.reasons).toEqual(["StandbyFailing"]);
   await cluster.skip(150_000);
-  await cluster.tell({ isFilled: true, reachedMs: cluster.nowMs - 180_000 });
+  await cluster.notify({ isFilled: true, reachedMs: cluster.nowMs - 180_000 });
   expect(cluster.reasons).toEqual([]);
   const copy = { cause: "Gap", doneSlots: 0, totalSlots: 1, copiedBytes: 0 } as const;
-  await cluster.tell({ isFilled: true, reachedMs, copy });
+  await cluster.notify({ isFilled: true, reachedMs, copy });
   expect([cluster.standby.state, ...cluster.reasons]).toEqual(["Repairing", "StandbyLagging"]);
-  await cluster.tell({ isFilled: false, source: { ...SOURCE, folder: "orders-2" } });
+  await cluster.notify({ isFilled: false, source: { ...SOURCE, folder: "orders-2" } });
   expect(cluster.standby).toEqual({
     state: "Filling",
     reportedMs: cluster.nowMs,
@@ -294,8 +294,8 @@ test.each([
     const cluster = await Standby.cluster();
     await cluster.put();
     let restoreMetadata = await cluster.play.copyMetadata();
-    await cluster.tell({ source: SOURCE });
-    await cluster.tell({ isFilled: true });
+    await cluster.notify({ source: SOURCE });
+    await cluster.notify({ isFilled: true });
     const following = cluster.sent("s");
     if (copied === "Following") restoreMetadata = await cluster.play.copyMetadata();
     if (isPromoted) await cluster.promote();
@@ -316,7 +316,7 @@ test("a metadata rebuild recovers a promoted standby even if the rebuild starts 
   const cluster = await Standby.cluster();
   await cluster.put();
   const stale = toTopology(cluster.play.state, []);
-  await cluster.tell({ source: SOURCE });
+  await cluster.notify({ source: SOURCE });
   await cluster.promote();
   const input = { ...ADOPTION, nowMs: cluster.nowMs };
   const first = rebuildFrom(emptyState(stale.clusterId), stale, input);
@@ -328,7 +328,7 @@ test("a promoted table keeps the `leaders` mode that it inherited from its sourc
   const cluster = await Standby.cluster();
   const before = toTopology(cluster.play.state, []);
   await cluster.put();
-  await cluster.tell({ source: { ...SOURCE, slots: 64, leaders: "Together" } });
+  await cluster.notify({ source: { ...SOURCE, slots: 64, leaders: "Together" } });
   await cluster.promote();
   const input = { ...ADOPTION, nowMs: cluster.nowMs + 60_000 };
   const restored = rebuildFrom(emptyState(before.clusterId), before, input);
@@ -379,11 +379,11 @@ test("the manager asks the replicator to check a promotion's target backup only 
   const ask = (backup: string) => cluster.play.post("/v1/tables/s/standby/check", { backup });
   expect(await ask("a")).toMatchObject({ isAnswered: false });
   const problem = { reason: "BackupNotFound", message: "no such backup" };
-  expect((await cluster.tell({ checked: { moment: { backup: "a" }, problem } })).check).toEqual({ backup: "a" });
+  expect((await cluster.notify({ checked: { moment: { backup: "a" }, problem } })).check).toEqual({ backup: "a" });
   expect(await ask("a")).toMatchObject({ isAnswered: true, problem });
   expect(await ask("b")).toMatchObject({ isAnswered: false });
   await cluster.play.pass(6000);
-  const { check, spec } = await cluster.tell({ checked: { moment: { backup: "b" } } });
+  const { check, spec } = await cluster.notify({ checked: { moment: { backup: "b" } } });
   expect([check, spec.promote]).toEqual([undefined, undefined]);
   expect(await ask("b"), "an old answer does not count").toMatchObject({ isAnswered: false });
 });

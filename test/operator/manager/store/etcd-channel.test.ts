@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { EtcdMetadataStore, type EtcdStoreOptions } from "../../../../operator/manager/store/etcd-store.ts";
 import { askEtcd, type Etcd, type EtcdTls, hasEtcd, startEtcd } from "../../../support/managers/etcd.ts";
-import { TestAuthority, type TestCertificate } from "../../../support/network/certificates.ts";
+import { TestCa, type TestCertificate } from "../../../support/network/certificates.ts";
 import { type CountingProxy, startCountingProxy } from "../../../support/network/counting-proxy.ts";
 
 const clock = new SystemClock();
@@ -23,12 +23,12 @@ async function ask(options: EtcdStoreOptions): Promise<unknown> {
 
 describe.runIf(hasEtcd())("an etcd whose certificate names only addresses", () => {
   let etcd: Etcd;
-  let authority: TestAuthority;
+  let authority: TestCa;
   let tls: EtcdTls;
   const server = (addresses: readonly string[]) => authority.issue("etcd", { addresses });
 
   beforeAll(async () => {
-    authority = await TestAuthority.create("etcd-ca");
+    authority = await TestCa.create("etcd-ca");
     tls = { ca: authority.ca, server: await server(["127.0.0.1"]), client: await authority.issue("client") };
     etcd = await startEtcd(tls, "127.0.0.1");
   });
@@ -43,7 +43,7 @@ describe.runIf(hasEtcd())("an etcd whose certificate names only addresses", () =
   test("is reachable by IP address only if its certificate lists that address and the CA is trusted", async () => {
     expect(etcd.url).toContain("https://127.0.0.1:");
     expect(await byAddress()).toBeUndefined();
-    const stranger = await TestAuthority.create("stranger");
+    const stranger = await TestCa.create("stranger");
     await expect(byAddress(stranger.ca)).rejects.toThrow(/certificate/);
     await etcd.show(await server(["127.0.0.2"]));
     await expect(byAddress()).rejects.toThrow("IP: 127.0.0.1 is not in the cert's list");

@@ -7,7 +7,7 @@ import type { EtcdCredentials } from "../../../../operator/manager/store/etcd-cr
 import { EtcdMetadataStore } from "../../../../operator/manager/store/etcd-store.ts";
 import { testMetadataStore } from "../../../contract/metadata-store.contract.ts";
 import { askEtcd, type Etcd, type EtcdTls, hasEtcd, startEtcd } from "../../../support/managers/etcd.ts";
-import { TestAuthority, type TestCertificate } from "../../../support/network/certificates.ts";
+import { TestCa, type TestCertificate } from "../../../support/network/certificates.ts";
 
 const clock = new SystemClock();
 const write = (key: string, value: string) => ({ kind: "put" as const, key, value: Buffer.from(value) });
@@ -48,8 +48,8 @@ describe.runIf(hasEtcd())("on a real etcd", () => {
   test("reads, lease renewals and later writes all succeed although two of three endpoints are down", async () => {
     const silent = createServer().listen(0, "127.0.0.1");
     await once(silent, "listening");
-    const away = ["http://127.0.0.1:1", `http://127.0.0.1:${(silent.address() as AddressInfo).port}`];
-    const store = new EtcdMetadataStore({ endpoints: [etcd?.url ?? "", ...away], timeoutMs: 1000 }, clock);
+    const down = ["http://127.0.0.1:1", `http://127.0.0.1:${(silent.address() as AddressInfo).port}`];
+    const store = new EtcdMetadataStore({ endpoints: [etcd?.url ?? "", ...down], timeoutMs: 1000 }, clock);
     const some = Array.from({ length: 50 }, (_, i) => i);
     for (const _ of some) await store.get("/t/x");
     const lease = await store.grantLease(60_000);
@@ -89,13 +89,13 @@ describe.runIf(hasEtcd())("on an etcd with TLS and users", () => {
   let credentials: EtcdCredentials;
 
   beforeAll(async () => {
-    const authority = await TestAuthority.create("etcd");
+    const authority = await TestCa.create("etcd");
     tls = {
       ca: authority.ca,
       server: await authority.issue("server"),
       client: await authority.issue("manager"),
     };
-    stranger = await (await TestAuthority.create("stranger")).issue("manager");
+    stranger = await (await TestCa.create("stranger")).issue("manager");
     etcd = await startEtcd(tls);
     const { url } = etcd;
     for (const [path, body] of [

@@ -19,7 +19,7 @@ import {
 /** The replicas replace their leader by themselves, and every node finds the new one. */
 export async function noManagers(cluster: ConsistentCluster): Promise<void> {
   const { world } = cluster;
-  await inflict(cluster, world.pick(["killManagers", "storeAway"]));
+  await inflict(cluster, world.pick(["killManagers", "storeDown"]));
   for (let count = 0; count < 2; count++) {
     const machine = pickLeader(cluster);
     const name = world.pick(["kill", "powerCut", "pause", "isolate"] as const);

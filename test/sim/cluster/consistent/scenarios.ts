@@ -40,7 +40,7 @@ const MANAGER_FAULTS: readonly FaultName[] = [
   "pauseManager",
   "lateRequests",
   "badStore",
-  "storeAway",
+  "storeDown",
 ];
 const DISK_FAULTS: readonly FaultName[] = ["powerCut", "blackout", "save", "dropLog", "lostDisk", "restore"];
 const CHANGES: readonly FaultName[] = ["handOver", "failOver", "drain", "join", "changeReplicas", "cancelMoves"];

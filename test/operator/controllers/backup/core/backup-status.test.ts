@@ -58,9 +58,9 @@ test("the status rounds the restorable window inwards to whole seconds, and adva
 test("the status keeps the restorable window during a manager outage and right after a manager election", () => {
   const status = { backup: { restorableUntil: "2026-01-02T03:05:00Z" }, conditions: backupConditions(seen({}), FACTS) };
   const settling = seen({ health: "unknown" }, status);
-  const away = { ...settling, manager: { kind: "Unavailable", message: "none" } } as const;
-  expect([healthOf(settling), healthOf(away)]).toEqual([["True Archiving"], ["Unknown ManagerUnavailable"]]);
-  expect([backupPartOf(settling), backupPartOf(away)]).toEqual([{ backup: status.backup }, { backup: status.backup }]);
+  const down = { ...settling, manager: { kind: "Unavailable", message: "none" } } as const;
+  expect([healthOf(settling), healthOf(down)]).toEqual([["True Archiving"], ["Unknown ManagerUnavailable"]]);
+  expect([backupPartOf(settling), backupPartOf(down)]).toEqual([{ backup: status.backup }, { backup: status.backup }]);
 });
 
 test("BackupHealthy reports a specific cause such as ImagePullFailed in preference to ArchiverSilent", () => {

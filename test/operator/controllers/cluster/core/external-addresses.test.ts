@@ -9,7 +9,7 @@ import type { ClusterObservation, Pod, Service } from "../../../../../operator/c
 import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
 import { ClientCertificateReader } from "../../../../../operator/controllers/tls/client-certificate-reader.ts";
 import { issuedCertificate } from "../../../../../operator/resources/certificates.ts";
-import { TestAuthority } from "../../../../support/network/certificates.ts";
+import { TestCa } from "../../../../support/network/certificates.ts";
 import {
   base64,
   hashPassword,
@@ -144,9 +144,9 @@ describe("Services", () => {
 
 describe("a node's address", () => {
   const pending = [serviceOf(1, "LoadBalancer")];
-  const told = (host: string, port: number) => managerWith({ "demo-nodes-1": { host, port } });
+  const reported = (host: string, port: number) => managerWith({ "demo-nodes-1": { host, port } });
   const machines = (addresses?: readonly string[]) => new Map([["m1", addresses]]);
-  const old = { services: NODE_PORTS, manager: told("old", 30_001) };
+  const old = { services: NODE_PORTS, manager: reported("old", 30_001) };
   const cases: [string, object, Partial<ClusterObservation>, string | undefined][] = [
     ["the load balancer's IP", BALANCED, { services: BALANCERS }, "203.0.113.1:6379"],
     [
@@ -170,7 +170,7 @@ describe("a node's address", () => {
     [
       "removed when the load balancer is gone",
       BALANCED,
-      { services: pending, manager: told("203.0.113.1", 6379) },
+      { services: pending, manager: reported("203.0.113.1", 6379) },
       undefined,
     ],
     [
@@ -319,10 +319,10 @@ describe("TLS", () => {
       const { dnsNames, ipAddresses } = issuedCertificate(PLACE, { issuerRef }, hosts).spec as Record<string, string[]>;
       return [dnsNames?.filter((name) => name.endsWith(".com")), ipAddresses];
     };
-    const away = { manager: { kind: "Unavailable", message: "" } } as const;
+    const down = { manager: { kind: "Unavailable", message: "" } } as const;
     const names = ["r0.com", "r1.com", "r2.com"];
-    expect(specOf({ ...BALANCED, hostTemplate: "r{ordinal}.com" }, away)).toEqual([names, undefined]);
-    expect(specOf({ ...BALANCED, hostTemplate: "{name}.com" }, away)).toEqual([[], undefined]);
+    expect(specOf({ ...BALANCED, hostTemplate: "r{ordinal}.com" }, down)).toEqual([names, undefined]);
+    expect(specOf({ ...BALANCED, hostTemplate: "{name}.com" }, down)).toEqual([[], undefined]);
     const own = { ...serviceOf(0, "LoadBalancer", { hostname: "seed.com" }), metadata: { name: "demo" } };
     const addresses = ["203.0.113.0", "203.0.113.1", "203.0.113.2"];
     expect(specOf(BALANCED, { services: [own], manager: managerWith(OF_BALANCERS) })).toEqual([
@@ -332,7 +332,7 @@ describe("TLS", () => {
   });
 
   test("CertificateAtRisk lists the announced hosts that the certificate does not cover", async () => {
-    const authority = await TestAuthority.create("authority");
+    const authority = await TestCa.create("authority");
     const { cert, key } = await authority.identity("demo", { names: ["*.team.svc", "*.example.com"] });
     const secret = { metadata: {}, data: { "tls.crt": base64(cert), "tls.key": base64(key) } };
     const reader = new ClientCertificateReader();

@@ -92,11 +92,11 @@ test.each<[string, (number: number) => NodeReply]>([
   ],
 ])(
   "a disk warning emits an event when it appears, but not when only the set of affected nodes changes: %s",
-  (reason, troubled) => {
+  (reason, unhealthy) => {
     const cluster = new Reconciles();
     const counts = [[], [1], [1, 2], [2], [0, 1, 2], [], [0]].map((numbers) => {
       const members = [0, 1, 2].map((number) =>
-        numbers.includes(number) ? troubled(number) : node(number, disk("Ok")),
+        numbers.includes(number) ? unhealthy(number) : node(number, disk("Ok")),
       );
       return cluster.next({ manager: leads(3, { members }) }).filter((event) => event === `Warning ${reason}`).length;
     });

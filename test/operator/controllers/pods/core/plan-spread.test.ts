@@ -68,8 +68,8 @@ const leaving = (ordinal: number) => `demo-nodes-${ordinal} holds nothing and le
 
 describe("scaling in", () => {
   test("sends the new node count to the manager before it drains any node", () => {
-    const told = scene({ replicas: 3, members: five(), over: { manager: { ...leads(5, { members: five() }) } } });
-    expect(planOf(told)).toEqual({ nodes: 5, steps: [], progress: "telling the managers to remove demo-nodes-4" });
+    const reported = scene({ replicas: 3, members: five(), over: { manager: { ...leads(5, { members: five() }) } } });
+    expect(planOf(reported)).toEqual({ nodes: 5, steps: [], progress: "telling the managers to remove demo-nodes-4" });
   });
 
   test("drains all surplus nodes at once", () => {

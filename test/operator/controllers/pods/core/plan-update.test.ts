@@ -247,8 +247,8 @@ describe("a rolling update", () => {
     expect(plan({ old: NODES, open, over: { manager: behind } }).next).toBeUndefined();
     const lost = leads(3, { slots: { total: 8, withLeader: 7, underReplicated: 1, lost: 1 } });
     expect(plan({ old: NODES, open, over: { manager: lost } }).next).toBe("demo-nodes-2");
-    const away = { kind: "Unavailable", message: "no manager is ready" } as const;
-    expect(plan({ old: NODES, open, over: { manager: away } }).next).toBeUndefined();
+    const down = { kind: "Unavailable", message: "no manager is ready" } as const;
+    expect(plan({ old: NODES, open, over: { manager: down } }).next).toBeUndefined();
     expect(plan({ old: NODES, spec: { update: { paused: true } } })).toMatchObject({ reason: "", next: undefined });
   });
 });

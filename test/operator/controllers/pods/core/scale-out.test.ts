@@ -50,14 +50,14 @@ class Growing {
   readonly #watch = new ClaimWatch(this.clock);
   status: ClusterStatus = { clusterID: CLUSTER_ID };
   /** The number of nodes that the managers expect. */
-  told: number;
+  declared: number;
   readonly events: string[] = [];
   readonly members = new Map<string, Partial<NodeReply>>();
   #sets: ClusterObservation["sets"] = [];
 
   constructor(replicas: number, maxReplicas?: number, zones = "") {
     this.nodes = { replicas, maxReplicas, zones: [...zones].map((name) => ({ name })) };
-    this.told = replicas;
+    this.declared = replicas;
     this.settle();
   }
 
@@ -87,7 +87,7 @@ class Growing {
     );
     if (writes > 0) this.#sets = sets.map(({ object }) => object) as unknown as ClusterObservation["sets"];
     if (writes < 2) return;
-    this.told = plan.desired?.spec.nodes ?? this.told;
+    this.declared = plan.desired?.spec.nodes ?? this.declared;
     for (const { kind, node } of plan.spread?.steps ?? []) {
       const drained = { state: "draining", drainedBy: "operator", replicas: 0 } as const;
       if (kind === "retire") this.members.delete(node.name);
@@ -114,7 +114,7 @@ class Growing {
     for (let unchanged = 0, last = ""; unchanged < 2; ) {
       this.reconcile();
       this.join();
-      const now = JSON.stringify([[...this.members], [...this.pods], this.told, this.status.nodes?.desired]);
+      const now = JSON.stringify([[...this.members], [...this.pods], this.declared, this.status.nodes?.desired]);
       unchanged = now === last ? unchanged + 1 : 0;
       last = now;
     }
@@ -147,7 +147,7 @@ class Growing {
       });
     });
     const { moves, pressure } = this;
-    const manager = leads(this.told, {
+    const manager = leads(this.declared, {
       members,
       featureLevel: 4,
       behind: { config: this.behind, credentials: [] },
@@ -438,13 +438,13 @@ describe("a cluster that scaled out automatically from three to five nodes", () 
       Object.assign(cluster.nodes, edit);
       cluster.settle();
     }
-    expect([cluster.members.size, cluster.told, cluster.status.nodes?.desired]).toEqual([count, count, count]);
+    expect([cluster.members.size, cluster.declared, cluster.status.nodes?.desired]).toEqual([count, count, count]);
     expect(cluster.events).toHaveLength(2);
   });
 
   test.each<[string, (cluster: Growing) => unknown]>([
     ["the status is lost", (c) => Object.assign(c, { status: { clusterID: CLUSTER_ID } })],
-    ["an older copy of the metadata is restored", (c) => Object.assign(c, { told: 3 })],
+    ["an older copy of the metadata is restored", (c) => Object.assign(c, { declared: 3 })],
   ])("keeps five nodes if %s", (_, change) => {
     const cluster = grownCluster();
     change(cluster);
@@ -493,7 +493,7 @@ test.each(seeds({ first: 4, count: 6 }))(
       else if (kind < 10) cluster.join();
       const { replicas, maxReplicas } = nodes;
       // Managers that have not heard of a lower number yet restore theirs.
-      const known = cluster.hasManager ? Math.max(count, cluster.told) : count;
+      const known = cluster.hasManager ? Math.max(count, cluster.declared) : count;
       if (maxReplicas !== undefined) count = Math.max(replicas, Math.min(known, maxReplicas));
       else if (replicas !== oldReplicas) count = replicas;
       cluster.reconcile(random.nextBelow(3));
@@ -507,7 +507,7 @@ test.each(seeds({ first: 4, count: 6 }))(
     }
     Object.assign(fill(cluster, 30), { spec: {}, hasManager: true, moves: moveSummary() });
     if (cluster.nodes.maxReplicas !== undefined)
-      count = Math.max(count, Math.min(cluster.told, cluster.nodes.maxReplicas));
+      count = Math.max(count, Math.min(cluster.declared, cluster.nodes.maxReplicas));
     expect(cluster.settle()).toBe(count);
   },
 );

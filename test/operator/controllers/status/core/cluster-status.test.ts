@@ -40,10 +40,10 @@ const behind = (config: string[], credentials: string[]): Partial<StatusReply> =
 describe("live options", () => {
   test("keep the cluster Updating until the managers and all nodes have them, and restart no pod", () => {
     const edited = { nodes: { config: { maxClients: 5, fsync: "always" } } };
-    const told = look(observe(edited, { manager: leads(3) }));
-    expect(told.plan.desired?.spec.nodeConfig).toEqual({ maxClients: "5", fsync: "always" });
-    expect(told.plan.blueprint?.nodeFlags).toEqual({});
-    expect(told.condition("Updating")).toMatch(/^True ApplyingOptions: sending the new node options/);
+    const reported = look(observe(edited, { manager: leads(3) }));
+    expect(reported.plan.desired?.spec.nodeConfig).toEqual({ maxClients: "5", fsync: "always" });
+    expect(reported.plan.blueprint?.nodeFlags).toEqual({});
+    expect(reported.condition("Updating")).toMatch(/^True ApplyingOptions: sending the new node options/);
     const waiting = look(observe({}, { manager: leads(3, behind(["demo-nodes-1"], [])) }));
     expect(waiting.plan.desired).toBeUndefined();
     expect(waiting.condition("Updating")).toMatch(/^True ApplyingOptions: .*demo-nodes-1/);
@@ -90,9 +90,9 @@ describe("a component that is not running", () => {
     ["slot leaders", all, "WaitingForLeaders"],
   ])("is reported as a wait, not a failure, while a cluster starts or resumes: %s", (_, over, reason) => {
     for (const before of [{}, ready("Unknown", "WaitingForEtcd"), ready("True", "Suspended")]) {
-      const told = words({ ...before, ...over });
-      expect(told).toEqual(expect.arrayContaining([`Ready Unknown ${reason}`, `Reconciling True ${reason}`]));
-      expect(told?.filter((word) => /Unavailable|WithoutLeader|Behind/.test(word))).toEqual([]);
+      const reported = words({ ...before, ...over });
+      expect(reported).toEqual(expect.arrayContaining([`Ready Unknown ${reason}`, `Reconciling True ${reason}`]));
+      expect(reported?.filter((word) => /Unavailable|WithoutLeader|Behind/.test(word))).toEqual([]);
     }
   });
 
@@ -177,15 +177,15 @@ describe("CredentialsApplied", () => {
   });
 
   test("is True only if every process that reports its cluster secret uses the current one", () => {
-    const told = (ids: readonly (readonly string[] | undefined)[], leader: readonly string[]) => {
+    const reported = (ids: readonly (readonly string[] | undefined)[], leader: readonly string[]) => {
       const manager = leads(2, { secretIds: [...leader] });
       const nodes = manager.nodes.map((node, i) => ({ ...node, ...(ids[i] ? { secretIds: [...ids[i]] } : {}) }));
       return look(observe({ nodes: { replicas: 2 } }, { manager: { ...manager, nodes }, secretIds: ["a", "b"] }));
     };
     const now = ["a", "b"];
-    expect(told([now, now], now).condition("CredentialsApplied")).toMatch(/^True/);
-    expect(told([now, undefined], now).condition("CredentialsApplied")).toMatch(/^True/);
-    expect(told([["b", "a"], now], ["a"]).condition("CredentialsApplied")).toBe(
+    expect(reported([now, now], now).condition("CredentialsApplied")).toMatch(/^True/);
+    expect(reported([now, undefined], now).condition("CredentialsApplied")).toMatch(/^True/);
+    expect(reported([["b", "a"], now], ["a"]).condition("CredentialsApplied")).toBe(
       "False Applying: the current cluster secret is not in use yet on the leading manager, demo-nodes-0",
     );
   });
@@ -196,7 +196,7 @@ describe("CredentialsApplied", () => {
 });
 
 describe("DataAtRisk", () => {
-  const told = {
+  const reported = {
     type: "DataAtRisk",
     status: "True",
     reason: "SlotsLost",
@@ -205,7 +205,7 @@ describe("DataAtRisk", () => {
   } as const;
   const knowing = (spec: object, over: Partial<ClusterObservation>) => {
     const observation = observe(spec, over);
-    const live = { ...observation.live, status: { ...observation.live.status, conditions: [told] } };
+    const live = { ...observation.live, status: { ...observation.live.status, conditions: [reported] } };
     return { before: live.status, after: look({ ...observation, live }).status };
   };
   const lost = (count: number) =>
@@ -216,7 +216,7 @@ describe("DataAtRisk", () => {
     ["the cluster is suspended", { suspend: true }, {}],
   ])("keeps its last value and emits no event while %s", (_, spec, over) => {
     const { before, after } = knowing(spec, over);
-    expect(after.conditions).toContainEqual(told);
+    expect(after.conditions).toContainEqual(reported);
     expect(eventsOfCluster(before, after).map(({ reason }) => reason)).not.toContain("SlotsLost");
     expect(look(observe(spec, over)).condition("DataAtRisk")).toBeUndefined();
   });
@@ -245,7 +245,7 @@ describe("an unfinished update is not reported as done", () => {
     const after = look({ ...observation, live: { ...observation.live, status: before } }).status;
     expect(after.conditions).toContainEqual(updating(reason));
     const news = eventsOfCluster(before, after).map((one) => one.reason);
-    expect(news.filter((told) => ["Updated", "OptionsApplied"].includes(told))).toEqual([]);
+    expect(news.filter((reported) => ["Updated", "OptionsApplied"].includes(reported))).toEqual([]);
     return after;
   };
 
@@ -417,9 +417,9 @@ describe("moves", () => {
     expect(old.desired).toBeUndefined();
     expect(old.outcomes.at(-1)?.result).toMatchObject({ message: expect.stringMatching(/^spec.placement needs/) });
     const manager = leads(3, { maxFeatureLevel: 2 });
-    const told = look(observe(spec, { manager })).plan.desired?.spec ?? null;
-    expect(told).toMatchObject(spec);
-    const knowing = { ...manager, cluster: { ...manager.cluster, spec: told } };
+    const reported = look(observe(spec, { manager })).plan.desired?.spec ?? null;
+    expect(reported).toMatchObject(spec);
+    const knowing = { ...manager, cluster: { ...manager.cluster, spec: reported } };
     expect(look(observe(spec, { manager: knowing })).plan.desired).toBeUndefined();
   });
 

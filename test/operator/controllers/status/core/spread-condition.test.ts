@@ -78,7 +78,7 @@ test("replicas that share machines cause one warning, whose message does not cha
 test.each([
   ["0.2.0", false],
   ["0.3.0", true],
-])("node pods get their machine's name only from version 0.3.0 (version %s: %s)", (version, isTold) => {
+])("node pods get their machine's name only from version 0.3.0 (version %s: %s)", (version, isReported) => {
   const observation = observe({ version }, { manager: leads(3), pods: readyPods("manager", 3) });
   const { children } = planCluster({
     observation,
@@ -89,5 +89,5 @@ test.each([
   const nodes = children.find(
     ({ resource, object }) => resource.kind === "StatefulSet" && object.metadata.name === "demo-nodes",
   );
-  expect(JSON.stringify(nodes).includes('"spec.nodeName"')).toBe(isTold);
+  expect(JSON.stringify(nodes).includes('"spec.nodeName"')).toBe(isReported);
 });

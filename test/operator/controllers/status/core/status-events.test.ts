@@ -12,7 +12,7 @@ const ready = (reason = "Ready") => is("Ready", "True", reason);
 const waits = (reason: string, type = "Reconciling") => [is("Ready", "False", reason), is(type, "True", reason)];
 const starts = (reason: string) => [is("Ready", "Unknown", reason), is("Reconciling", "True", reason)];
 const status = (...conditions: Condition[]) => ({ clusterID: "c1", conditions });
-const told = (news: readonly { type: string; reason: string; message: string }[]) =>
+const reported = (news: readonly { type: string; reason: string; message: string }[]) =>
   news.map(({ type, reason, message }) => `${type} ${reason}: ${message}`);
 
 describe("a table's status change", () => {
@@ -70,13 +70,13 @@ describe("a table's status change", () => {
       ["Normal Suspended: Suspended, in words"],
     ],
   ])("%s", (_, before, after, expected) => {
-    expect(told(eventsOfTable(before && { conditions: before }, { conditions: after }))).toEqual(expected);
+    expect(reported(eventsOfTable(before && { conditions: before }, { conditions: after }))).toEqual(expected);
   });
 });
 
 describe("the events of a cluster", () => {
   test("report its creation once, with the cluster id", () => {
-    expect(told(eventsOfCluster(undefined, status(...starts("Creating"))))).toEqual([
+    expect(reported(eventsOfCluster(undefined, status(...starts("Creating"))))).toEqual([
       "Normal Created: created the cluster c1",
     ]);
     expect(eventsOfCluster(status(...starts("Creating")), status(...starts("Creating")))).toEqual([]);
@@ -85,26 +85,26 @@ describe("the events of a cluster", () => {
   test("report the start and end of an update, and distinguish live options from a rolling update", () => {
     const rolling = is("Updating", "True", "RollingUpdate");
     const begun = eventsOfCluster(status(ready()), status(...waits("Updating"), rolling));
-    expect(told(begun)).toEqual([
+    expect(reported(begun)).toEqual([
       "Normal RollingUpdate: RollingUpdate, in words",
       "Normal Updating: Updating, in words",
     ]);
     const further = { ...rolling, message: "two left" };
     expect(eventsOfCluster(status(...waits("Updating"), rolling), status(...waits("Updating"), further))).toEqual([]);
     const done = eventsOfCluster(status(...waits("Updating"), rolling), status(ready()));
-    expect(told(done)).toEqual(["Normal Updated: all pods match the spec", "Normal Ready: Ready, in words"]);
+    expect(reported(done)).toEqual(["Normal Updated: all pods match the spec", "Normal Ready: Ready, in words"]);
     const applying = is("Updating", "True", "ApplyingOptions");
-    expect(told(eventsOfCluster(status(ready(), applying), status(ready())))).toEqual([
+    expect(reported(eventsOfCluster(status(ready(), applying), status(ready())))).toEqual([
       "Normal OptionsApplied: all nodes use the current options",
     ]);
   });
 
   test("report a new node count and new passwords", () => {
     const nodes = (current: number) => ({ ...status(ready()), nodes: { current } });
-    expect(told(eventsOfCluster(nodes(3), nodes(5)))).toEqual(["Normal Scaled: 3 → 5 nodes"]);
+    expect(reported(eventsOfCluster(nodes(3), nodes(5)))).toEqual(["Normal Scaled: 3 → 5 nodes"]);
     expect(eventsOfCluster(nodes(0), nodes(3))).toEqual([]);
     const credentials = (word: "True" | "False") => status(ready(), is("CredentialsApplied", word, "Any"));
-    expect(told(eventsOfCluster(credentials("False"), credentials("True")))).toEqual([
+    expect(reported(eventsOfCluster(credentials("False"), credentials("True")))).toEqual([
       "Normal CredentialsApplied: all nodes use the current passwords",
     ]);
     expect(eventsOfCluster(status(ready()), credentials("True"))).toEqual([]);

@@ -24,16 +24,16 @@ test.each([
   [995, 1000],
   [123_456_789, 120_000_000],
   [1_950_000_000_000, 2_000_000_000_000],
-])("a usage of %d is rounded to %d", (exact, told) => {
-  expect(roundUsage(exact)).toBe(told);
+])("a usage of %d is rounded to %d", (exact, reported) => {
+  expect(roundUsage(exact)).toBe(reported);
 });
 
 test("rounded usage is within a twentieth of the exact value, and rounding is idempotent", () => {
   fc.assert(
     fc.property(fc.maxSafeNat(), (exact) => {
-      const told = roundUsage(exact);
-      expect(Math.abs(told - exact)).toBeLessThanOrEqual(exact / 20);
-      expect(roundUsage(told)).toBe(told);
+      const reported = roundUsage(exact);
+      expect(Math.abs(reported - exact)).toBeLessThanOrEqual(exact / 20);
+      expect(roundUsage(reported)).toBe(reported);
     }),
   );
 });
@@ -56,21 +56,21 @@ test.each<[string, ReturnType<typeof at> | undefined, number | undefined, number
   ["a count that rounds to the same value is ignored", at(120, 60), 123, 120],
   ["the last count stays while the current one is unknown", at(120, 60), undefined, 120],
   ["a timestamp in the future does not delay an update", at(120, -60), 999, 1000],
-])("settleUsage limits how often the key count in the status changes: %s", (_, before, keys, told) => {
+])("settleUsage limits how often the key count in the status changes: %s", (_, before, keys, reported) => {
   const next = settleUsage(before, keys === undefined ? undefined : { keys }, NOW_MS);
-  expect(next?.values.keys).toBe(told);
-  if (before && told === before.values.keys) expect(next).toBe(before);
-  else expect(next?.time).toBe(told === undefined ? undefined : "2026-01-02T03:05:00Z");
+  expect(next?.values.keys).toBe(reported);
+  if (before && reported === before.values.keys) expect(next).toBe(before);
+  else expect(next?.time).toBe(reported === undefined ? undefined : "2026-01-02T03:05:00Z");
 });
 
 test("the byte count in the status changes at most every 20 seconds, like the key count", () => {
-  const told = (minutesAgo: number, keys: number) => {
+  const reported = (minutesAgo: number, keys: number) => {
     const before = { ...at(120, minutesAgo), values: { keys: 120, bytes: 5000 } };
     return settleUsage(before, { keys, bytes: 9000 }, NOW_MS)?.values;
   };
-  expect(told(0.3, 120)).toEqual({ keys: 120, bytes: 5000 });
-  expect(told(0.34, 120)).toEqual({ keys: 120, bytes: 9000 });
-  expect(told(0.5, 200)).toEqual({ keys: 200, bytes: 9000 });
+  expect(reported(0.3, 120)).toEqual({ keys: 120, bytes: 5000 });
+  expect(reported(0.34, 120)).toEqual({ keys: 120, bytes: 9000 });
+  expect(reported(0.5, 200)).toEqual({ keys: 200, bytes: 9000 });
 });
 
 test("under any load, reported usage changes at most every 20 seconds, except when it rises from zero", () => {

@@ -119,9 +119,9 @@ test("an ordered index build shows a percentage, a condition and two events, and
 
 test("the ordered index status keeps its last value while no manager answers", () => {
   const status = statusOf(see(RANGES, { known: store(RANGES, 40) }));
-  const away = statusOf({ ...see(RANGES, { status }), manager: { kind: "Unavailable", message: "down" } });
-  expect(away).toMatchObject({ distribution: "Range", orderedKeys: { percent: 40 } });
-  expect(conditionOf(away, "OrderedKeysReady")).toEqual(conditionOf(status, "OrderedKeysReady"));
+  const down = statusOf({ ...see(RANGES, { status }), manager: { kind: "Unavailable", message: "down" } });
+  expect(down).toMatchObject({ distribution: "Range", orderedKeys: { percent: 40 } });
+  expect(conditionOf(down, "OrderedKeysReady")).toEqual(conditionOf(status, "OrderedKeysReady"));
 });
 
 test("OrderedKeysReady reports an index build that waits for disk space", () => {

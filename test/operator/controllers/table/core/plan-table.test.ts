@@ -381,7 +381,7 @@ test("a table reports a change of its consistency mode, or the loss of a majorit
 test("the status updates the count of migrating slots only when moves begin or end", () => {
   let observation = observeTable();
   const { desired } = plan(observation);
-  const told = [0, 2, 5, 0].map((migrating) => {
+  const reported = [0, 2, 5, 0].map((migrating) => {
     const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0, migrating };
     const known = {
       name: "orders",
@@ -399,11 +399,11 @@ test("the status updates the count of migrating slots only when moves begin or e
     observation = { ...now, live: { ...now.live, status } };
     return status.slots?.migrating;
   });
-  expect(told).toEqual([0, 2, 2, 0]);
+  expect(reported).toEqual([0, 2, 2, 0]);
 });
 
 test("at feature level 1, a table that needs level 2 is sent to the managers only if the cluster is still empty", () => {
-  const isTold = (maxFeatureLevel: number | undefined, replicas: number) => {
+  const isReported = (maxFeatureLevel: number | undefined, replicas: number) => {
     const status = { featureLevel: 1, maxFeatureLevel } as StatusReply;
     const nodes = [{ replicas } as NodeReply];
     const view = { clusterId: CLUSTER_ID, tables: [], nodes: [], acceptedLevel: acceptedLevelOf({ status, nodes }) };
@@ -412,7 +412,7 @@ test("at feature level 1, a table that needs level 2 is sent to the managers onl
         .desired !== undefined
     );
   };
-  expect([isTold(2, 0), isTold(2, 1), isTold(undefined, 0)]).toEqual([true, false, false]);
+  expect([isReported(2, 0), isReported(2, 1), isReported(undefined, 0)]).toEqual([true, false, false]);
 });
 
 test("a Together table that nearly fills its leader's disk emits one event, and the reported percentage changes only in steps", () => {
@@ -448,9 +448,9 @@ test("a Together table that nearly fills its leader's disk emits one event, and 
     undefined,
     undefined,
   ]);
-  const told = look(disk(81));
-  expect(told).toMatch(/^n0 .* 80 % of its disk: enlarge .*storage.size.*leaders: Spread$/);
-  expect([look(disk(84)), look(undefined)]).toEqual([told, told]);
+  const reported = look(disk(81));
+  expect(reported).toMatch(/^n0 .* 80 % of its disk: enlarge .*storage.size.*leaders: Spread$/);
+  expect([look(disk(84)), look(undefined)]).toEqual([reported, reported]);
   expect([look(disk(91)), look(disk(75))].map((message) => /\d+ %/.exec(message ?? "")?.[0])).toEqual(["90 %", "75 %"]);
   expect(look(disk(69))).toBeUndefined();
   expect(look({ ...disk(1), thread: { busyPercent: 95, mainTable: 2 } })).toBeUndefined();

@@ -85,7 +85,7 @@ function store(observation: TableObservation, over: Partial<TableReply> = {}): T
 const usersOf = (request: { readonly spec: TableReply["spec"] } | undefined) =>
   request?.spec.users?.map(({ name, rules, passwordHashes }) => `${name} ${rules} ${passwordHashes}`);
 
-function newsBetween(before: TableObservation, now: TableObservation) {
+function eventsBetween(before: TableObservation, now: TableObservation) {
   const { status, notices } = reportTable(now, planTable(now, hashPassword));
   return eventsOfTable(statusOf(before), status, notices);
 }
@@ -238,7 +238,7 @@ test("the FieldsRefused condition lists all refused fields, and they cause a sin
     expect.stringMatching(/^spec\.quota\.maxBytes: is 0/),
   ]);
   expect([conditionOf(now, "Stalled")?.reason, conditionOf(now, "Available")?.status]).toEqual(["InvalidSpec", "True"]);
-  expect(newsBetween(before, now)).toMatchObject([{ type: "Warning", reason: "InvalidSpec" }]);
+  expect(eventsBetween(before, now)).toMatchObject([{ type: "Warning", reason: "InvalidSpec" }]);
 });
 
 test("a table with users but no password of its own reports AccessAtRisk", () => {
@@ -308,13 +308,13 @@ test("a table that is throttled or full gets the QuotaReached condition, but sta
   ]);
   const full = seen({ isFull: true });
   expect(conditionOf(full, "Ready")?.status).toBe("True");
-  expect(newsBetween(seen({}), full)).toMatchObject([{ type: "Warning", reason: "TableFull" }]);
-  const away: TableObservation = {
+  expect(eventsBetween(seen({}), full)).toMatchObject([{ type: "Warning", reason: "TableFull" }]);
+  const down: TableObservation = {
     ...full,
     live: { ...full.live, status: statusOf(full) },
     manager: { kind: "Unavailable", message: "" },
   };
-  expect([statusOf(away).quota?.usedPercent, conditionOf(away, "QuotaReached")?.reason]).toEqual([75, "TableFull"]);
+  expect([statusOf(down).quota?.usedPercent, conditionOf(down, "QuotaReached")?.reason]).toEqual([75, "TableFull"]);
 });
 
 test("`connectionSecretOmitsSsl` removes the key `ssl` from the connection Secrets of a table and its users", () => {
@@ -347,7 +347,7 @@ test.each(["uid", "a former owner"])(
       'correct spec.quota, or set the annotation pika.io/confirm-eviction: "20" on the PikaTable to delete these keys';
     const why = { reason: "EvictionNotConfirmed", message };
     expect([conditionOf(waiting, "Ready"), conditionOf(waiting, "FieldsRefused")]).toMatchObject([why, why]);
-    expect(newsBetween(see({ ...SPEC, quota: CACHE }, { known: before }), waiting)).toMatchObject([
+    expect(eventsBetween(see({ ...SPEC, quota: CACHE }, { known: before }), waiting)).toMatchObject([
       { type: "Warning", ...why },
     ]);
     expect(plan(waiting)).toMatchObject({

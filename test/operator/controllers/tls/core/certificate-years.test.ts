@@ -28,7 +28,7 @@ function dice(seed: number): () => number {
 interface Habits {
   readonly seed: number;
   /** The longest time that the operator is away. */
-  readonly awayDays: number;
+  readonly downDays: number;
   /** The longest time until etcd is started again with other authorities. */
   readonly etcdDays: number;
   readonly diesOften: boolean;
@@ -36,14 +36,14 @@ interface Habits {
 
 const habits = fc.record({
   seed: fc.nat(),
-  awayDays: fc.integer({ min: 0, max: 25 }),
+  downDays: fc.integer({ min: 0, max: 25 }),
   etcdDays: fc.integer({ min: 0, max: 60 }),
   diesOften: fc.boolean(),
 });
 
 /** Lives so many years in steps of twelve hours. @param harm done at each step. */
 function live(
-  { seed, awayDays, etcdDays, diesOften }: Habits,
+  { seed, downDays, etcdDays, diesOften }: Habits,
   years: number,
   harm: (world: CertificateWorld, roll: number) => void,
 ) {
@@ -61,7 +61,7 @@ function live(
     if (world.nowMs >= backMs) {
       let isDue = true;
       for (let look = 0; look < 8 && isDue; look++) isDue = world.operate(diesOften ? Math.floor(roll() * 3) : 10);
-      if (roll() < 0.02) backMs = world.nowMs + roll() * awayDays * DAY_HOURS * HOUR_MS;
+      if (roll() < 0.02) backMs = world.nowMs + roll() * downDays * DAY_HOURS * HOUR_MS;
     }
     // What has just been written, some have already.
     for (const role of ROLES) if (roll() < 0.5) world.read(role, false);
@@ -93,7 +93,7 @@ test("certificates stay trusted even if the CA's Secret is occasionally lost", (
     fc.property(habits, (each) => {
       // Its certificates can end 30 days later: whoever is away, or renews etcd, takes less.
       const { taken } = live(
-        { ...each, awayDays: each.awayDays / 5, etcdDays: each.etcdDays / 12 },
+        { ...each, downDays: each.downDays / 5, etcdDays: each.etcdDays / 12 },
         10,
         (world, roll) => {
           if (roll < 0.002) world.loseCa();

@@ -8,7 +8,7 @@ import { findIssuanceFault } from "../../../../../operator/controllers/tls/core/
 import type { Secret } from "../../../../../operator/kube/secret-reader.ts";
 import { inputHash } from "../../../../../operator/resources/pod-inputs.ts";
 import { clientTlsParts } from "../../../../../operator/resources/pods.ts";
-import { TestAuthority, type TestLeaf } from "../../../../support/network/certificates.ts";
+import { TestCa, type TestLeaf } from "../../../../support/network/certificates.ts";
 import {
   base64,
   hashPassword,
@@ -24,10 +24,10 @@ const NEW = { ...settings, programVersion: "0.2.0" };
 const PLACE = { namespace: "team", name: "demo", clusterDomain: "cluster.local" };
 const secretRef = { name: "cert" };
 
-let authority: TestAuthority;
+let authority: TestCa;
 let good: Secret;
 beforeAll(async () => {
-  authority = await TestAuthority.create("authority");
+  authority = await TestCa.create("authority");
   good = await issue();
 });
 
@@ -75,7 +75,7 @@ test.each<[string, () => Promise<Secret | undefined>]>([
   ["no value for the key tls.key", () => issue({}, { "tls.key": "" })],
   ["tls.crt is not PEM", () => issue({}, { "tls.crt": "x" })],
   ["tls.key is not the key of tls.crt", async () => issue({}, { "tls.key": await authority.key() })],
-  ["tls.crt was not issued by a CA in", async () => issue({}, { "ca.crt": (await TestAuthority.create("other")).ca })],
+  ["tls.crt was not issued by a CA in", async () => issue({}, { "ca.crt": (await TestCa.create("other")).ca })],
   ["tls.crt has expired", () => issue({ fromDays: -3, untilDays: -2 })],
   ["tls.crt is not valid before", () => issue({ fromDays: 2 })],
 ])(
@@ -134,7 +134,7 @@ test.each([
 ] as const)(
   "TLS is required only after all nodes restart: %s → %s, %i of 3 restarted (managers have %s, are sent %s, status shows %s)",
   (...row) => {
-    const [before, mode, count, tlsMode, told, shown] = row;
+    const [before, mode, count, tlsMode, reported, shown] = row;
     const { cluster, ...leading } = leads(3);
     const manager = {
       ...leading,
@@ -143,7 +143,7 @@ test.each([
     const base = seen({ mode, secretRef }, { given: good, kept: good }, { pods: podsWith(count), manager });
     const status = { ...base.live.status, tls: { clients: { mode: before } } };
     const observation = { ...base, live: { ...base.live, status } };
-    expect([tlsConfigOf(observation).tlsMode, look(observation).status.tls?.clients?.mode]).toEqual([told, shown]);
+    expect([tlsConfigOf(observation).tlsMode, look(observation).status.tls?.clients?.mode]).toEqual([reported, shown]);
   },
 );
 

@@ -1,10 +1,10 @@
 import { generateKeyPairSync } from "node:crypto";
 import { expect, test } from "vitest";
 import { findPemFault } from "../../../../../operator/controllers/tls/core/pem-fault.ts";
-import { TestAuthority } from "../../../../support/network/certificates.ts";
+import { TestCa } from "../../../../support/network/certificates.ts";
 
 test("findPemFault accepts common certificate and key formats, bundles, and surrounding text", async () => {
-  const authority = await TestAuthority.create("a");
+  const authority = await TestCa.create("a");
   const { cert, key } = await authority.issue("leaf");
   expect(findPemFault(authority.ca, "certificate")).toBeUndefined();
   expect(findPemFault(`# the new one\n${authority.ca}\n# the old one\r\n${cert}\n`, "certificate")).toBeUndefined();
@@ -17,7 +17,7 @@ test("findPemFault accepts common certificate and key formats, bundles, and surr
 });
 
 test("findPemFault reports input that is not PEM, is truncated, has the wrong type or is encrypted", async () => {
-  const authority = await TestAuthority.create("a");
+  const authority = await TestCa.create("a");
   const { cert, key } = await authority.issue("leaf");
   expect(findPemFault("rubbish", "certificate")).toBe('has no certificate in PEM ("-----BEGIN CERTIFICATE-----")');
   expect(findPemFault(key, "certificate")).toMatch(/^has no certificate/);

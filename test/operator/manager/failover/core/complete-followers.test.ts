@@ -138,18 +138,18 @@ describe("a leader that does not return", () => {
 });
 
 describe("followers of a standby that lag behind their leader's copy", () => {
-  function obstacleOf(standby: StandbyState, change = (view: LossView) => view) {
+  function blockerOf(standby: StandbyState, change = (view: LossView) => view) {
     const { state, view } = setUp({});
     const tables = new Map([...state.tables].map(([id, one]) => [id, { ...one, table: { ...one.table, standby } }]));
     return explainBlocker({ ...state, tables }, { node: ABSENT, isRestarted: true }, change(view));
   }
 
   test("may replace the leader while the standby's initial copy is still running", () => {
-    expect(obstacleOf("filling")).toBeUndefined();
+    expect(blockerOf("filling")).toBeUndefined();
   });
 
   test("need --accept-data-loss for a failover once the standby serves reads", () => {
-    expect(obstacleOf("following")?.remedy).toContain("--accept-data-loss");
+    expect(blockerOf("following")?.remedy).toContain("--accept-data-loss");
   });
 
   test("do not replace a leader that has restarted and still has the copied data", () => {
@@ -158,7 +158,7 @@ describe("followers of a standby that lag behind their leader's copy", () => {
       isAlive: () => true,
       positionOf: (id) => view.positionOf(id) ?? { term: 1, index: 6, state: REPLICA_CATCHING_UP },
     });
-    expect(obstacleOf("filling", restarted)?.text).toContain("have no follower");
+    expect(blockerOf("filling", restarted)?.text).toContain("have no follower");
   });
 });
 

@@ -13,10 +13,10 @@ const slotOf = (state: ClusterState) => [...state.assignments.values()][0]?.[0] 
 const leaderOf = (state: ClusterState) => slotOf(state).replicas[slotOf(state).leader]?.node;
 
 /** A slot with one replica for each position, on the nodes from 0 on. Node 0 led it and came back with an empty disk. */
-function afterLoss(positions: readonly (ObservedPosition | undefined)[], away: readonly number[] = []) {
+function afterLoss(positions: readonly (ObservedPosition | undefined)[], down: readonly number[] = []) {
   const spec = { slots: 1, replicas: positions.length };
   const placed = planState(withTable(clusterWith(["", "", ""]), "t", spec), planContext());
-  const observed = planContext({ dead: [0, ...away].map(nodeIdOf), positionOf: (id) => positions[id - 1] });
+  const observed = planContext({ dead: [0, ...down].map(nodeIdOf), positionOf: (id) => positions[id - 1] });
   const state = planState(recordStart(placed, registerRequest(0, { nodeId: nodeIdOf(9) })), observed);
   return { state, observed, expectedEpoch: state.epoch };
 }

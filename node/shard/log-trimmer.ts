@@ -12,7 +12,7 @@ const CHECK_EVERY_MS = 1000;
  */
 const ARCHIVE_SHARE = 1 / 4;
 
-export interface LogKeeperDeps {
+export interface LogTrimmerDeps {
   readonly log: Binlog;
   readonly clock: Clock;
   readonly slots: () => Iterable<RetentionSlot>;
@@ -23,22 +23,22 @@ export interface LogKeeperDeps {
   readonly fatal: (error: unknown) => void;
 }
 
-export class LogKeeper {
+export class LogTrimmer {
   /** Segments removed since the start. */
   droppedCount = 0;
-  /** A change takes effect at the next call of `keep`. */
+  /** A change takes effect at the next call of `trim`. */
   limits: RetentionLimits;
-  readonly #deps: LogKeeperDeps;
+  readonly #deps: LogTrimmerDeps;
   #timer: RepeatingTimer | undefined;
   #isStopped = false;
 
-  constructor(limits: RetentionLimits, deps: LogKeeperDeps) {
+  constructor(limits: RetentionLimits, deps: LogTrimmerDeps) {
     this.limits = limits;
     this.#deps = deps;
   }
 
   start(): void {
-    this.#timer = every(this.#deps.clock, CHECK_EVERY_MS, () => this.keep().catch(this.#deps.fatal));
+    this.#timer = every(this.#deps.clock, CHECK_EVERY_MS, () => this.trim().catch(this.#deps.fatal));
   }
 
   async stop(): Promise<void> {
@@ -47,7 +47,7 @@ export class LogKeeper {
   }
 
   /** Runs one retention pass: deletes the segments that are no longer needed, and flushes the slots that pin old segments. */
-  async keep(): Promise<void> {
+  async trim(): Promise<void> {
     const { log, slots, flush, roomBytes } = this.#deps;
     const { segments } = log.index;
     if (segments.length < 2) return;

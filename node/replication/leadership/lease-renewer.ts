@@ -24,12 +24,12 @@ import { grantedByPeersUntilMs } from "../core/lease.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import type { ClockWatch } from "./clock-watch.ts";
 
-export interface GrantAskerDeps {
+export interface LeaseRenewerDeps {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly source: TopologySource;
   readonly lease: Lease;
-  readonly manager: Pick<ManagerPort, "askGrant" | "hurry">;
+  readonly manager: Pick<ManagerPort, "askGrant" | "heartbeatNow">;
   readonly clocks: Pick<ClockWatch, "take" | "useMembers" | "judge">;
   /** Replaces FULL_RATE_NODES, so that a small simulated cluster can behave like a large one. */
   readonly fullRateNodes?: number | undefined;
@@ -88,8 +88,8 @@ function reportedSilenceMsOf(peer: Peer): number {
   return silenceMsOf(peer) - Math.max(0, peer.skippedRounds - 1) * RENEW_MS;
 }
 
-export class GrantAsker {
-  readonly #deps: GrantAskerDeps;
+export class LeaseRenewer {
+  readonly #deps: LeaseRenewerDeps;
   readonly #peers = new Map<NodeId, Peer>();
   #carriedEpoch = 0;
   #managerUntilMs = Number.NEGATIVE_INFINITY;
@@ -104,7 +104,7 @@ export class GrantAsker {
   #timer: Timer | undefined;
   #detectionTimer: Timer | undefined;
 
-  constructor(deps: GrantAskerDeps) {
+  constructor(deps: LeaseRenewerDeps) {
     this.#deps = deps;
   }
 
@@ -127,7 +127,7 @@ export class GrantAsker {
     const peer = this.#peer(channel.peer as NodeId);
     peer.channel = channel;
     // Report the new link at once, because the manager hands no slot over to that node until it knows of the link.
-    if (this.#timer !== undefined) this.#deps.manager.hurry();
+    if (this.#timer !== undefined) this.#deps.manager.heartbeatNow();
     this.#ask(peer, this.#deps.lease.nowMs());
   }
 
@@ -135,7 +135,7 @@ export class GrantAsker {
     const peer = this.#peers.get(channel.peer as NodeId);
     if (peer?.channel !== channel) return;
     peer.channel = undefined;
-    if (this.#timer !== undefined) this.#deps.manager.hurry();
+    if (this.#timer !== undefined) this.#deps.manager.heartbeatNow();
   }
 
   /** Applies a topology's lease voters and revocations. Call it as soon as the topology arrives. */
@@ -223,8 +223,8 @@ export class GrantAsker {
       peer.extraSilenceMs = 0;
       if (isSkipped) peer.skippedRounds++;
       assert(peer.skippedRounds < IDLE_ROUNDS, "an idle link is asked before its vote expires");
-      if (peer.silentRounds === QUIET_ROUNDS && detectionMs < DEFAULT_DETECTION_MS) manager.hurry();
-      if (reportedMs < detectionMs && reportedSilenceMsOf(peer) >= detectionMs) manager.hurry();
+      if (peer.silentRounds === QUIET_ROUNDS && detectionMs < DEFAULT_DETECTION_MS) manager.heartbeatNow();
+      if (reportedMs < detectionMs && reportedSilenceMsOf(peer) >= detectionMs) manager.heartbeatNow();
       if (silenceMs < detectionMs && silenceMsOf(peer) >= detectionMs) onMissed?.(node);
       if (isSkipped) onSkipped?.(node);
       else this.#ask(peer, nowMs);
@@ -251,7 +251,7 @@ export class GrantAsker {
       for (const [node, peer] of this.#peers) {
         const [isNoticed, isReported] = [isDue(silenceMsOf(peer)), isDue(reportedSilenceMsOf(peer))];
         if (isNoticed || isReported) peer.extraSilenceMs = restMs;
-        if (isReported) manager.hurry();
+        if (isReported) manager.heartbeatNow();
         if (isNoticed) onMissed?.(node);
       }
     });
@@ -295,7 +295,7 @@ export class GrantAsker {
     const node = channel.peer as NodeId;
     const peer = this.#peers.get(node);
     if (peer?.channel !== channel) return;
-    if (this.isReportedMissed(node)) this.#deps.manager.hurry();
+    if (this.isReportedMissed(node)) this.#deps.manager.heartbeatNow();
     if (sequence === peer.sequence) peer.schedule.noteAnswered();
     peer.silentRounds = 0;
     peer.skippedRounds = 0;

@@ -2,7 +2,7 @@ import { beforeEach, expect, it } from "vitest";
 import { silentLogger } from "../../../../node/base/log.ts";
 import { type ReplicaId, replicaId, tableId } from "../../../../node/meta/ids.ts";
 import type { Topology, TopologyTable } from "../../../../node/meta/topology/topology.ts";
-import { PositionAnswerer } from "../../../../node/replication/leadership/position-answerer.ts";
+import { PositionServer } from "../../../../node/replication/leadership/position-server.ts";
 import { ReplicationFollower } from "../../../../node/replication/streams/follower.ts";
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../../node/wire/messages.ts";
@@ -14,7 +14,7 @@ import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const TABLE = tableId(1);
-const ASKER = replicaId(1);
+const CANDIDATE = replicaId(1);
 const OTHER = replicaId(2);
 const OWN = replicaId(3);
 const NOTHING = { term: 0, index: 0, crc: 0 };
@@ -34,7 +34,7 @@ class TestChannel {
 
 let replica: SlotReplica;
 let topology: Topology;
-let answerer: PositionAnswerer;
+let server: PositionServer;
 let channel: TestChannel;
 let promisedCount: number;
 let isSuspect: boolean;
@@ -46,7 +46,7 @@ beforeEach(async () => {
   isSuspect = false;
   machine = await ReplicaMachine.withReplicas(1, OWN);
   replica = machine.replica(0);
-  topology = ledBy(ASKER, 9);
+  topology = ledBy(CANDIDATE, 9);
   const logger = silentLogger;
   const deps = { clock: new VirtualClock(), logger, random: () => 0, epoch: () => 9, defer: queueMicrotask };
   follower = new ReplicationFollower({
@@ -55,7 +55,7 @@ beforeEach(async () => {
     findLog: () => undefined,
     wantsTogether: () => true,
   });
-  answerer = new PositionAnswerer({
+  server = new PositionServer({
     host: machine.host,
     follower,
     source: {
@@ -71,23 +71,23 @@ beforeEach(async () => {
 });
 
 function ledBy(leader: ReplicaId, epoch: number): Topology {
-  const ids = [ASKER, OTHER, OWN];
+  const ids = [CANDIDATE, OTHER, OWN];
   const replicas = ids.map((id, i) => ({ id, node: nodeIdOf(i + 1) }));
   const assignment = { term: 3, leader: ids.indexOf(leader), replicas };
   return { ...topologyOf([], epoch), assignments: new Map([[TABLE, [assignment]]]) };
 }
 
 function asked(term: number, more: Partial<AskedSlot> = {}): AskedSlot {
-  return { table: TABLE, slot: 0, replica: ASKER, term, last: NOTHING, ...more };
+  return { table: TABLE, slot: 0, replica: CANDIDATE, term, last: NOTHING, ...more };
 }
 
 async function ask(slot: AskedSlot, wantsPromise: boolean, epoch = 9): Promise<PositionsAnswer | undefined> {
   channel.answers.length = 0;
-  answerer.handlers.positionsAsk(channel, 1, { epoch, wantsPromise, slots: [slot] });
+  server.handlers.positionsAsk(channel, 1, { epoch, wantsPromise, slots: [slot] });
   return await waitFor(() => channel.answers[0]);
 }
 
-it("lists a slot only where it differs from what the asker has", async () => {
+it("lists a slot only where it differs from what the candidate has", async () => {
   replica.becomeFollower(4);
   expect(await ask(asked(5), false)).toEqual({ slots: [] });
   const differs = { ...NOTHING, index: 1 };
@@ -153,7 +153,7 @@ it("answers a promise once it is durable, and makes it to one replica only", asy
   expect(channel.answers).toEqual([]);
   releaseDisk();
   expect(await answer).toEqual({ slots: [] });
-  expect(replica.promised).toEqual({ term: 5, vote: ASKER });
+  expect(replica.promised).toEqual({ term: 5, vote: CANDIDATE });
   expect(promisedCount).toBe(1);
   // The same again, as after a broken link.
   expect(await ask(asked(5), true)).toEqual({ slots: [] });
@@ -175,11 +175,11 @@ it("goes on following in a newer term when an older promise is kept at last", as
   expect(follower.streamOf(TABLE, 0)).toBeDefined();
 });
 
-it("promises nothing to who does not lead by what it knows, unless the asker knows more", async () => {
+it("promises nothing to who does not lead by what it knows, unless the candidate knows more", async () => {
   topology = ledBy(OTHER, 9);
   expect(await ask(asked(5), true)).toMatchObject({ slots: [{ kind: "refusing" }] });
   expect(await ask(asked(5), true, 8)).toMatchObject({ slots: [{ kind: "refusing" }] });
   expect(replica.promised).toBeUndefined();
   expect(await ask(asked(5), true, 10)).toEqual({ slots: [] });
-  expect(replica.promised).toEqual({ term: 5, vote: ASKER });
+  expect(replica.promised).toEqual({ term: 5, vote: CANDIDATE });
 });

@@ -60,9 +60,9 @@ class RecordingLink {
 async function start(options: HarnessOptions & { readonly knowsNoTables?: boolean } = {}) {
   harness = await new Harness({ tables: [{ name: "default", slots: 2 }], ...options }).start();
   const { executors, calls } = harness.node(0);
-  const { answerer, turn } = options.knowsNoTables ? createCalls({ executors }) : calls;
+  const { forwardingServer: serving, turn } = options.knowsNoTables ? createCalls({ executors }) : calls;
   const link = new RecordingLink() as RecordingLink & PeerLink;
-  answerer.onOpen(link);
+  serving.onOpen(link);
   const about = { table: 1, epoch: 1, protocol: 2 as const };
   const parse = (lines: readonly string[]) => lines.map((line) => Argv.of(...line.split(" ")));
   const ask = (send: (id: number) => void) => {
@@ -72,7 +72,7 @@ async function start(options: HarnessOptions & { readonly knowsNoTables?: boolea
   };
   const executor = executors.find(1 as never, 0) as NonNullable<ReturnType<typeof executors.find>>;
   return {
-    answerer,
+    serving,
     executors,
     executor,
     link,
@@ -85,14 +85,14 @@ async function start(options: HarnessOptions & { readonly knowsNoTables?: boolea
     },
     run: (lines: readonly string[], lanes?: readonly number[]) => {
       const run = { ...about, count: lines.length, lanes, slots: lines.map(() => 0), commands: parse(lines) };
-      return ask((id) => answerer.handlers.forwardRun(link, id, { ...run, body: undefined }));
+      return ask((id) => serving.handlers.forwardRun(link, id, { ...run, body: undefined }));
     },
     forward: (lines: readonly string[], over: Partial<Forward> = {}) => {
       const forward = { ...about, scope: { slot: 0 }, commands: parse(lines), isExec: lines.length !== 1 };
-      return ask((id) => answerer.handlers.forward(link, id, { ...forward, watchId: undefined, ...over }));
+      return ask((id) => serving.handlers.forward(link, id, { ...forward, watchId: undefined, ...over }));
     },
     watch: (key: Buffer) =>
-      Number(ask((id) => answerer.handlers.watch(link, id, { table: 1, slot: 0, keys: [{ database: 0, key }] }))[0]),
+      Number(ask((id) => serving.handlers.watch(link, id, { table: 1, slot: 0, keys: [{ database: 0, key }] }))[0]),
   };
 }
 
@@ -116,12 +116,12 @@ test("a node that has its replicas and does not know its tables yet refuses, so 
 });
 
 test("a node that stops answers what it has executed, and hands back the rest", async () => {
-  const { run, forward, stall, answerer } = await start();
+  const { run, forward, stall, serving } = await start();
   const executed = run(["INCR b"], [1]);
   const blocked = forward(["BLPOP c 0"], { lane: 2 });
   stall();
   const waiting = run(["INCR b", "INCR b"], [3, 3]);
-  await answerer.stop();
+  await serving.stop();
   expect([executed, blocked, waiting]).toEqual([[":1"], ["refused"], ["refused", "refused"]]);
   await expectAnswers(run(["INCR b"], [4]), ["refused"]);
 });
@@ -169,16 +169,16 @@ test("forwarded writes are put off while the database is behind, and other clien
 });
 
 test("calls go on as the link has room, and never after its end", async () => {
-  const { run, stall, link, answerer, turn, executor } = await start();
+  const { run, stall, link, serving, turn, executor } = await start();
   for (const lane of [1, 2]) {
     stall()();
     const texts = run(["INCR b"], [lane]);
     link.hasRoom = false;
     await turn.ended();
     expect(executor.executedCount).toBe(lane - 1);
-    if (lane === 2) answerer.onClose(link);
+    if (lane === 2) serving.onClose(link);
     link.hasRoom = true;
-    answerer.onDrain(link);
+    serving.onDrain(link);
     await expectAnswers(texts, [lane === 1 ? ":1" : "refused"]);
   }
   await turn.ended();
@@ -239,28 +239,28 @@ test.each([
   [MAX_WATCHES, 1],
   [2044, 32 * 1024],
 ])("a link has %i watches of %i bytes, and one more for each that it lets go", async (count, sizeBytes) => {
-  const { watch, answerer, link } = await start();
+  const { watch, serving, link } = await start();
   const key = Buffer.alloc(sizeBytes);
   for (let i = 1; i < count; i++) watch(key);
   expect([watch(key), watch(key)]).toEqual([count, Number.NaN]);
-  for (let i = 0; i < 2; i++) answerer.handlers.unwatch(link, 0, { watchId: 5 });
+  for (let i = 0; i < 2; i++) serving.handlers.unwatch(link, 0, { watchId: 5 });
   expect([watch(key), watch(key)]).toEqual([count + 1, Number.NaN]);
 });
 
 test("a watch in a lane counts against the link's limit, unless it is refused", async () => {
-  const { answerer, executor, link, watch } = await start();
+  const { serving, executor, link, watch } = await start();
   const key = Buffer.alloc(32 * 1024);
   const keys = Array.from({ length: 2044 }, () => ({ database: 0, key }));
   const ask = (id: number) => {
     const texts: string[] = [];
     link.answers.set(id, texts);
-    answerer.handlers.laneWatch(link, id, { table: 1, slot: 0, epoch: 1, lane: id, keys });
+    serving.handlers.laneWatch(link, id, { table: 1, slot: 0, epoch: 1, lane: id, keys });
     return texts;
   };
   executor.isServing = false;
   const held = ask(101);
   await expectAnswers(ask(102), ["undefined"]);
-  answerer.handlers.cancel(link, 101);
+  serving.handlers.cancel(link, 101);
   await expectAnswers(held, ["refused"]);
   executor.isServing = true;
   expect(watch(key)).toBe(2);
@@ -292,7 +292,7 @@ test("what a blocked client is told meanwhile does not get between the replies o
 });
 
 test("large replies to many clients stop when the link does not take them", async () => {
-  const { run, link, turn, answerer } = await start();
+  const { run, link, turn, serving } = await start();
   await expectAnswers(run([`SET b ${"v".repeat(300_000)}`]), ["+OK"]);
   link.hasLargeRoom = false;
   for (let lane = 1; lane <= 200; lane++) {
@@ -301,6 +301,6 @@ test("large replies to many clients stop when the link does not take them", asyn
   }
   expect(link.messageCount * 300_000).toBeLessThan(20 * MIB);
   link.hasLargeRoom = true;
-  answerer.onDrain(link);
+  serving.onDrain(link);
   await waitFor(() => link.messageCount === 201);
 });

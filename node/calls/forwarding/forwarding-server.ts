@@ -1,4 +1,4 @@
-/** The answering side of forwarding: the links that peers dialled, each with the calls that came over it. */
+/** The server side of forwarding: the links that peers dialled, each with the calls that came over it. */
 
 import type { TableId } from "../../meta/ids.ts";
 import type { PeerLink, PeerLinkEvents } from "../../peers/peer-link.ts";
@@ -13,7 +13,7 @@ import { AnsweredPeer, type AnsweredPeerDeps } from "./answered-peer.ts";
 /** How long a node that stops waits for peers to take their last answers. */
 const GOODBYE_MS = 2000;
 
-export class Answerer implements PeerLinkEvents {
+export class ForwardingServer implements PeerLinkEvents {
   readonly #deps: AnsweredPeerDeps;
   readonly #peers = new Map<PeerLink, AnsweredPeer>();
   #isStopping = false;

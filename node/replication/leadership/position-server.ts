@@ -24,7 +24,7 @@ import { viewLog } from "../log-view.ts";
 import type { ReplicaFinder } from "../shown-replicas.ts";
 import type { ReplicationFollower } from "../streams/follower.ts";
 
-export interface PositionAnswererDeps {
+export interface PositionServerDeps {
   readonly host: ReplicaFinder;
   readonly follower: ReplicationFollower;
   readonly source: TopologySource;
@@ -34,12 +34,12 @@ export interface PositionAnswererDeps {
   readonly onPromised: () => void;
 }
 
-export class PositionAnswerer {
-  readonly #deps: PositionAnswererDeps;
+export class PositionServer {
+  readonly #deps: PositionServerDeps;
   /** Serializes requests for promises, so that each is decided only after the previous promise is stored. */
   #promising: Promise<void> = Promise.resolve();
 
-  constructor(deps: PositionAnswererDeps) {
+  constructor(deps: PositionServerDeps) {
     this.#deps = deps;
   }
 
@@ -96,7 +96,7 @@ export class PositionAnswerer {
 
   /**
    * Whether this node's topology does not name the asking replica as the leader.
-   * False if this topology is older than the asker's `epoch`.
+   * False if this topology is older than the candidate's `epoch`.
    */
   #isLedByAnother(asked: AskedSlot, epoch: number): boolean {
     const topology = this.#deps.source.current();

@@ -17,7 +17,7 @@ const AWAITED: readonly unknown[] = [
   ...["NoLeader", "StoreUnavailable", "ManagerSettling"],
 ];
 
-export class ManagerTroubles {
+export class ManagerErrorLog {
   readonly #clock: Clock;
   readonly #logger: Logger;
   /** The failures logged since the last success. Each distinct failure is logged, because the first may be the least informative. */

@@ -8,7 +8,7 @@ import { type Clock, delay } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 
-export interface TopologyKeeperDeps {
+export interface TopologySaverDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Writes a topology, and resolves when it is durable. */
@@ -19,15 +19,15 @@ export interface TopologyKeeperDeps {
 
 const RETRY: BackoffOptions = { initialMs: 100, maxMs: 2000 };
 
-export class TopologyKeeper {
+export class TopologySaver {
   /** The topology that is on disk, which a restart would read. */
   kept: Topology | undefined;
-  readonly #deps: TopologyKeeperDeps;
+  readonly #deps: TopologySaverDeps;
   readonly #listeners = new Set<() => void>();
   #unwritten: Topology | undefined;
   #writing: Promise<void> | undefined;
 
-  constructor(deps: TopologyKeeperDeps) {
+  constructor(deps: TopologySaverDeps) {
     this.#deps = deps;
   }
 

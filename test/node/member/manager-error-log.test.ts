@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { type Logger, silentLogger } from "../../../node/base/log.ts";
-import { ManagerTroubles } from "../../../node/member/manager-troubles.ts";
+import { ManagerErrorLog } from "../../../node/member/manager-error-log.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 const refused = new OperatingError("HttpFailed", "GET http://m:9230/ failed", {
@@ -18,24 +18,24 @@ function setUp() {
       lines.push(`${level} ${text}`);
   const logger = { ...silentLogger, info: write("info"), warn: write("warn") };
   const wait = { isLogged: false };
-  return { clock, lines, troubles: [0, 1].map(() => new ManagerTroubles(clock, logger, wait)) };
+  return { clock, lines, errorLog: [0, 1].map(() => new ManagerErrorLog(clock, logger, wait)) };
 }
 
 test("managers that are not there yet are waited for, said once, and a trouble after a while", () => {
-  const { clock, lines, troubles } = setUp();
-  for (const one of troubles) for (const error of [refused, electing, refused]) one.add(error);
+  const { clock, lines, errorLog } = setUp();
+  for (const one of errorLog) for (const error of [refused, electing, refused]) one.add(error);
   expect(lines).toEqual(["info waiting for the managers"]);
   clock.advance(15_000);
-  troubles[0]?.add(refused);
-  troubles[0]?.add(refused);
+  errorLog[0]?.add(refused);
+  errorLog[0]?.add(refused);
   expect(lines).toEqual(["info waiting for the managers", "warn a call to the managers failed"]);
 });
 
 test("what waiting does not heal, and managers that are gone again, are told at once", () => {
-  const { lines, troubles } = setUp();
-  troubles[0]?.add(new OperatingError("ManagerUnproven", "http://m:9230 did not prove the cluster's secret"));
+  const { lines, errorLog } = setUp();
+  errorLog[0]?.add(new OperatingError("ManagerUnproven", "http://m:9230 did not prove the cluster's secret"));
   expect(lines).toEqual(["warn a call to the managers failed"]);
-  troubles[1]?.end();
-  troubles[1]?.add(refused);
+  errorLog[1]?.end();
+  errorLog[1]?.add(refused);
   expect(lines).toHaveLength(2);
 });

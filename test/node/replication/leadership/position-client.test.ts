@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { PositionAsker } from "../../../../node/replication/leadership/position-asker.ts";
+import { PositionClient } from "../../../../node/replication/leadership/position-client.ts";
 import type { MessageName, MessageOf } from "../../../../node/wire/messages.ts";
 import type { AskedSlot, PositionsAsk } from "../../../../node/wire/replication/positions.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
@@ -22,19 +22,19 @@ class TestChannel {
 }
 
 let deferred: (() => void)[];
-let told: string[];
-let asker: PositionAsker;
+let reported: string[];
+let client: PositionClient;
 let channel: TestChannel;
 
 beforeEach(() => {
   deferred = [];
-  told = [];
-  asker = new PositionAsker({ epoch: () => 9, defer: (run) => deferred.push(run) });
-  asker.listen({
-    onLinked: () => told.push("linked"),
-    onUnlinked: () => told.push("unlinked"),
-    onStanding: (_node, { slot }, { kind, last }) => told.push(`${slot} ${kind} ${last.index}`),
-    onAnswered: () => told.push("answered"),
+  reported = [];
+  client = new PositionClient({ epoch: () => 9, defer: (run) => deferred.push(run) });
+  client.listen({
+    onLinked: () => reported.push("linked"),
+    onUnlinked: () => reported.push("unlinked"),
+    onStanding: (_node, { slot }, { kind, last }) => reported.push(`${slot} ${kind} ${last.index}`),
+    onAnswered: () => reported.push("answered"),
   });
   channel = new TestChannel();
 });
@@ -48,12 +48,12 @@ function endTurn(): void {
 }
 
 it("asks for all slots of a turn at once, with and without a promise apart", () => {
-  asker.ask(NODE, slotOf(0), false);
-  asker.onOpen(channel);
-  expect(asker.isLinked(NODE)).toBe(true);
-  asker.ask(NODE, slotOf(1), false);
-  asker.ask(NODE, slotOf(2), false);
-  asker.ask(NODE, slotOf(3), true);
+  client.ask(NODE, slotOf(0), false);
+  client.onOpen(channel);
+  expect(client.isLinked(NODE)).toBe(true);
+  client.ask(NODE, slotOf(1), false);
+  client.ask(NODE, slotOf(2), false);
+  client.ask(NODE, slotOf(3), true);
   endTurn();
   expect(channel.asks).toEqual([
     { id: 1, ask: { epoch: 9, wantsPromise: false, slots: [slotOf(1), slotOf(2)] } },
@@ -62,26 +62,26 @@ it("asks for all slots of a turn at once, with and without a promise apart", () 
 });
 
 it("takes slots that an answer does not list to stand where its own do", () => {
-  asker.onOpen(channel);
-  asker.ask(NODE, slotOf(1, 7), false);
-  asker.ask(NODE, slotOf(2, 8), false);
+  client.onOpen(channel);
+  client.ask(NODE, slotOf(1, 7), false);
+  client.ask(NODE, slotOf(2, 8), false);
   endTurn();
   const listed = { table: tableId(1), slot: 2, kind: "copying", term: 4, last: NOTHING } as const;
-  asker.handlers.positionsAnswer(channel, 1, { slots: [listed] });
-  expect(told).toEqual(["linked", "1 standing 7", "2 copying 0", "answered"]);
-  expect(() => asker.handlers.positionsAnswer(channel, 1, { slots: [] })).toThrow("not asked");
+  client.handlers.positionsAnswer(channel, 1, { slots: [listed] });
+  expect(reported).toEqual(["linked", "1 standing 7", "2 copying 0", "answered"]);
+  expect(() => client.handlers.positionsAnswer(channel, 1, { slots: [] })).toThrow("not asked");
 });
 
 it("counts no answer of a link that another has replaced", () => {
-  asker.onOpen(channel);
-  asker.ask(NODE, slotOf(1), false);
+  client.onOpen(channel);
+  client.ask(NODE, slotOf(1), false);
   endTurn();
   const newer = new TestChannel();
-  asker.onOpen(newer);
-  asker.onClose(channel);
-  asker.handlers.positionsAnswer(channel, 1, { slots: [] });
-  expect(told).toEqual(["linked", "linked"]);
-  asker.onClose(newer);
-  expect(told.at(-1)).toBe("unlinked");
-  expect(asker.isLinked(NODE)).toBe(false);
+  client.onOpen(newer);
+  client.onClose(channel);
+  client.handlers.positionsAnswer(channel, 1, { slots: [] });
+  expect(reported).toEqual(["linked", "linked"]);
+  client.onClose(newer);
+  expect(reported.at(-1)).toBe("unlinked");
+  expect(client.isLinked(NODE)).toBe(false);
 });

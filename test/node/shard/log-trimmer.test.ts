@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LogKeeper } from "../../../node/shard/log-keeper.ts";
+import { LogTrimmer } from "../../../node/shard/log-trimmer.ts";
 import { appendSet, REPLICA, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
 test("once a second old segments go; what pins them is flushed, a full disk borne", async () => {
@@ -14,7 +14,7 @@ test("once a second old segments go; what pins them is flushed, a full disk born
     [1, 0],
   ]);
   const flushed: number[] = [];
-  const keeper = new LogKeeper(
+  const logTrimmer = new LogTrimmer(
     { followerBytes: 1e9, copyBytes: 0, pinnedBytes: 1000 },
     {
       log,
@@ -37,14 +37,14 @@ test("once a second old segments go; what pins them is flushed, a full disk born
     },
   );
   const count = log.index.segments.length;
-  keeper.start();
+  logTrimmer.start();
   await machine.clock.advanceAsync(1500);
   expect(flushed).toEqual([1]);
   expect(log.index.segments.length).toBe(count);
   await machine.clock.advanceAsync(2000);
   expect(flushed).toEqual([1, 1]);
   expect(log.index.segments.length).toBe(1);
-  expect(keeper.droppedCount).toBe(count - 1);
-  await keeper.stop();
+  expect(logTrimmer.droppedCount).toBe(count - 1);
+  await logTrimmer.stop();
   expect(machine.clock.pendingCount).toBe(0);
 });

@@ -10,13 +10,13 @@ import { protocolError } from "../../wire/protocol-error.ts";
 import type { AskedSlot, PositionsAnswer, Standing } from "../../wire/replication/positions.ts";
 import { type Channel, slotKey } from "../channel.ts";
 
-export interface PositionAskerDeps {
+export interface PositionClientDeps {
   readonly epoch: () => number;
   /** Runs a function once, after the other work of this turn. */
   readonly defer: (run: () => void) => void;
 }
 
-/** Receives the answers and link events of a `PositionAsker`. */
+/** Receives the answers and link events of a `PositionClient`. */
 export interface PositionListener {
   /** There is a link to the node: it can be asked. */
   onLinked(node: NodeId): void;
@@ -40,12 +40,12 @@ interface Peer {
   isDeferred: boolean;
 }
 
-export class PositionAsker {
-  readonly #deps: PositionAskerDeps;
+export class PositionClient {
+  readonly #deps: PositionClientDeps;
   readonly #peers = new Map<NodeId, Peer>();
   #listener: PositionListener | undefined;
 
-  constructor(deps: PositionAskerDeps) {
+  constructor(deps: PositionClientDeps) {
     this.#deps = deps;
   }
 

@@ -19,7 +19,7 @@ async function start(options: HarnessOptions = {}) {
   return {
     own,
     links: own.links,
-    asker: calls.asker,
+    forwarder: calls.forwardingClient,
     server,
     client: await own.client(1),
     atLeader: await own.client(0),
@@ -94,8 +94,8 @@ describe("a link that breaks", () => {
 
 describe("calls that are abandoned", () => {
   it("end as if the link broke, while the others on the link get their replies", async () => {
-    const { own, links, asker, client, atLeader } = await start();
-    const peer = asker.find(own.node(0).id);
+    const { own, links, forwarder, client, atLeader } = await start();
+    const peer = forwarder.find(own.node(0).id);
     const release = links.hold("answers");
     const kept = (await own.client(1)).send(command("INCR", "kept"));
     const reader = (await own.client(1)).send(command("GET", "a"));
@@ -110,7 +110,7 @@ describe("calls that are abandoned", () => {
     await kept.expect(":1\r\n");
     // The first answer was nil, and must not be taken for the second.
     await reader.expect(bulk("new"));
-    await waitFor(() => asker.inFlightCount === 0);
+    await waitFor(() => forwarder.inFlightCount === 0);
     await atLeader.send(command("RPUSH", "l", 1) + command("EXISTS", "l")).expect(":1\r\n:1\r\n");
     expect(peer?.link.isOpen).toBe(true);
   });
@@ -145,7 +145,7 @@ describe("without a link", () => {
 
 describe.each(TRANSPORTS)("over %s", (_name, tls) => {
   it.each([200_000, 3 * MIB])("a link that is full of values of %i bytes refuses none", async (sizeBytes) => {
-    const { own, links, asker, server } = await start({ links: { tls, limits: { maxQueuedBytes: 1024 } } });
+    const { own, links, forwarder, server } = await start({ links: { tls, limits: { maxQueuedBytes: 1024 } } });
     const release = links.hold("requests");
     const clients = await Promise.all(Array.from({ length: 10 }, () => own.client(1)));
     const count = sizeBytes > MIB ? 1 : 15;
@@ -156,7 +156,7 @@ describe.each(TRANSPORTS)("over %s", (_name, tls) => {
     const held = () =>
       [...server.clients.all()].filter(({ bufferUse, session }) => session.lane.isHeldUp || bufferUse.inputBytes > MIB);
     await waitFor(() => held().length === 10);
-    expect(asker.inFlightCount * sizeBytes).toBeLessThan(20 * MIB);
+    expect(forwarder.inFlightCount * sizeBytes).toBeLessThan(20 * MIB);
     release();
     for (const client of clients) await client.expect(`${"+OK\r\n".repeat(count)}:${sizeBytes + 1}\r\n`);
     expect(links.peers.flatMap(({ closed }) => closed)).toEqual([]);
@@ -188,14 +188,14 @@ describe.each(TRANSPORTS)("over %s", (_name, tls) => {
 });
 
 it("a client that turns from small replies to large ones and does not read has few of them made", async () => {
-  const { own, client, atLeader, asker, server } = await start();
+  const { own, client, atLeader, forwarder, server } = await start();
   const value = "v".repeat(200_000);
   await atLeader.send(command("SET", "a", value)).expect("+OK\r\n");
   await client.send(command("GET", "b").repeat(200)).expect("$-1\r\n".repeat(200));
   client.socket.pause();
   client.send(command("GET", "a").repeat(300));
   const heldBytes = () => [...server.clients.all()][0]?.bufferUse.outputBytes ?? 0;
-  await waitFor(() => heldBytes() > MIB && asker.inFlightCount === 0);
+  await waitFor(() => heldBytes() > MIB && forwarder.inFlightCount === 0);
   await (await own.client(1)).send(command("STRLEN", "a")).expect(":200000\r\n");
   expect(heldBytes()).toBeLessThan(16 * MIB);
   client.socket.resume();

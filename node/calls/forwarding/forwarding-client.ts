@@ -1,5 +1,5 @@
 /**
- * The asking side of forwarding: the links that this node dialled, by peer. Nothing is queued here. A call that finds
+ * The client side of forwarding: the links that this node dialled, by peer. Nothing is queued here. A call that finds
  * no link, or no room on it, waits in its own lane.
  */
 
@@ -17,14 +17,14 @@ import { LED_SLOTS, type SlotCall } from "../slot-call.ts";
 import { AskedPeer } from "./asked-peer.ts";
 
 /** The interval at which calls that wait for a link check their deadline. */
-const LOOK_AGAIN_MS = 100;
+const RECHECK_MS = 100;
 /** Keeps lane numbers within V8's small integers. They wrap around long after a peer has forgotten the old lanes. */
 const MAX_LANE_NUMBER = 2 ** 30 - 1;
 
 /** Replies of up to this average size are copied in bulk, because a separate copy call for each would cost more than the copying. */
 const SMALL_REPLY_BYTES = 1024;
 
-export class Asker implements PeerLinkEvents {
+export class ForwardingClient implements PeerLinkEvents {
   readonly #peers = new Map<NodeId | undefined, AskedPeer>();
   readonly #waiters: Waiters;
   readonly #turn: Turn;
@@ -36,7 +36,7 @@ export class Asker implements PeerLinkEvents {
   constructor(clock: Clock, turn: Turn, onBroken: () => void) {
     this.#onBroken = onBroken;
     this.#turn = turn;
-    this.#waiters = new Waiters(clock, LOOK_AGAIN_MS);
+    this.#waiters = new Waiters(clock, RECHECK_MS);
   }
 
   readonly handlers = {
@@ -109,7 +109,7 @@ export class Asker implements PeerLinkEvents {
   }
 
   /** Calls `again` once: when a link has opened or has room again, or after a short while. */
-  lookAgain(again: () => void): void {
+  scheduleRetry(again: () => void): void {
     this.#waiters.add(again);
   }
 
