@@ -158,7 +158,7 @@ export interface TableRow {
   readonly lagEntries: number | null;
   /** `bytes` over `quota.maxBytes`; null without that limit. */
   readonly quotaShare: number | null;
-  /** The severity with which `quotaShare` is shown. It is normal for a cache table to stay at its limit. */
+  /** The severity with which `quotaShare` is shown. A table that evicts keys gets no warning at its limit, because that is normal. */
   readonly quotaLevel: Severity;
   /** The table's highest share of the command thread on any node, from 0 to 1. null: not reported. */
   readonly threadShare: number | null;

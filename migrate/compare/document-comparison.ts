@@ -125,7 +125,7 @@ function findMembers(object: Buffer): number[] {
   return offsets;
 }
 
-/** A missing name comes last. */
+/** Compares two member names for sorting. Undefined sorts last. */
 function orderOf(one: Buffer | undefined, other: Buffer | undefined): number {
   if (one === undefined || other === undefined) return one === undefined ? 1 : -1;
   return one.compare(other);

@@ -55,7 +55,7 @@ const BUDGET_BYTES = 64 * 1024 * 1024;
 const SHORT_STRING_BYTES = 8 * 1024;
 const SMALL_COLLECTION_BYTES = 256 * 1024;
 const SPARE_BYTES = 16 * 1024;
-/** PTTL is retried if its round trip takes longer than this, and the delay could explain the difference between the expiries. */
+/** A PTTL round trip above this counts as slow. If that delay could explain why two TTLs differ, they are read again. */
 const PROMPT_REPLY_MS = 50;
 const EXPIRY_TRIES = 3;
 const MAX_REASON_LENGTH = 300;
@@ -221,7 +221,7 @@ export class KeyComparer {
     return undefined;
   }
 
-  /** Compares the remaining times, so the servers' clocks need not agree. */
+  /** Compares the key's expiry on both sides. It uses the remaining TTLs, so the servers' clocks need not agree. */
   async #compareExpiries(key: Buffer, type: ValueType): Promise<Difference | undefined> {
     const { clock } = this.#ends.source.server;
     for (let tries = 1; ; tries++) {

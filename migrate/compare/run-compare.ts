@@ -118,7 +118,8 @@ async function chooseDatabases(ends: Both<CompareEnd>, findings: Findings): Prom
       }
     }
   }
-  // Report only the source's other Kvrocks namespaces. The target's other namespaces belong to other applications.
+  // Warn that the source's other Kvrocks namespaces are not compared.
+  // The target's other namespaces need no warning, because they belong to other applications.
   const hasNamespaces = ends.source.facts.product === "Kvrocks" && named.source === undefined;
   for (const name of hasNamespaces ? await findNamespaces(ends.source.server) : []) {
     const remedy = "compare it with its token as the password, and end the source's URL with /0 to accept that";

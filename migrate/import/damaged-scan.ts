@@ -17,7 +17,7 @@ const END_CURSOR = 2 ** 46;
  */
 const PROBE = { firstStep: 4096, growth: 1.125 };
 
-/** @throws OperatingError `Refused` for an error reply. */
+/** Sends one SCAN. @throws OperatingError `Refused` for an error reply. */
 export type Scan = (cursor: number, count: number) => Promise<Names>;
 
 export interface SalvagedPage extends Names {

@@ -55,7 +55,7 @@ const BATCH_BYTES = 256 * 1024;
  * A larger value is dumped alone.
  */
 const DUMPING_BYTES = 1024 * 1024;
-/** A payload may be twice its MEMORY USAGE estimate, plus this many bytes. */
+/** The size limit of a DUMP reply is twice the key's MEMORY USAGE, plus this many bytes. */
 const SPARE_BYTES = 64 * 1024;
 const SAMPLES = String(MEMORY_SAMPLES);
 

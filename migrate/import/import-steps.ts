@@ -107,8 +107,9 @@ export async function importDatabase(job: DatabaseImport, deps: ImportDeps): Pro
 }
 
 /**
- * Checks that the target has evicted no keys. If it hides its eviction counter, the check pass serves as proof.
- * The result is then inconclusive if the import wrote keys during or after a check pass.
+ * Checks that the target has evicted no keys during the import, normally by `evicted_keys` in INFO.
+ * Without that counter, it relies on the check pass, which has looked up every key in the target.
+ * Later writes could still have caused evictions. So if there were any, the result is then "not checked".
  */
 export async function checkEvictions(room: RoomWatch, outcomes: readonly DatabaseOutcome[]): Promise<Check> {
   const losses = await room.findLosses();

@@ -1,6 +1,10 @@
 /**
- * Copies one key by the first way that works: DUMP and RESTORE; a read by its type and RESTORE; or piece by piece.
- * Keys that are copied at the same time share pipelines. A copy may be repeated after any failure.
+ * Copies one key, using the first of these methods that works:
+ * 1. DUMP on the source, and RESTORE on the target.
+ * 2. One type-specific read, such as HGETALL, and RESTORE of a payload that is built here.
+ * 3. Reading and writing the value in pieces.
+ *
+ * Concurrent copies share pipelines. A copy is safe to retry after any failure.
  */
 
 import type { Clock } from "../../node/base/clock.ts";

@@ -89,8 +89,8 @@ async function probeTarget(target: Server, facts: ServerFacts): Promise<TargetPl
 }
 
 /**
- * Returns whether a table refuses to show its ranges to this user. The import then cannot choose a work key in the same slot as
- * the real key.
+ * Returns whether the target is a table whose key ranges this user may not read.
+ * The import then cannot build a large value under a temporary key and rename it, because it cannot place both keys in one slot.
  */
 async function hidesRanges(target: Server, { product, distribution }: ServerFacts): Promise<boolean> {
   if (product !== "Pika cluster" || distribution !== undefined) return false;

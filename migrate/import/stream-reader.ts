@@ -33,7 +33,7 @@ export async function readServerStream(stream: StreamKey): Promise<SourceStream>
   // Kvrocks does not report the number of groups.
   const groups = isKvrocks || Number(first.get("groups")) > 0 ? await readGroups(stream) : [];
   const lastPendingIds = await Promise.all(groups.map((group) => readLastPendingId(stream, group)));
-  // The last id is read after the groups, so that no group is ahead of the entries.
+  // Read the stream's last id again after the groups. Otherwise a group's position could lie beyond the last copied entry.
   const info = groups.length === 0 ? first : await readInfo();
   const lastId = toId(info.get("last-generated-id"));
   const entriesAdded = Number(info.get("entries-added") ?? 0);

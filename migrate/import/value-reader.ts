@@ -53,7 +53,8 @@ export class Pacer {
   /** Reads one piece. Until the next call, `count` holds the number of elements that were requested. */
   async read(commandFor: (count: number) => Command): Promise<Reply> {
     this.count = Math.min(2 * this.count, this.#ceiling);
-    // Let the ceiling grow back slowly, so that a few large elements do not slow down the rest of the value.
+    // An oversized reply lowers `#ceiling`, the most elements per read.
+    // Raise it again by 2% per read, so that a few large elements do not slow down the rest of the value.
     this.#ceiling = Math.min(Math.ceil(1.02 * this.#ceiling), MAX_PIECE_ELEMENTS);
     for (;;) {
       try {
@@ -222,8 +223,8 @@ export class ValueReader {
   }
 
   /**
-   * Returns the key's type, and refuses a key with several. Before version 4, Pika lets one key have a value of each type.
-   * Its TYPE reports only the first, and never a stream.
+   * Returns the key's type. Throws if the key has values of several types, which the original Pika allows before version 4.
+   * There, TYPE reports only one of them and never a stream, so the other types must be probed.
    */
   async #readType(key: Buffer): Promise<string> {
     const reportedType = String(await this.#source.call(["TYPE", key]));

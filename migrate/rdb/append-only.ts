@@ -49,8 +49,8 @@ export function findRdbFile(source: string): string {
 }
 
 /**
- * Describes the writes of an AOF that its base file lacks, for a "not copied: …" line.
- * Returns undefined if there are none, or if the file is not an AOF base. A running server can append more writes at any time.
+ * Checks whether `path` is the base of an AOF whose incremental files hold later writes. The import does not read those.
+ * If so, returns the text for a "not copied: …" line. The result can change, because a running server keeps appending.
  * @param isMarkedAsBase whether the file's `aof-base` field is set.
  */
 export function findLaterWrites(path: string, isMarkedAsBase: boolean): string | undefined {

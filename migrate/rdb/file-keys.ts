@@ -57,7 +57,10 @@ const PAGE_KEYS = 1000;
 const PAGE_KEY_BYTES = 8 * 1024 * 1024;
 /** The memory budget for all values in flight. */
 const BUDGET_BYTES = 32 * 1024 * 1024;
-/** The assumed ratio of a value's decoded size to its size in the file. Each decoded element is an object. */
+/**
+ * The assumed ratio of a decoded value's memory to its size in the file.
+ * It is high because each element becomes a JavaScript object.
+ */
 const DECODED_GROWTH = 32;
 const DECODED_BYTES = 8 * 1024 * 1024;
 /** The parser yields to the event loop after this many bytes. */

@@ -47,7 +47,7 @@ export type FileRecord =
   | { readonly kind: "aux"; readonly name: string; readonly value: string }
   | { readonly kind: "library"; readonly code: Buffer }
   | { readonly kind: "moduleData"; readonly name: string }
-  /** Data that no import can copy. */
+  /** A record that cannot be imported. `what` describes it for the user. */
   | { readonly kind: "loss"; readonly what: string }
   | { readonly kind: "end" };
 
@@ -201,8 +201,8 @@ export class RecordReader {
   }
 
   /**
-   * Skips a library of a Redis 7.0 release candidate, and returns a loss.
-   * Its fields are name, engine, optional description and code.
+   * Skips a function library in the format of the Redis 7.0 release candidates, and reports it as not importable.
+   * That format has a name, an engine, an optional description and the code.
    */
   #readPrereleaseLibrary(): FileRecord {
     const { cursor } = this;

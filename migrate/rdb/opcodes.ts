@@ -1,4 +1,4 @@
-/** The first bytes of the records of an RDB file that are not keys. docs/formats/rdb-file.md has their layouts. */
+/** The opcodes of an RDB file. Each record other than a key begins with one. docs/formats/rdb-file.md has the records' layouts. */
 
 export const OPCODE = {
   /** Redis Enterprise writes `ramLru` and `slotNumber`. */
@@ -6,7 +6,7 @@ export const OPCODE = {
   slotNumber: 121,
   noEviction: 241,
   hashTemplate: 242,
-  /** In a file of Valkey, this number stands for slots that were being imported. */
+  /** Valkey uses the same opcode for a different record, which describes an unfinished slot migration. */
   keyMetadata: 243,
   slotInfo: 244,
   library: 245,

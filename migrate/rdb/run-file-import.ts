@@ -40,8 +40,8 @@ const NOTHING_WRITTEN = "Nothing was written to the target";
 const UNPACKED = "(unpacked)";
 
 /**
- * Returns whether the target has all of the file's data. Unless the user names a source or target database, each database is
- * copied under the same number.
+ * Imports an RDB file, and returns whether the target now has all of its data.
+ * Each database is copied under the same number, unless the user names a source or target database.
  * @throws OperatingError if the import could not begin or continue, or the signal's reason.
  */
 export async function runFileImport(options: FileImportOptions, deps: ImportDeps): Promise<boolean> {

@@ -1,4 +1,4 @@
-/** Reads a string of an RDB file in pieces, also a compressed one, so that a string of any size takes little memory. */
+/** Reads a plain or LZF-compressed string from an RDB file in pieces, so that even a huge string needs little memory. */
 
 import { refuseUnless } from "../../node/datatypes/dump/rdb-reader.ts";
 import type { FileCursor, StringHead } from "./file-cursor.ts";

@@ -1,6 +1,6 @@
 /**
- * The types of values in an RDB file, and how to find the end of a value without decoding it. A value has no length in
- * front, so even a type that cannot be imported needs its layout here. docs/formats/rdb-file.md lists them.
+ * The value types of an RDB file, and how to skip each without decoding it (docs/formats/rdb-file.md).
+ * Values have no length prefix. So to find the next record, the reader must know the layout even of types that it cannot import.
  */
 
 import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";

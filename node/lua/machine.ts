@@ -1,12 +1,13 @@
 /**
- * One instance of the interpreter, with its own memory and one Lua state. Lua calls JavaScript through *host functions*.
+ * A LuaMachine is one instance of the interpreter, with its own memory and one Lua state.
+ * A *host function* is a JavaScript function that Lua can call. The *supervisor* enforces the limits on time and memory.
  *
  * Invariants
  * 1. Lua can access only its own memory and the host functions that it was given.
  * 2. A host function never calls Lua code. So a script can be paused whenever no host function is running.
- * 3. Lua can catch a LuaError, but no other exception from a host function or the supervisor. If a host function throws such an
- *    exception, only the running Lua thread is lost. If the supervisor does, the state may be half changed, and the machine is
- *    broken.
+ * 3. LuaError is the only JavaScript exception that Lua can catch. Any other exception from a host function makes the running Lua
+ *    thread unusable. An exception from the supervisor makes the whole machine unusable, because it can interrupt Lua in the
+ *    middle of changing its state.
  */
 
 import { copyRange } from "../base/bytes/bytes.ts";

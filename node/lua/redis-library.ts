@@ -79,8 +79,8 @@ export class RedisLibrary {
   }
 
   /**
-   * Implements `redis.call` and `redis.pcall`, and pushes the reply.
-   * Returns the host function's result code, which is `onError` for an error reply.
+   * Implements `redis.call` and `redis.pcall`: runs the command, and pushes its reply onto the Lua stack.
+   * @param onError the code to return after an error reply: RAISE for `redis.call`, or 1 (one result) for `redis.pcall`.
    */
   #call(lua: LuaMachine, onError: number): number {
     const argv = readCommand(lua, this.isRedis74);

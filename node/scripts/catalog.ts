@@ -77,7 +77,7 @@ export class Catalog {
 
 export const EMPTY_CATALOG = new Catalog([]);
 
-/** An upper bound of what `encodeLibrary` gives. */
+/** Returns an upper bound on the library's stored size in bytes, as `encodeLibrary` encodes it. */
 export function sizeOfLibrary({ code, functions }: Library): number {
   return functions.reduce(
     (sum, one) => sum + one.name.length + (one.description?.length ?? 0) + 64,

@@ -24,7 +24,8 @@ export function Dialog(props: {
   const [ref, close] = [useRef<HTMLDialogElement>(null), useRef<HTMLButtonElement>(null)];
   const id = useId();
   useLayoutEffect(() => ref.current?.showModal(), []);
-  // Focus a harmless control: the first input, or else the close button. Do so again when the confirm button disappears.
+  // Focus the first input, or else the close button, so that a stray Enter confirms nothing.
+  // This runs again when `closeLabel` changes, because the confirm button disappears then.
   useLayoutEffect(() => (ref.current?.querySelector("input") ?? close.current)?.focus(), [props.closeLabel]);
   const onClose = () => {
     asked.value = null;

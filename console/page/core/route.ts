@@ -26,7 +26,7 @@ export function parseRoute(fragment: string): Route {
   return { view: "missing", params };
 }
 
-/** Leaves out empty parameters. */
+/** Formats a route as a URL fragment. Empty parameters are left out. */
 export function printRoute(route: Route): string {
   const query = new URLSearchParams(Object.entries(route.params).filter(([, value]) => value !== "")).toString();
   return `#/${printPath(route)}${query === "" ? "" : `?${query}`}`;

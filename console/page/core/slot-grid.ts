@@ -11,7 +11,7 @@ export const EMPTY = -1;
 
 const BADNESS: Readonly<Record<SlotState, number>> = { ok: 0, moving: 1, degraded: 2, offline: 3 };
 
-/** `end` is excluded. */
+/** The slots from `first` up to, but not including, `end`. */
 export interface SlotRange {
   readonly first: number;
   readonly end: number;
@@ -31,7 +31,7 @@ export interface SlotGrid {
   readonly range: SlotRange;
   readonly slotsPerColumn: number;
   readonly states: readonly SlotState[];
-  /** One lane for each node that has a replica of the table. */
+  /** The grid's horizontal bands, one for each node that has a replica of the table. */
   readonly lanes: readonly Lane[];
   /** The highest value of the whole table, so that a shade means the same at each zoom. */
   readonly highest: number;

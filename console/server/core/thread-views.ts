@@ -1,4 +1,4 @@
-/** Lists the tables' shares of the nodes' command threads, either for one table or for one node. Pure. */
+/** Shows how much of the command thread's time tables use: one table on each node, or each table on one node. Pure. */
 
 import type { TableId } from "../../../node/meta/ids.ts";
 import { findThreadPercent } from "../../../node/meta/reports/thread-report.ts";

@@ -266,7 +266,8 @@ export class MasterWatch {
   }
 
   async #readMasterInfo(control: Connection): Promise<Info> {
-    // Read `commandstats` after `keyspace`. If a flush has lowered the key count, the command counters then show that flush too.
+    // Read `commandstats` after `keyspace`. In the other order, a FLUSHALL in between would lower the key count without showing
+    // in the command counters.
     const sections = ["replication", "keyspace", "commandstats", "persistence", ...(this.usesEvents ? ["stats"] : [])];
     const parts = await Promise.all(sections.map((section) => this.#readInfo(control, section)));
     return new Map(parts.flatMap((part) => [...part]));

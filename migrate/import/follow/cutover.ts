@@ -29,7 +29,7 @@ export interface CutoverDeps extends Omit<FollowerDeps, "output" | "fail"> {
   readonly report: (text: string) => void;
 }
 
-/** The source must be without writes for at least this long. */
+/** `pika import finish` succeeds only after it has seen no write to the source for at least this long. */
 export const QUIET_MS = 500;
 const POLL_MS = 5;
 const FEED_PATIENCE_MS = 30_000;
@@ -88,7 +88,7 @@ export class Cutover {
     }
   }
 
-  /** Runs one round of `finish`. Returns undefined if a full pass has become necessary. */
+  /** Makes one attempt to finish the import. Returns undefined if all keys must be copied again first. */
   async #runRound(): Promise<CutoverResult | undefined> {
     const { clock, follower, feed, keyspaces, steps, patience, report, signal } = this.#deps;
     const down = feed.problem === undefined ? undefined : await this.#passBarrier();
@@ -185,7 +185,10 @@ export class Cutover {
     return { census, mismatch: needsPass ? "the ends may have different keys" : undefined };
   }
 
-  /** Watches the keys that were announced more than once for another QUIET_MS. Returns a refusal if one is written. */
+  /**
+   * If the source has reported some keys as changed more than once, watches them for another QUIET_MS.
+   * Returns a refusal if a client writes one of them.
+   */
   async #watchRepeated(): Promise<CutoverResult | undefined> {
     const { clock, signal } = this.#deps;
     const shapes = await this.#writes.readRepeated();

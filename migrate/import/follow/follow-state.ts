@@ -1,4 +1,4 @@
-/** The state file of a following import (docs/formats/import-state.md). It holds no password, key or value. */
+/** The state file of `pika import --follow` (docs/formats/import-state.md). It holds no password, key or value. */
 
 import { readFileSync } from "node:fs";
 import { z } from "zod";

@@ -58,7 +58,7 @@ export class FollowStatus {
     }));
   }
 
-  /** Prints what is new, and returns the status line. */
+  /** Prints any new warnings and notices, and returns the current status line. */
   update(): string {
     const { follower, feed, steps, output, stateFile } = this.#deps;
     const { waitingCount, delayed } = follower.backlog;

@@ -51,7 +51,8 @@ export class KeySync {
   async run(flying: FlyingKey): Promise<void> {
     const { backlog } = this.#deps;
     let failure = await this.#try(flying);
-    // Do not retry a key that has changed again. The backlog retries it, with a delay if it is large.
+    // Stop retrying if the key has changed again, because it is then already queued for another copy.
+    // The queue delays large keys.
     for (let tries = 1; failure !== undefined && tries < TRIES && !backlog.isWaiting(flying.name); tries++) {
       failure = await this.#try(flying);
     }
@@ -59,7 +60,10 @@ export class KeySync {
     backlog.release(flying.name);
   }
 
-  /** Deletes the target's old values of keys whose copy failed, so that nobody mistakes them for current. No key may be in flight. */
+  /**
+   * Deletes the keys whose copy failed from the target, so that nobody mistakes their old values for current.
+   * Call it only while no copy is in flight.
+   */
   async removeStale(): Promise<void> {
     const { keyspaces, observer, patience } = this.#deps;
     const remove = async (name: KeyName) => {
@@ -95,8 +99,8 @@ export class KeySync {
   async #delete({ name, key, database }: FlyingKey): Promise<string | undefined> {
     const { keyspaces, backlog, observer, patience, checkAbsence, postpone } = this.#deps;
     const keyspace = keyspaces.at(database);
-    // Check the source again before deleting. The key may have expired in transit, and been extended or recreated in the source
-    // since.
+    // Before deleting the key in the target, confirm that the source lacks it.
+    // A key also counts as gone if its TTL ran out during the copy, but a client may have extended or recreated it since.
     const state = await checkAbsence(async () => !(await patience.insist(() => keyspace.isInSource(key))));
     if (state === "present") return backlog.isWaiting(name) ? undefined : "it expired before its copy was complete";
     if (state === "doubtful") postpone(name);

@@ -51,7 +51,7 @@ export interface Keyspaces {
   readonly losses: readonly string[];
   /** Whether all of the source's keys are in imported databases. */
   readonly isWholeSource: boolean;
-  /** The keys in the imported databases of the source, as of the last `discover`. */
+  /** The number of keys in the source's imported databases, as of the last call of `discover`. */
   readonly sourceKeyCount: number;
   /** Returns a table's log positions. Returns undefined if the side is not a table, or does not show them to this user. */
   readLogs(side: Side): Promise<LogReading | undefined>;

@@ -32,7 +32,10 @@ export interface ChangeFeed {
   readonly isIntact: boolean;
   /** Why `isIntact` is false, as a message for the user. `barrier` waits while this is set. */
   readonly problem?: string | undefined;
-  /** Set if the feed may miss changes without noticing, so that `finish` needs a full pass. A phrase for the user. */
+  /**
+   * Set if this feed can miss changes without noticing. `pika import finish` must then copy all keys once more.
+   * The value explains the reason to the user.
+   */
   readonly finalPassReason?: string | undefined;
   /** Set if ordinary writes may go unannounced. A phrase for the user. */
   readonly silentWriteReason?: string | undefined;

@@ -91,8 +91,8 @@ export class ServerKeyspace implements Keyspace {
       return { isGone, isWritten: !isGone, sizeBytes, lifeMs, failure: this.#lostParts.get(key) ?? lateExpiry };
     } catch (error) {
       if (!["Refused", "Changed", "TooLarge"].includes(codeOf(error) ?? "")) throw error;
-      // Report the size of a failed copy too, so that the backlog delays the retry.
-      // A large list that keeps changing fails every time.
+      // Return the key's size even though the copy failed, because retries are delayed by size.
+      // Otherwise a large list that keeps changing, and so fails every time, would be retried without a pause.
       const sizeBytes = Number(await unlessRefused(this.ends.source.call(["MEMORY", "USAGE", key]))) || 0;
       return { isGone: false, isWritten: false, sizeBytes, failure: messageOf(error) };
     } finally {
@@ -174,7 +174,8 @@ export class ServerKeyspace implements Keyspace {
       const lateMs = clock.monotonicMs() - startMs;
       startMs = clock.monotonicMs();
       const leftMs = Number(await unlessRefused(this.ends.source.call(["PTTL", key])));
-      // If the key was deleted or persisted since the copy, do nothing. The source announces that change.
+      // The key has no TTL in the source, so there is nothing to correct.
+      // If a DEL or PERSIST since the copy is the cause, the source reports that change, and the key is synced again.
       if (!(leftMs > 0)) return undefined;
       const correct = () =>
         unlessRefused(this.ends.target.call(["PEXPIRE", key, Math.min(leftMs, Number.MAX_SAFE_INTEGER)]));

@@ -1,8 +1,8 @@
 /**
- * The databases of a following import. If neither URL names a database, every database with keys on either side is imported,
- * under the same number.
- * A database that gets its first key after the start is imported too, unless other clients use it in the target.
- * The startup checks did not cover those clients' keys.
+ * Decides which databases `pika import --follow` copies, and holds their connections.
+ * If neither URL names a database, every database that has keys on either side is imported under the same number.
+ * A source database that gets its first key later is added too, unless other clients use that database in the target.
+ * The import would delete those clients' keys, and the startup checks have not approved that.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -130,7 +130,8 @@ export class ServerKeyspaces implements Keyspaces {
       else if (await this.#tryClaim(database, plan)) found.push(database);
       else occupied.push(database);
     }
-    // Add the databases only now, when nothing can fail any more. So every added database is also returned to the caller.
+    // Add the databases only after the last call that can fail. Otherwise a retry would not see them as new, and the caller would
+    // never copy them.
     for (const database of found) this.#open(database, plan);
     this.sourceKeyCount = [...counts].reduce((sum, [database, count]) => sum + (isNew(database) ? 0 : count), 0);
     const leftOut = [...counts.keys()].filter(isNew);

@@ -45,7 +45,7 @@ interface Sample {
   readonly targetCount: number;
   readonly sharedCount: number;
   readonly isSourceEmpty: boolean;
-  /** Whether a database of the target has keys but lacks this import's marker key. */
+  /** Whether a target database has keys, but not the marker key that this import writes to each database (target-markers.ts). */
   readonly lacksMarker: boolean;
 }
 
@@ -58,7 +58,8 @@ export async function checkStart(
 ): Promise<Start> {
   const { job, stateFile, saved, runId, markerSalt } = request;
   const isResumed = saved !== undefined && !saved.isFinished;
-  // Compare only the targets, because a failover may have changed the source's address.
+  // Check that the state file belongs to this import. Only the target's URL must match, because a failover may have changed the
+  // source's address.
   if (isResumed && splitJob(saved.job).target !== splitJob(job).target) {
     const remedy = "delete it, or pass another --state-file";
     throw new OperatingError("StateFile", `${stateFile} belongs to another import (${saved.job}): ${remedy}`);

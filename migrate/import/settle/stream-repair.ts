@@ -31,7 +31,7 @@ export interface Repair {
 }
 
 interface Summary extends Pick<SourceStream, "lastId" | "counters"> {
-  /** The length, and the ids of the first and the last entry. */
+  /** A fingerprint of the stream's entries: their count, and the ids of the first and the last. */
   readonly entries: string;
   readonly groups: readonly Group[];
 }
@@ -156,7 +156,7 @@ class StreamRepair {
         found.advance();
         if (isSameClaim(old, claim)) continue;
       }
-      // The idle time grows by itself, so it is no part of the digest.
+      // Leave the idle time out of the digest of changes. It grows constantly, so two identical repairs would look different.
       const essence = [name, claim.consumer, `${claim.id} ${claim.deliveryCount}`];
       if (claim.isReleased) this.#noteChange(essence);
       else await this.#add(this.#commands.claim(name, claim), essence);

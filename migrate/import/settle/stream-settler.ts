@@ -1,7 +1,8 @@
 /**
- * Makes the consumer groups of all streams equal, and detects consumers that are still active.
- * The source does not announce consumers' commands, so this walks over all streams twice. The first walk repairs the groups.
- * The second must find nothing to change, and no consumer that has read since the first.
+ * Copies the consumer groups of all streams during `pika import finish`, and detects consumers that are still active.
+ * The source sends no change notification for commands such as XREADGROUP and XACK, so all streams are visited twice.
+ * The first walk makes the target's groups equal to the source's.
+ * The second walk verifies that the groups are still equal, and that no consumer has read in between.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";

@@ -65,7 +65,7 @@ export class TargetMarkers {
     this.#listener = listener;
   }
 
-  /** Checks all markers and sets them to `round`. Returns at least one marker for each master. */
+  /** Checks each marker key for signs of lost writes, and then stores `round` in it. Returns at least one marker for each master. */
   async advance(round: number): Promise<readonly Marker[]> {
     const { servers, facts, salt } = this.#options;
     for (const seed of facts.isSharded ? await this.#findMissingSeeds() : [FIRST_SEED])

@@ -70,8 +70,8 @@ export class Backlog {
   }
 
   /**
-   * Marks up to `maxCount` waiting names as in flight, and returns them.
-   * Skips large keys that are not due, unless `nowMs` is Infinity.
+   * Takes up to `maxCount` keys from the queue, marks them as being copied, and returns them.
+   * A large key is skipped until the delay after its previous copy has passed. Pass Infinity as `nowMs` to ignore those delays.
    */
   take(maxCount: number, nowMs: number): KeyName[] {
     const names: KeyName[] = [];
