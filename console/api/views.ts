@@ -387,7 +387,7 @@ export interface TableView extends Frame {
   readonly threadShares: readonly ThreadShareView[];
   /** In the order of their logins. */
   readonly users: readonly UserView[];
-  /** The rate of key lookups by read commands. It distinguishes a table without reads (0) from an unreported hit rate (null). */
+  /** The rate of key lookups by read commands, or null if it is not reported. The page uses it to explain a missing hit rate. */
   readonly lookupsPerSecond: number | null;
   /** null if the table is not archived. */
   readonly backup: BackupView | null;

@@ -1,4 +1,7 @@
-/** The page's only use of the browser's timers. Times that it shows come from the server. */
+/**
+ * Wraps the browser's timers. No other file of the page uses them directly.
+ * There is no wall clock here, because all displayed times come from the server.
+ */
 
 /** Calls `run` after the delay. Returns a function that cancels the timer. */
 export function after(delayMs: number, run: () => void): () => void {

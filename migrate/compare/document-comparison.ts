@@ -32,7 +32,10 @@ const NUMBER = /^-?\d/;
 const INTEGER = /^-?\d{1,20}$/;
 const MAX_SHOWN_BYTES = 100;
 
-/** @throws OperatingError `Refused` if the texts differ and either is not valid JSON. */
+/**
+ * Returns the first difference between two JSON documents, or undefined if they are equal.
+ * @throws OperatingError `Refused` if the texts differ and either is not valid JSON.
+ */
 export function compareDocuments(texts: Both<Buffer>, rules: Rules): Difference | undefined {
   if (texts.source.equals(texts.target)) return undefined;
   const documents = mapBoth((side) => {

@@ -88,7 +88,10 @@ export function formatCounts(counts: KeyCounts): string {
   return shown.map((status) => `${formatNumber(counts[status])} ${status}`).join(", ");
 }
 
-/** Returns a short UTF-8 name as a string, and any other name as `{ base64 }`. A truncated name also gets its full `sizeBytes`. */
+/**
+ * Converts a name for the JSON output. Valid UTF-8 becomes a string, and binary data becomes `{ base64 }`.
+ * A truncated name always becomes `{ base64, sizeBytes }`, with the size of the full name.
+ */
 function toJson({ head, sizeBytes }: CutName): string | object {
   if (sizeBytes > head.length) return { base64: head.toString("base64"), sizeBytes };
   return isUtf8(head) ? head.toString() : { base64: head.toString("base64") };

@@ -1,6 +1,6 @@
 /**
- * Compares one key of two servers, once: its type, value and expiry. It only reads. Many keys may be compared at the same
- * time, which pipelines their commands, and their replies share a memory budget.
+ * Compares a key's type, value and expiry on two servers. It only reads, and leaves retries to the caller.
+ * Many keys may be compared concurrently. Their commands are then pipelined, and their replies share a memory budget.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";

@@ -99,7 +99,8 @@ async function checkEnds(ends: Both<CompareEnd>, output: Printer): Promise<void>
 async function chooseDatabases(ends: Both<CompareEnd>, findings: Findings): Promise<readonly number[]> {
   const named = mapBoth((side) => ends[side].server.address.database);
   const chosen = new Set([0]);
-  // The findings are added at the end, because an interruption repeats this function.
+  // Collect the findings, and report them only at the end. This function is retried after a broken connection, which would
+  // otherwise report them twice.
   const found: OtherFinding[] = [];
   for (const side of named.target === undefined ? SIDES : ["source" as const]) {
     if (named.source !== undefined) break;

@@ -23,7 +23,7 @@ export interface Difference {
   readonly kind: "different";
   /** A `missing` key is only in the source, and an `extra` key only in the target. */
   readonly aspect: "missing" | "extra" | "type" | "value" | "expiry" | "groups";
-  /** A phrase for the user, without the key. Names and values in it are quoted and shortened. */
+  /** Describes the difference for the user, without naming the key. Names and values in it are quoted and shortened. */
   readonly text: string;
   /** The field, member, group, list index, byte offset or stream id that differs. */
   readonly element?: CutName | undefined;

@@ -29,7 +29,7 @@ const PAUSE_SHARES = [0.03, 0.12, 0.3, 0.55];
 const SETTLED_COUNT = 3;
 const MAX_KEYS = 20_000;
 const MAX_KEY_BYTES = 16 * 1024 * 1024;
-/** The measurement noise of `expiryGapMs`. A smaller change between two comparisons counts as no change. */
+/** The measured gap between a key's two TTLs varies a little between comparisons. Up to this much, it counts as unchanged. */
 const EXPIRY_JITTER_MS = 500;
 
 export class Suspects {

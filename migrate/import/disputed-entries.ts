@@ -39,7 +39,7 @@ export function isDisputedPayload(payload: Buffer): boolean {
       case RDB_TYPE.setListpack:
         return isNextDisputed();
       case RDB_TYPE.hashListpackWithExpiries:
-        // The earliest expiry precedes the listpack.
+        // Skip the hash's earliest field expiry, which is stored before the listpack.
         reader.skip(8);
         return isNextDisputed();
       case RDB_TYPE.quicklist2:

@@ -84,7 +84,10 @@ export class EndClocks {
     return { command: "PEXPIRETIME", toExpiry };
   }
 
-  /** Returns the side's clock offset. Returns undefined if the side does not report its clock, or its masters disagree. */
+  /**
+   * Measures the source's or the target's wall time, as an offset in ms from this process's monotonic clock.
+   * Returns undefined if that server does not report its time, or if its masters' clocks disagree.
+   */
   async #measure(side: Side): Promise<number | undefined> {
     const [server, facts, clock] = [this.#ends[side], this.#plan[side], this.#clock];
     if (!facts.info.has(TIME_FIELD) || facts.product === "Kvrocks" || facts.product === "Pika") return undefined;

@@ -59,7 +59,10 @@ export class Passes {
     this.#deps = deps;
   }
 
-  /** Where a later run has to begin. */
+  /**
+   * The position to save for resuming. With `--replace`, it lags by about REWIND_MS, because the target may lose its latest
+   * writes.
+   */
   get safePosition(): Position {
     return this.#recent[0]?.position ?? this.position;
   }

@@ -1,6 +1,6 @@
 /**
- * Limits how many keys a second an import lists, and so how many it copies or checks. Pages are small enough to spread the
- * load over each second. Time in which the import was slower than the limit is not made up for later.
+ * Rate-limits an import by the number of keys that it scans per second.
+ * It keeps the SCAN pages small, to spread the load evenly over each second. After a slow period, there is no burst to catch up.
  */
 
 import { type Clock, delay } from "../../node/base/clock.ts";

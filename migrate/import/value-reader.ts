@@ -82,7 +82,7 @@ export class ValueReader {
   async describe(key: Buffer): Promise<SourceValue | undefined> {
     const type = await this.#readType(key);
     if (type === "none") return undefined;
-    // Kvrocks has a type of its own for a bitmap, which GET converts and STRLEN refuses.
+    // Treat a Kvrocks bitmap as a string of unknown length. GET works on that type, but STRLEN does not.
     if (type === "bitmap") return { key, type: "string", length: 0 };
     if (type === "hyperloglog")
       throw new OperatingError("Refused", "Kvrocks has no command that exports a HyperLogLog");

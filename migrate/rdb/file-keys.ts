@@ -126,7 +126,8 @@ export class FileKeys {
       );
       if (outcome !== undefined) return outcome;
     }
-    // A JSON document is decoded in one piece, so DECODED_BYTES does not cap its memory.
+    // Estimate the memory for decoding. Most values are decoded in pieces, which need at most DECODED_BYTES.
+    // A JSON document (`module`) is decoded whole, so that cap does not apply.
     const decodedBytes = layout.kind === "module" ? 2 * sizeBytes : Math.min(DECODED_GROWTH * sizeBytes, DECODED_BYTES);
     const work = () => this.#copyDecoded(task, record, { type: layout.type, expiry });
     try {

@@ -1,4 +1,4 @@
-/** `pika export`: scans each database of a table into an RDB file, with a line of progress, and says how it ended. */
+/** `pika export`: writes each database of a table to an RDB file. It shows its progress, and prints a summary at the end. */
 
 import { statSync } from "node:fs";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";

@@ -39,7 +39,10 @@ export class UnpackedFile implements ImportedFile {
     return this.#packed.sizeBytes;
   }
 
-  /** @throws OperatingError `NotWritten` or `Unreadable`, DamagedFile if it holds no RDB file, or the signal's reason. */
+  /**
+   * Unpacks the gzip file into the temporary file. Damaged gzip data sets `damage`, and does not throw.
+   * @throws OperatingError `NotWritten` or `Unreadable`, DamagedFile if the contents are not an RDB file, or the signal's reason.
+   */
   async unpack({ signal, onProgress }: SurveyDeps): Promise<void> {
     const packed = this.#packed;
     function* readSteps(): Generator<Buffer> {

@@ -19,7 +19,7 @@ export interface Dialect {
   readonly version: number;
 }
 
-/** Maps each hash template's id to the location of its field names in the file. */
+/** A hash template is a list of field names that several hashes share. This maps each template's id to its location in the file. */
 export type Templates = Map<number, { readonly offset: number; readonly fieldCount: number }>;
 
 export interface CollectionLayout {

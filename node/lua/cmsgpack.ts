@@ -48,7 +48,7 @@ class Packer {
     this.output = new Output(lua);
   }
 
-  /** @param index the value's index, counted from the bottom of the stack. */
+  /** Packs the Lua value at stack position `index`, which must be positive. */
   value(index: number, depth: number): void {
     const lua = this.#lua;
     const type = lua.type(index);

@@ -29,7 +29,7 @@ export const READ_ONLY = 0x80;
 
 /** A host function returns its number of results, or one of the following codes. RAISE raises the error on top of the stack. */
 export const RAISE = -1;
-/** `RAISE_FOR_ARGUMENT - n` raises a "bad argument" error for argument n. The message is on top of the stack. */
+/** A host function returns `RAISE_FOR_ARGUMENT - n` to raise a "bad argument #n" error, with the message on top of the stack. */
 export const RAISE_FOR_ARGUMENT = -2;
 /** `DELEGATE - address` calls Lua's own C function at that address, with the same arguments. */
 export const DELEGATE = -0x10000;

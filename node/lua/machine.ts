@@ -40,7 +40,7 @@ const MAX_BYTES = 2 ** 31 - PAGE_BYTES;
  */
 export type HostFunction = (lua: LuaMachine) => number;
 
-/** An error that Lua can catch. It does not extend Error, because a stack trace would cost more than most scripts. */
+/** An error that Lua can catch. It does not extend Error, because capturing a stack trace takes longer than most scripts run. */
 export class LuaError {
   readonly message: string;
   /** For a "bad argument" error, the number of that argument. */

@@ -1,4 +1,4 @@
-/** Numbers as C's `printf` writes them on a machine of 64 bits. Source: ISO C, "The fprintf function". */
+/** Formats numbers as C's `printf` does on a 64-bit machine. Source: ISO C, "The fprintf function". */
 
 import { toInt64, toUint64 } from "./arguments.ts";
 

@@ -29,7 +29,10 @@ export interface ScriptWorld extends Supervisor {
 const ERROR_REPLY = 45;
 const REPLICATE_ALL = 3;
 const WRONG_ARGUMENTS = "ERR wrong number or type of arguments";
-/** Command arguments are allocated from buffers of this size. No byte is reused, so a command may keep its arguments. */
+/**
+ * The arguments of `redis.call` are copied into shared buffers of this size.
+ * A full buffer is replaced and never overwritten, so a command may keep references to its arguments.
+ */
 const PIECE_BYTES = 16 * 1024;
 
 /** Scratch buffers for `redis.call`. All scripts of a process can share them, because these calls never nest. */

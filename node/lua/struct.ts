@@ -1,6 +1,6 @@
 /**
- * The library `struct`: packs values into bytes by a format, with the sizes of a little-endian machine of 64 bits.
- * Source: the section on struct in Redis's Lua API reference.
+ * The Lua library `struct`, which packs values into bytes according to a format string.
+ * Type sizes are those of a 64-bit little-endian machine. Source: the section on struct in Redis's Lua API reference.
  */
 
 import { bytesArgument, integerArgument, numberArgument, textArgument, toUint64, untilZero } from "./arguments.ts";

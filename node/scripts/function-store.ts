@@ -1,7 +1,7 @@
 /**
- * Stores a table's libraries in two keys of its internal database, in slot 0. Ordinary commands read and write these keys, so
- * they are logged, replicated and moved like all data. One key holds the libraries.
- * The other holds the catalog's version, and is the only key that every FCALL reads.
+ * Stores a table's function libraries in two hidden keys in slot 0.
+ * They are written with ordinary commands, so they are logged, replicated and moved like all data.
+ * One key holds the libraries, and the other a version hash of them. While the version is unchanged, FCALL reads only that key.
  */
 
 import { Argv } from "../base/argv.ts";

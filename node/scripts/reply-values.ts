@@ -2,7 +2,7 @@
 
 import { headerNumber, lineEnd } from "../resp/reply-scan.ts";
 
-/** Strings have one character for each byte. Nil is undefined. */
+/** A parsed reply. Strings are latin1, with one character for each byte. A nil reply is undefined. */
 export type ReplyValue = string | undefined | ReplyValue[];
 
 const ARRAY = 42;

@@ -135,8 +135,9 @@ export class Sandboxes {
   }
 
   /**
-   * Drops sandboxes to meet the limits on count and memory. For memory, idle sandboxes go first and then the largest, so that one
-   * table's large script does not evict other tables' sandboxes.
+   * Drops sandboxes until their number and their total memory are within the limits.
+   * To free memory, it drops idle sandboxes first, and then the largest.
+   * So a table whose script needs much memory loses its own sandbox, and does not evict those that other tables are using.
    */
   #trim(grown: Workplace): void {
     grown.countedBytes = grown.sandbox.grownBytes;

@@ -18,7 +18,7 @@ import { type CommandDirectory, type Pacer, ScriptContext, type ScriptWatch } fr
 const LOG_METHODS = { debug: "debug", verbose: "debug", notice: "info", warning: "warn" } as const;
 /** The rate limit of `redis.log` for all tables together. Lines beyond a table's share are dropped. */
 const MAX_LOG_LINES_A_SECOND = 100;
-/** Makes the seeds of the scripts of one transaction differ. */
+/** Added to the random seed for each further script in a transaction, so that the scripts get different random numbers. */
 const SEED_STEP = 0x9e3779b9;
 /**
  * A sliced run with at most this many pauses counts as quick. It could have finished without slicing, even while tables compete
@@ -31,7 +31,10 @@ export class ScriptRunner {
   readonly sandboxes: Sandboxes;
   /** The state of the interrupted call that is being retried. Undefined during a first attempt. */
   attendance: Attendance | undefined;
-  /** The commands that scripts may call. ClientServer replaces it with a directory that includes session commands. */
+  /**
+   * Looks up the commands that scripts call. The default knows only data commands.
+   * ClientServer installs a directory that also knows the others, such as PUBLISH.
+   */
   directory: CommandDirectory;
   /**
    * Returns an observer if tracking or MONITOR needs a script's commands. `origin` identifies the script's client.

@@ -6,7 +6,7 @@
 import type { SlotMap, SlotState } from "../../api/views.ts";
 
 export const SHADES = 6;
-/** The value of a cell whose node has no replica of the column's slots in the row's role (leader or follower). */
+/** Marks an empty cell. In a node's leader row, the node leads none of that column's slots. In its follower row, it follows none. */
 export const EMPTY = -1;
 
 const BADNESS: Readonly<Record<SlotState, number>> = { ok: 0, moving: 1, degraded: 2, offline: 3 };
@@ -33,7 +33,10 @@ export interface SlotGrid {
   readonly states: readonly SlotState[];
   /** The grid's horizontal bands, one for each node that has a replica of the table. */
   readonly lanes: readonly Lane[];
-  /** The highest value of the whole table, so that a shade means the same at each zoom. */
+  /**
+   * The figure at the top of the color scale. It is the maximum over all slots, visible or not, so zooming does not change the
+   * scale.
+   */
   readonly highest: number;
 }
 
@@ -50,7 +53,10 @@ function slotsPerColumnOf(slotCount: number, maxColumns: number): number {
   return 2 ** Math.max(0, Math.ceil(Math.log2(slotCount / maxColumns)));
 }
 
-/** Returns the slots in view. Each zoom level narrows the view to the column of `slot` and as many neighbours as fit. */
+/**
+ * Returns the range of slots that is visible at the given zoom level.
+ * Each level narrows the view to a smaller block that contains `slot`.
+ */
 export function visibleRange({ slotCount, maxColumns, zoom, slot }: Viewport): SlotRange {
   let range = { first: 0, end: slotCount };
   for (let level = 0; level < zoom && range.end - range.first > maxColumns; level++) {

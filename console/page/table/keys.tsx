@@ -13,7 +13,7 @@ const PAGE_SIZE = 8;
 function Listing<T>(props: {
   title: string;
   note: string;
-  /** null: not known. */
+  /** The rows to show, or null if the cluster has not reported them. */
   items: readonly T[] | null;
   whenEmpty: string;
   /** The heading and the CSS class of each column. */

@@ -43,7 +43,10 @@ interface Sample {
   readonly atMs: number;
   /** One row of COLUMNS for each subject. NaN is a figure that is not known. */
   readonly rows: Float32Array;
-  /** Each subject's row index in `rows`. Consecutive samples with the same subjects share this map. */
+  /**
+   * Maps the cluster, each table and each node to its row in `rows`.
+   * To save memory, samples share this map while it is unchanged.
+   */
   readonly rowOf: ReadonlyMap<Subject, number>;
 }
 

@@ -30,8 +30,8 @@ export class EventCoverage {
   readonly #writeCommands: ReadonlySet<string>;
   readonly #proven = new Set<string>();
   /**
-   * Maps the flag of each event class that writes have needed to an example command.
-   * The empty flag stands for writes of no known class.
+   * The event classes that must be enabled, judging by the writes so far. Each class has an example command, as in `h` → `HSET`.
+   * The key "" stands for writes that belong to no known class.
    */
   readonly #needed = new Map<string, string>();
   #calls: ReadonlyMap<string, number> | undefined;

@@ -135,7 +135,7 @@ function findUnannounced(before: MasterState, now: MasterState): string | undefi
   return wasReset ? `the command statistics of ${name} were reset, which could hide a SWAPDB` : undefined;
 }
 
-/** Returns a command of SILENT_WRITES that ran between the two states, if any. */
+/** Returns the name of a command that ran between the two polls and may have changed a key without a notification, if any. */
 export function findSilentWrite(before: MasterState, now: MasterState): string | undefined {
   return findCalled(before, now, SILENT_WRITES)?.toUpperCase();
 }

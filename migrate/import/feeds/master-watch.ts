@@ -56,7 +56,7 @@ export class MasterWatch {
   readonly #deps: WatchDeps;
   readonly #connections = new Set<Connection>();
   #pair: Pair | undefined;
-  /** Set only if the watch uses keyspace events instead of CLIENT TRACKING. */
+  /** Checks that keyspace events are enabled for all writes. Undefined if CLIENT TRACKING is used instead of keyspace events. */
   #coverage: EventCoverage | undefined;
   /** The connection that has tracking switched on. */
   #tracking: Connection | undefined;
@@ -79,14 +79,17 @@ export class MasterWatch {
     return this.#coverage !== undefined;
   }
 
-  /** Describes changes that may have gone unnoticed. */
+  /** A message for the user if this master's keys can change without the import noticing. Otherwise undefined. */
   get gap(): string | undefined {
     if (!this.#hasCounters) return `${this.name} has no INFO commandstats, so a SWAPDB would go unnoticed`;
     if (this.#hidesKeys) return "the source's user may read only some keys, and may not be told of the others";
     return this.silentWriteGap;
   }
 
-  /** Describes ordinary writes that may have gone unannounced. */
+  /**
+   * A message for the user if the master may have run writes without a change notification, such as BITFIELD.
+   * Otherwise undefined.
+   */
   get silentWriteGap(): string | undefined {
     if (this.#silentWrite) return `${this.name} has run ${this.#silentWrite}, which does not announce all its changes`;
     const gap = this.#coverage?.gap;
@@ -111,8 +114,8 @@ export class MasterWatch {
     this.#hasStartedEmpty = ["aof_enabled", "rdb_last_load_keys_loaded", "rdb_last_load_keys_expired"].every(
       (field) => persistence.get(field) === "0",
     );
-    // Test whether the ACL allows all keys: only the pattern `*` matches a random name.
-    // This works in a cluster too, because it checks permissions before it redirects.
+    // Test whether the ACL lets this user access all keys, by probing a random key that only the pattern `*` can match.
+    // This also works on a cluster node that does not own the key, because Redis checks the ACL before it answers MOVED.
     const probe = await control.send(["EXISTS", `\u0001${randomUUID()}`], REPLY_BYTES);
     this.#hidesKeys = probe instanceof ErrorReply && probe.text.startsWith("NOPERM");
     if (!(await this.#track(pair)) && !(await this.#trackInResp3(pair))) await this.#listenToEvents(pair);
@@ -126,8 +129,8 @@ export class MasterWatch {
   async poll(): Promise<MasterState> {
     const { control, listener } = this.#pair as Pair;
     const [state] = await Promise.all([this.#readState(control), this.#ask(listener, ["PING"])]);
-    // Redis sends invalidations at the end of an event-loop iteration, so the first PONG can precede them. The second PING is
-    // read in a later iteration.
+    // Send a second PING. Redis sends invalidations at the end of an event-loop iteration, so the first PONG can overtake them.
+    // The second PONG comes from a later iteration, and so arrives after them.
     await this.#ask(listener, ["PING"]);
     if (this.#coverage?.isSilent) {
       throw this.#noFeed("sends no keyspace events for its writes", ", or set notify-keyspace-events to KA");
@@ -172,7 +175,7 @@ export class MasterWatch {
     throw unfit(`each connection to ${this.name} leads to another server: give the address of one server`);
   }
 
-  /** Returns false if tracking is refused. */
+  /** Enables CLIENT TRACKING on `control`, and redirects the invalidations to `listener`. Returns false if the server refuses. */
   async #track({ control, listener }: Pair): Promise<boolean> {
     try {
       const id = Number(await this.#ask(listener, ["CLIENT", "ID"]));
@@ -259,7 +262,7 @@ export class MasterWatch {
       formerReplicationId: info.get("master_replid2") ?? "",
       hasStartedEmpty: this.#hasStartedEmpty,
       calls,
-      // Omit the counter if the ACL hides some keys, because it also counts changes to those keys.
+      // Omit the change counter if the ACL hides some keys from this user. It would include writes to keys that are not imported.
       unsavedCount: unsaved === undefined || this.#hidesKeys ? undefined : Number(unsaved),
       slotMap,
     };

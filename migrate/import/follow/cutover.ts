@@ -216,7 +216,10 @@ export class Cutover {
     return undefined;
   }
 
-  /** Empties the backlog. Then returns a refusal if a client wrote one of the keys that were announced during this round. */
+  /**
+   * Waits until all queued keys are copied. Then examines the keys that the source has reported as changed meanwhile.
+   * Returns a refusal if one of them was written by a client, and did not just expire.
+   */
   async #settle(earlier?: Shapes): Promise<CutoverResult | undefined> {
     await this.#drain();
     const written = this.#deps.follower.needsPass ? [] : await this.#writes.examine(earlier);

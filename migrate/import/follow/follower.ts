@@ -71,7 +71,7 @@ export class Follower implements FeedListener {
   readonly work = { keyCount: 0, busyMs: 0 };
   /** True during a round of `finish`. Large keys are then copied without delay. */
   skipsDelays = false;
-  /** Whether the feed has announced a key without its database. */
+  /** Whether any change notification has named a key but not its database, as those of CLIENT TRACKING do. */
   hasOmittedDatabase = false;
   /** While this callback is set, announced keys go to it and not to the backlog. `finish` uses it to look for writes. */
   hold: ((name: KeyName) => void) | undefined;

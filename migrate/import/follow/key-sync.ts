@@ -16,7 +16,10 @@ export interface KeySyncDeps {
   readonly backlog: Backlog;
   readonly observer: CopyObserver;
   readonly patience: SharedPatience;
-  /** Runs `isMissing`, and returns `doubtful` if the source that answered may have lost its data. */
+  /**
+   * Confirms that a key is missing in the source, using the lookup `isMissing`.
+   * Returns `doubtful` if the key is missing, but the reason may be that the source has lost its data.
+   */
   readonly checkAbsence: (isMissing: () => Promise<boolean>) => Promise<"missing" | "present" | "doubtful">;
   /** Puts the key back into the backlog. */
   readonly postpone: (name: KeyName) => void;

@@ -41,7 +41,10 @@ export class ServerKeyspaces implements Keyspaces {
   losses: readonly string[] = [];
   isWholeSource = true;
   sourceKeyCount = 0;
-  /** Claims a newly discovered database in the target, and returns false if another import has it. Set once the import has begun. */
+  /**
+   * Reserves one more target database for this import (target-claim.ts), and returns false if another import is using it.
+   * The callback is undefined until the import has started.
+   */
   claim: ((target: Server) => Promise<boolean>) | undefined;
   readonly #addresses: Readonly<Record<Side, Address>>;
   readonly #deps: KeyspacesDeps;
@@ -63,7 +66,10 @@ export class ServerKeyspaces implements Keyspaces {
     this.#add(0, new ServerKeyspace(ends, await preflight(ends), this.#depsOf(0)));
   }
 
-  /** Adds the databases in which the target has keys, because the import must delete any that the source lacks. */
+  /**
+   * Adds the target's non-empty databases to the import, even if they are empty in the source.
+   * The import must delete the keys there that the source lacks.
+   */
   async addTargetDatabases(): Promise<void> {
     for (const database of await this.findForeignDatabases()) this.#open(database, this.at(0).plan);
   }
@@ -186,7 +192,7 @@ export class ServerKeyspaces implements Keyspaces {
       clock,
       pace,
       onStream: (key: Buffer) => onStream(key, database),
-      // Databases that are not imported announce their keys too.
+      // Count all of the source's databases, imported or not, because CLIENT TRACKING reports the keys of all of them alike.
       isAmbiguous: () => this.#sourceDatabaseCount > 1 || this.numbers.length > 1,
     };
   }

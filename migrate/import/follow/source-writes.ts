@@ -1,7 +1,8 @@
 /**
- * Detects during `finish` whether clients still write to the source.
- * It holds announced keys back from the backlog and examines them, because the source also announces expiries.
- * Some writes leave no trace in the keys. A table's logs, or Redis's change counter, reveal those.
+ * Detects during `pika import finish` whether clients still write to the source.
+ * A change notification can mean a write or just an expiry. So each reported key is held back and examined before it is copied.
+ * Some writes leave no visible difference in the keys. They are detected by a table's log positions, or by Redis's
+ * `rdb_changes_since_last_save`.
  */
 
 import { type Check, notMade, PASSED } from "../../../node/meta/safety/verdict.ts";
@@ -32,7 +33,7 @@ export class SourceWrites {
   #firstChangeCount: number | undefined;
   #firstLogs: LogReading | undefined;
   #firstKeyCount = 0;
-  /** The keys that were announced in this round but exist in no imported database of the source, as latin1. */
+  /** The keys, as latin1, that were reported as changed during this attempt to finish, and that no longer exist in the source. */
   readonly #vanished = new Set<string>();
 
   constructor(deps: SourceWritesDeps) {

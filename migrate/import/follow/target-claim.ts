@@ -47,7 +47,7 @@ export async function findRival(
   return (await settleAll(keyspaces.targets.map(watch))).find(Boolean);
 }
 
-/** Deletes the claims that this run still has. */
+/** Deletes this run's claim key in each target database. A claim that another run has overwritten is left alone. */
 export async function releaseClaims(targets: readonly Server[], runId: string): Promise<void> {
   const release = async (server: Server) => {
     if (runIdOf(await readClaim(server)) === runId) await server.call(["DEL", nameClaim(server)]);

@@ -157,7 +157,7 @@ export class StreamSettler {
       attempt = await repairStream(source, target);
     } catch (error) {
       if (codeOf(error) !== "Refused" && codeOf(error) !== "TooLarge") throw error;
-      // A deleted or expired stream needs no repair, because the feed announces its removal.
+      // A deleted or expired stream needs no repair. The source reports its removal, so the import deletes it like any other key.
       if (!(await isStream(source))) return void this.#names.forget(stream);
       const refusal = messageOf(error);
       attempt = { hasOtherEntries: !(await isStream(target)), changes: refusal, refusal, lastRead: NEVER };

@@ -107,7 +107,10 @@ export class TargetMarkers {
     marker.round = round;
   }
 
-  /** Returns a seed for each master without a marker: a key name that hashes to one of that master's slots. */
+  /**
+   * Finds the masters that have no marker key yet. For each, returns a string that hashes to one of its slots.
+   * A marker that is named from this "seed" is stored on that master.
+   */
   async #findMissingSeeds(): Promise<string[]> {
     const [server] = this.#options.servers as [Server];
     const rows = itemsOf(await server.call(["CLUSTER", "SLOTS"], SLOTS_BYTES)).map(itemsOf);

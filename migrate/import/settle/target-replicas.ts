@@ -90,7 +90,10 @@ export class TableReplicas implements TargetReplicas {
   #followerCount = 0;
   #last = { history: "", leaders: "" };
 
-  /** @param server must never be used for writes. Only on such a connection does WAIT cover all writes to all slots. */
+  /**
+   * @param server a connection that is never used for writes. A table's WAIT covers the writes of all clients and slots only if
+   * its own connection has written nothing.
+   */
   constructor(server: Server, facts: ServerFacts) {
     this.#server = server;
     this.#facts = facts;
