@@ -204,7 +204,7 @@ export interface MovesView {
   readonly pending: number;
   readonly percent: number;
   readonly isBalanced: boolean;
-  /** The running moves, then the pending ones; at most 100. A TableView has only the table's. */
+  /** Up to 100 moves, with the running ones before the pending ones. In a TableView, only that table's moves are listed. */
   readonly moves: readonly MoveView[];
 }
 
@@ -471,7 +471,7 @@ export interface Outcome {
   readonly message: string;
 }
 
-/** A change that the console never makes itself. `maxBytes` is a quantity, such as `20Gi`. */
+/** A change for which the console only generates YAML, and which the user must apply. `maxBytes` is a quantity, such as `20Gi`. */
 export type ManifestChange =
   | { readonly kind: "nodes"; readonly count: number }
   | { readonly kind: "replicas"; readonly table: string; readonly replicas: number }

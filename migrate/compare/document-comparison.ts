@@ -1,6 +1,7 @@
 /**
- * Compares JSON documents by value, because servers spell the same number or string in different ways.
- * It walks the two texts without building trees. It stores only one offset for each member of the objects on the current path.
+ * Compares JSON documents by value, because servers write the same number or string differently, such as `1.0` and `1`.
+ * To save memory, it walks both texts without parsing them into trees.
+ * It keeps only the member offsets of the objects that it is currently inside.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";

@@ -43,7 +43,8 @@ export async function compareStreams(
   });
   const difference = (await compareEntries(streams, infos)) ?? compareCounters(infos);
   if (difference !== undefined || skipsGroups) return difference;
-  // Kvrocks does not report the number of groups, and its `entries-read` does not follow a group's reads.
+  // Kvrocks needs two exceptions. Its groups must always be listed, because XINFO STREAM does not count them.
+  // Its `entries-read` is not compared, because reads do not update it.
   const hasKvrocks = SIDES.some((side) => streams[side].facts.product === "Kvrocks");
   if (!hasKvrocks && SIDES.every((side) => infos[side].get("groups") === 0)) return undefined;
   // Compare `entries-read` only if no entry was ever removed. After a removal, versions of Redis compute it differently.
@@ -151,8 +152,9 @@ async function comparePending(streams: Both<StreamKey>, groups: Both<Group>): Pr
 }
 
 /**
- * Returns the lower id of a mismatch, and the only side that has this id. This relies on both sequences ascending.
- * `side` is undefined if both sides have the id.
+ * Explains the first mismatch between two lists that are sorted by id.
+ * If the two ids differ, the lower one exists on one side only, so it returns that id and that side.
+ * If they are equal, it returns the id without a `side`.
  */
 function locate({ source, target }: Mismatch<{ readonly id: StreamId }>) {
   const ids = { source: source?.id ?? MAX_ID + 1n, target: target?.id ?? MAX_ID + 1n };

@@ -36,11 +36,11 @@ interface CopierDeps {
 const BUDGET_BYTES = 64 * 1024 * 1024;
 /** The reply for a string may exceed the string's measured length by this much. */
 const SPARE_BYTES = 64 * 1024;
-/** The limit for a collection that is read by its type in one command. */
+/** The reply size limit for reading a whole collection with one command, such as HGETALL. Larger ones are read in pieces. */
 const SMALL_COLLECTION_BYTES = 256 * 1024;
 
 export class KeyCopier {
-  /** The size of the values that the target has taken. */
+  /** The total size of the values that were written to the target. */
   sentBytes = 0;
   readonly #ends: Ends;
   readonly #plan: Plan;

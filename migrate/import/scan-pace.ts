@@ -33,7 +33,7 @@ export class ScanPace {
     return this.#deps.isLifted?.() ? Number.POSITIVE_INFINITY : Math.ceil((this.#keysPerSecond * PAGE_MS) / 1000);
   }
 
-  /** Rejects when the signal aborts. */
+  /** Waits until the rate limit allows the next page of keys. Rejects when the signal aborts. */
   async waitForPage(): Promise<void> {
     const { clock, signal, isLifted } = this.#deps;
     while (!isLifted?.()) {

@@ -89,7 +89,10 @@ export function readEntries({ source, key }: StreamKey, lastId: StreamId): Async
   });
 }
 
-/** A group's pending entries up to `lastId`. A row has the id, the consumer, the idle time and the number of deliveries. */
+/**
+ * Yields a group's pending entries up to `lastId`, page by page.
+ * `toItem` converts each XPENDING row, which has the id, the consumer, the idle time and the number of deliveries.
+ */
 export function readPending<Item>(
   { source, key }: StreamKey,
   { group, lastId }: { readonly group: Buffer; readonly lastId: StreamId },

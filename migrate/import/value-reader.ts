@@ -201,8 +201,8 @@ export class ValueReader {
   }
 
   /**
-   * Reads a string or a list by index ranges. Pushes and pops shift the indexes, so it throws `Changed` if the length changes.
-   * That catches most such writes.
+   * Reads a string with GETRANGE, or a list with LRANGE, piece by piece. Concurrent pushes and pops would shift the indexes.
+   * To catch most of those, it checks the length after each piece, and throws `Changed` if it differs.
    */
   async *#readRanges({
     key,

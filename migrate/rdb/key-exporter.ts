@@ -40,7 +40,7 @@ export interface ExporterDeps {
 const BUDGET_BYTES = 64 * 1024 * 1024;
 /** The size limit of a DUMP reply is twice the key's MEMORY USAGE, plus this many bytes. */
 const SPARE_BYTES = 16 * 1024;
-/** The limit for a value that is read by its type in one command. */
+/** The reply size limit for reading a whole value with one command, such as HGETALL. Larger values are read in pieces. */
 const SMALL_VALUE_BYTES = 256 * 1024;
 const NEVER = -1;
 const GONE = -2;
@@ -184,8 +184,9 @@ export class KeyExporter {
   }
 
   /**
-   * Writes the value's elements. Returns false if a collection turns out to be empty.
-   * If a field has an expiry and `hasExpiries` is false, it stops and returns "hasExpiries".
+   * Writes the value's elements to the file. Returns true on success, or false if a collection turns out to be empty.
+   * `hasExpiries` selects the hash encoding with field expiries. If that encoding turns out to be needed but was not selected, it
+   * returns "hasExpiries", and the caller must start over.
    */
   async #writePieces(value: SourceValue, hasExpiries: boolean): Promise<boolean | "hasExpiries"> {
     const { file } = this.#deps;

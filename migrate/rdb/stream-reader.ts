@@ -124,7 +124,7 @@ class PendingIndex {
     this.#cursor = new FileCursor(cursor.file, this.#end, PENDING_WINDOW_BYTES);
   }
 
-  /** @throws RefusedPayload if the list lacks the id. */
+  /** Returns the delivery time and count of the pending entry with this id. @throws RefusedPayload if there is no such entry. */
   find(id: StreamId): Omit<Claim, "consumer"> {
     const cursor = this.#cursor;
     cursor.offset = this.#marks[this.#countMarksUpTo(id) - 1]?.offset ?? this.#end;

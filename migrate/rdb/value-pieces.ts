@@ -79,7 +79,10 @@ function* readElements(cursor: FileCursor, layout: CollectionLayout, type: numbe
   }
 }
 
-/** Splits a collection into batches. Each batch is a complete value in the same encoding. */
+/**
+ * Splits a large collection into batches. Each is encoded as a small collection of the same type, so the usual decoder can read
+ * it.
+ */
 function* readBatches(cursor: FileCursor, { hasTime, decodeAs, skipItem }: CollectionLayout): Generator<Buffer> {
   // Field expiries are stored as `expiry - base + 1`. The release candidates of Redis 7.4 wrote absolute times and no base.
   // A default base of 1 lets the same decoder read those.

@@ -16,7 +16,7 @@ const FALSE = 0xc2;
 const TRUE = 0xc3;
 const FLOAT = 0xca;
 const DOUBLE = 0xcb;
-/** The first of the four tags for integers of 1, 2, 4 and 8 bytes. */
+/** The MessagePack tags for a 1-byte integer. Adding 1, 2 or 3 gives the tags for 2, 4 or 8 bytes. */
 const UNSIGNED = 0xcc;
 const SIGNED = 0xd0;
 

@@ -31,7 +31,7 @@ export const READ_ONLY = 0x80;
 export const RAISE = -1;
 /** A host function returns `RAISE_FOR_ARGUMENT - n` to raise a "bad argument #n" error, with the message on top of the stack. */
 export const RAISE_FOR_ARGUMENT = -2;
-/** `DELEGATE - address` calls Lua's own C function at that address, with the same arguments. */
+/** A host function returns `DELEGATE - address` to pass its call on to Lua's built-in C function at that address. */
 export const DELEGATE = -0x10000;
 /** Pauses the script, and then calls the host function again with the same stack. Allowed only under `callPausable`. */
 export const PAUSE_AND_REPEAT = 0x4000_0000;

@@ -110,8 +110,9 @@ export class LuaMachine {
   }
 
   /**
-   * Calls the function below the top `argumentCount` stack values. The error handler must be at index 1.
-   * Returns the status of `lua_pcall`.
+   * Calls a Lua function with `lua_pcall`, and returns the status. The caller must have pushed the function and then its
+   * arguments.
+   * The error handler must be at stack index 1.
    */
   call(argumentCount: number): number {
     const { state } = this;
@@ -146,7 +147,10 @@ export class LuaMachine {
     return known >= 0 ? known : this.#functions.push(run) - 1;
   }
 
-  /** Pushes a host function as a closure. It pops `upvalueCount` values, which become its upvalues from SECOND_UPVALUE on. */
+  /**
+   * Pushes a JavaScript function as a Lua closure. The top `upvalueCount` stack values are popped, and become its upvalues.
+   * They start at SECOND_UPVALUE, because the first upvalue holds the function's id.
+   */
   pushFunction(run: HostFunction, upvalueCount = 0): void {
     this.pushNumber(this.register(run));
     this.api.lua_insert(this.state, -1 - upvalueCount);

@@ -14,7 +14,7 @@ export const SHORT_RUN_MS = 30;
 export const LOAD_MS = 500;
 /** The size limit for the source of one script or library, which is sent to every node. */
 export const MAX_SOURCE_BYTES = 4 * MIB;
-/** The limit for all libraries of a table, as they are stored. */
+/** The limit on the total stored size of one table's function libraries. */
 export const MAX_LIBRARY_BYTES = 8 * MIB;
 export const MAX_SANDBOXES = 64;
 /** Scripts below this size skip the check for free memory. Every node has that much, and the check costs more than a small script. */

@@ -60,7 +60,7 @@ export class Workplace {
     return functions;
   }
 
-  /** Lets go of the libraries that are not in the catalog. */
+  /** Unloads the function libraries that are not in `catalog`. */
   keepOnly(catalog: Catalog): void {
     if (this.catalog === catalog) return;
     this.catalog = catalog;

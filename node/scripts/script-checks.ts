@@ -7,7 +7,10 @@ import type { ScriptFlag } from "../lua/script-flags.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 
-/** Wraps `attempt` as a command's program. `attempt` either writes the reply, or returns an error text that the wrapper writes. */
+/**
+ * Turns `attempt` into a command handler. `attempt` either writes the reply itself, or returns a text that is sent as an error
+ * reply.
+ */
 export function asProgram(attempt: (run: CommandRunner, argv: Argv, reply: ReplyWriter) => string | undefined) {
   return (run: CommandRunner, argv: Argv, reply: ReplyWriter): void => {
     const error = attempt(run, argv, reply);

@@ -1,4 +1,4 @@
-/** The first line of a script or a library, such as `#!lua flags=no-writes`. Errors are given as the texts of replies. */
+/** Parses the shebang line of a script or a library, such as `#!lua flags=no-writes`. An error is returned as its reply text. */
 
 import { Argv } from "../base/argv.ts";
 import { untilZero } from "../lua/arguments.ts";

@@ -1,4 +1,4 @@
-/** A change that belongs in a manifest, as YAML to copy. The server checks the values, and applies nothing. */
+/** The dialog that generates YAML for the user to copy into a manifest. The server validates the values, and applies nothing. */
 
 import { useState } from "preact/hooks";
 import type { Manifest, ManifestChange } from "../../api/views.ts";

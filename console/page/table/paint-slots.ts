@@ -6,7 +6,7 @@ import { colorOf } from "../state/theme.ts";
 
 const COMPACT_FROM_LANES = 9;
 
-/** Heights in CSS pixels. The labels beside the canvas use the same ones. */
+/** The heights of the slot map's rows, in CSS pixels. The canvas and the labels beside it share them, so that they line up. */
 export interface LaneSizes {
   readonly marks: number;
   readonly leader: number;

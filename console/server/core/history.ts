@@ -54,7 +54,10 @@ export class HistoryBook {
   readonly #evictions = new EvictionMeter();
   #samples: Sample[] = [];
 
-  /** Records a sample, unless the manager is still settling or the last sample is less than SPACING_MS old. */
+  /**
+   * Records a sample. It is skipped if the last one is less than SPACING_MS old, or if a new manager has not yet heard from the
+   * nodes.
+   */
   add(snapshot: Snapshot, atMs: number): void {
     const last = this.#samples.at(-1);
     if (snapshot.status.isSettling || (last !== undefined && Math.abs(atMs - last.atMs) < SPACING_MS)) return;

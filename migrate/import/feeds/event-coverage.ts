@@ -13,7 +13,7 @@ const CLASSES: readonly (readonly [flag: string, names: RegExp])[] = [
   ["$", /^([mp]?set\w*|getset|(incr|decr)\w*|append|bitop|bitfield|pfadd|pfmerge)$/],
   ["l", /^(b?[lr](push|pop|move|mpop|insert|rem|set|trim)\w*|sort|sortstore)$/],
   ["s", /^s(add|rem|pop|move|interstore|unionstore|diffstore)$/],
-  // Exclude `hexpired`, which Valkey sends in the class of expired keys.
+  // Exclude the event `hexpired`. Valkey sends it in the class for expiries, so it does not prove that hash events are enabled.
   ["h", /^h(?!expired$)\w+$/],
   ["z", /^(b?z|geo)\w+$/],
   ["t", /^x[\w-]+$/],
@@ -75,13 +75,15 @@ export class EventCoverage {
   #noteCalls(name: string, count: number): void {
     if (count <= 0) return;
     const [command = ""] = name.split("|");
-    // CONFIG SET may have switched the events off for a while. Before Redis 7.0, CONFIG GET and SET share the counter `config`.
+    // After a CONFIG SET, assume that events were missed, because it may have disabled them for a while.
+    // Before Redis 7.0, this applies to any CONFIG, because the subcommands share one counter.
     if (name === "config|set" || name === "config") this.#needed.set("", "a write after CONFIG SET");
     // Treat PFCOUNT like a write, because it caches its result in the value.
     if (command !== "pfcount" && (!this.#writeCommands.has(command) || COVERED_OTHERWISE.test(command))) return;
     this.#writeCount += command === "pfcount" ? 0 : count;
     this.#needed.set(classOf(command), command.toUpperCase());
-    // Every write also needs the class `g`. Commands such as SINTERSTORE can delete a key, and then send only the event `del`.
+    // Any write also requires the generic event class `g`. For example, a SINTERSTORE with an empty result sends only the event
+    // `del`.
     this.#needed.set("g", "a deletion");
   }
 }

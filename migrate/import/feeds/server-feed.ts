@@ -172,7 +172,8 @@ class ServerFeed implements ChangeFeed {
       if (this.#kind === "server" && nowMs - this.#replicaSinceMs > REPLICA_MS) throw replicaError(error);
     } else if (codeOf(error) !== "Interrupted") throw error;
     this.#pollFailure = messageOf(error);
-    // BUSY needs no reset. A long script delays the announcements, but loses none.
+    // After a BUSY error, keep the connections and do not copy all keys again.
+    // A long script only delays the change notifications.
     if (this.#doubt === undefined && errorReplyOf(error).startsWith("BUSY")) return;
     this.#doubt ??= this.#pollFailure;
     this.#wasUnseen = true;

@@ -36,7 +36,10 @@ export interface Judgement {
 }
 
 interface Sighting extends KeyShape {
-  /** A hash of the key's DUMP. It is set only for a small value, and only if the target has databases that are not imported. */
+  /**
+   * A hash of the key's DUMP. If it stays the same, the change notification was for a key of the same name in another database.
+   * Computed only for small values, and only if the target has databases that are not imported.
+   */
   readonly digest: string | undefined;
 }
 

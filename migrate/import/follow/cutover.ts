@@ -150,8 +150,8 @@ export class Cutover {
   }
 
   /**
-   * Queues the sample's unequal keys to be copied again. Sets `follower.suspicion` if the source has announced no change for one
-   * of them.
+   * Queues the sampled keys that differ in the target, so that they are copied again.
+   * If the source never reported one of them as changed, other keys may differ too. That is recorded in `follower.suspicion`.
    */
   async #repairSample(unequal: readonly KeyName[]): Promise<CutoverResult | undefined> {
     const { follower } = this.#deps;
@@ -164,8 +164,9 @@ export class Cutover {
   }
 
   /**
-   * Checks that source and target have the same keys. Before the final pass, different key counts are returned as `mismatch`.
-   * After that pass, they lead to a comparison of all key names, because counts can mislead.
+   * Checks that source and target have the same keys, first by comparing their key counts.
+   * If the counts differ, it returns a `mismatch`, and the caller copies all keys once more (the final pass).
+   * If they still differ after that pass, it looks up every key by name, because counts can mislead.
    */
   async #takeCensus(): Promise<{ readonly census: Check; readonly mismatch?: string | undefined }> {
     const { follower, feed, steps, report } = this.#deps;
@@ -180,7 +181,7 @@ export class Cutover {
     if (isPassDue || reason === undefined) return { census: PASSED, mismatch };
     report(`${reason}, so each key is looked up`);
     const census = await compareNames(deps);
-    // If the names were compared because a key count is unavailable, a difference starts the final pass, as unequal counts do.
+    // If a missing key count forced the comparison by name, treat a difference like unequal counts: copy all keys once more.
     const needsPass = counts !== undefined && !this.#hasFinalPass && census !== PASSED;
     return { census, mismatch: needsPass ? "the ends may have different keys" : undefined };
   }

@@ -193,8 +193,8 @@ export class Follower implements FeedListener {
   #syncListed(key: Buffer, database: number): Promise<void> | undefined {
     const name = toName(key, database);
     if (this.backlog.acquire(name)) return this.sync.run({ name, key, database }).catch(this.#deps.fail);
-    // The key is waiting or in flight. Queue it anyway, because a copy in flight may predate the missed change that caused this
-    // pass.
+    // The key is already queued or being copied. Queue it anyway: this pass runs because changes were missed, and a copy in
+    // flight may have read the key before such a change.
     this.add(name);
     return undefined;
   }

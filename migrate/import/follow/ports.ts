@@ -26,8 +26,8 @@ export interface ChangeFeed {
   /** How the feed works, for display, such as "CLIENT TRACKING on 3 masters". `start` sets it. */
   readonly description: string;
   /**
-   * False while the source may have lost data unnoticed, such as from a lost connection until the source is checked again.
-   * While it is false, a key that is missing in the source must not be deleted in the target.
+   * Whether the source is known to still have its data. For example, this is false after a lost connection, until the source has
+   * been checked again. While it is false, a key that is missing in the source must not be deleted in the target.
    */
   readonly isIntact: boolean;
   /** Why `isIntact` is false, as a message for the user. `barrier` waits while this is set. */
@@ -52,8 +52,8 @@ export interface ChangeFeed {
    */
   barrier(): Promise<void>;
   /**
-   * Brings `isIntact` up to date before a key is deleted in the target.
-   * A feed provides this if its `barrier` is too slow for that.
+   * Updates `isIntact`. The import calls this before it deletes a key in the target.
+   * Without this method, it calls `barrier`, so only a feed with a slow `barrier` needs it.
    */
   confirmSource?(): Promise<void>;
   /** Called just before a changed key is read from the source. */
@@ -90,7 +90,7 @@ export interface FinalOutcome {
 export interface FinalSteps extends CopyObserver {
   /** How long `run` would take now. */
   readonly expectedMs: number;
-  /** Whether the target may have evicted keys without showing it. */
+  /** True if evictions in the target would go unnoticed, because its `evicted_keys` counter is hidden or was reset. */
   readonly mayMissEvictions: boolean;
   /**
    * Called about once a second while following, also during a full pass. It does work in advance to keep `run` short.

@@ -56,7 +56,10 @@ export class SourceWrites {
     this.#firstLogs = await this.#readLogs();
   }
 
-  /** Returns a message if the source's counters show writes. Call it after the last `examine` of a round. */
+  /**
+   * Returns a message if the source's write counters or key count show that clients are still writing.
+   * Call it at the end of an attempt to finish, after the last `examine`.
+   */
   async findCounted(): Promise<string | undefined> {
     const { follower, keyspaces } = this.#deps;
     await follower.discoverDatabases();
@@ -95,7 +98,7 @@ export class SourceWrites {
     else this.#deps.follower.requestPass({ reason: "too many keys changed during finish" });
   }
 
-  /** Moves the held keys to the follower's backlog. */
+  /** Queues the changed keys that were held back for examination, so that the import copies them. */
   release(): void {
     for (const name of this.#takeHeld()) this.#deps.follower.add(name);
   }

@@ -161,7 +161,10 @@ function refuseEndedImport({ job, stateFile, saved }: StartRequest): void {
   }
 }
 
-/** `--delete-extra` is advised only for a target that looks like an old copy of the source. */
+/**
+ * Returns the error for a target that is not empty. It suggests `--delete-extra` only if the target looks like an old copy of the
+ * source.
+ */
 function refuseExtraKeys(plan: StepPlan, { targetCount, sharedCount }: Sample): OperatingError {
   const writes = judgePlan(plan)?.evidence;
   const remedy =

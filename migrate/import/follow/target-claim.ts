@@ -120,8 +120,8 @@ export class TargetClaim {
 }
 
 /**
- * Returns the claim's key. It depends on the database number, so a claim that SWAPDB has moved does not count in its new
- * database.
+ * Returns the name of the key that reserves a target database for one import.
+ * The name depends on the database number. So if SWAPDB moves the key, it does not reserve the other database.
  */
 function nameClaim({ address }: Server): Buffer {
   return workKeyOf(Buffer.from("0"), undefined, `claim ${address.database ?? 0}`).name;

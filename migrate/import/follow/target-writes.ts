@@ -126,7 +126,10 @@ class WriteWatch {
     return isWhole && changeCount < 0 ? { doubt: "its saves keep resetting its count of changes" } : {};
   }
 
-  /** Runs a step of the feed. If the target refuses to announce its changes, the watch continues with the counters alone. */
+  /**
+   * Runs `step`, which is a call to the target's change feed. If the target refuses change notifications, later steps are
+   * skipped, and writers are detected by the server's counters alone.
+   */
   async #useFeed(step: () => Promise<void>): Promise<void> {
     try {
       if (this.#hasFeed) await step();
@@ -139,7 +142,7 @@ class WriteWatch {
   async #readCounters(): Promise<Counters> {
     const keyspaces = this.#keyspaces;
     const { ends, plan } = keyspaces.at(0);
-    // Skip INFO for a table, because a node's counters cover all of its tables.
+    // If the target is a table, do not use the counters in INFO, because they include the writes to the node's other tables.
     const masters = plan.target.product === "Pika cluster" ? [] : await findMasters(ends.target, plan.target);
     const sum = async (section: string, fields: readonly string[]) => {
       const infos = await Promise.all(masters.map(({ node }) => unlessRefused(readInfo(ends.target, node, section))));

@@ -40,8 +40,8 @@ export interface FinalStepsOptions {
 }
 
 /**
- * FinalSteps with lifecycle methods. Calls must not overlap. They reject with the errors of a Server's commands, and are safe to
- * retry.
+ * FinalSteps, plus the methods with which its owner starts and stops it. Calls must not overlap.
+ * A call rejects if a command to the source or the target fails, and is then safe to retry.
  */
 export interface OwnedFinalSteps extends FinalSteps {
   /** Must precede the first write to the target. @throws OperatingError `Unfit` */
@@ -75,7 +75,10 @@ class ServerFinalSteps implements OwnedFinalSteps {
   readonly #watch: TargetWatch;
   readonly #room: RoomWatch;
   readonly #clock: Clock;
-  /** The message about the target's evictions. It is never cleared, because a failover or restart resets the target's counter. */
+  /**
+   * A message for the user, set once the target has evicted keys.
+   * It stays set even if `evicted_keys` returns to 0, because a failover or a restart resets that counter.
+   */
   #eviction: string | undefined;
   #functionLosses: readonly string[] = [];
   #functionsDueMs = 0;

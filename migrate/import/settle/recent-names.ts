@@ -31,7 +31,7 @@ export class RecentNames {
   readonly #maxBytes: number;
   readonly #chunks: Chunk[] = [];
   #sizeBytes = 0;
-  /** The latest round of which a name was dropped. */
+  /** The newest round for which names were dropped to free memory. Only the names of later rounds are complete. */
   #droppedRound = -1;
 
   constructor(maxBytes: number) {

@@ -26,7 +26,7 @@ interface ComparedEnds {
   readonly plan: Plan;
 }
 
-/** No further batch begins after this time. */
+/** The time budget for comparing the sample. Once it is used up, no further batch of keys is started. */
 const BUDGET_MS = 200;
 const MAX_KEYS = 2000;
 const BATCH_KEYS = 100;

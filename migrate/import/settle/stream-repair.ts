@@ -38,7 +38,10 @@ interface Summary extends Pick<SourceStream, "lastId" | "counters"> {
 
 const BATCH_COMMANDS = 500;
 
-/** Rejects with `Refused` if the key is no stream at either end, or if a group disappears meanwhile. */
+/**
+ * Makes the target stream's last id, counters and consumer groups equal to the source's.
+ * Rejects with `Refused` unless the key is a stream on both sides, or if a group disappears meanwhile.
+ */
 export function repairStream(source: StreamKey, target: StreamKey): Promise<Repair> {
   return new StreamRepair(source, target).run();
 }

@@ -18,7 +18,7 @@ import { type Repair, repairStream } from "./stream-repair.ts";
 import { settleAll } from "./target-markers.ts";
 
 export interface StreamFindings {
-  /** Streams that must be copied whole. */
+  /** The streams that must be copied again completely, because repairing their consumer groups is not enough. */
   readonly differing: KeyName[];
   /** Some of the streams that still have active consumers. */
   readonly busyKeys: KeyName[];
@@ -127,7 +127,7 @@ export class StreamSettler {
     const { ends, plan } = this.#options;
     const sources = new Map([...ends].map(([database, { source }]) => [database, source]));
     const streams = this.#names.listAll(sources, plan.source);
-    // The first worker that leaves its loop ends the listing for all.
+    // All workers share the generator `streams`. When one returns early, that closes the generator, so the others stop too.
     const work = async () => {
       for await (const stream of streams) {
         if (walk.busyKeys.length > 0 || walk.differing.length + walk.lostIds.size >= MAX_FINDINGS) return;
@@ -138,8 +138,9 @@ export class StreamSettler {
   }
 
   /**
-   * Checks a stream in the second walk. If two repairs in a row need the same changes, the target does not apply them.
-   * If they need different changes, a consumer is still active in the source.
+   * Verifies that an already repaired stream needs no further changes. If it does, it is repaired once more to find the cause:
+   * - The same changes are needed again: the target does not keep them.
+   * - Any other result: a consumer is still active in the source.
    */
   async #verify(stream: ListedStream, walk: Walk): Promise<void> {
     const first = await this.#attempt(stream, walk);

@@ -55,9 +55,12 @@ function nameMarker(server: Server, seed: string, salt: string): Buffer {
 export class TargetMarkers {
   readonly #options: MarkerOptions;
   readonly #listener: MarkerListener;
-  /** Markers with the same seed share a slot. There is at most one seed for each slot. */
+  /**
+   * The marker keys, one for each database, by seed. A seed is a string that determines the markers' hash slot.
+   * No two seeds have the same slot.
+   */
   readonly #bySeed = new Map<string, WrittenMarker[]>();
-  /** The last round in which all markers were written. */
+  /** The `round` of the last call of `advance` that wrote all marker keys successfully. */
   #lastRound: number | undefined;
 
   constructor(options: MarkerOptions, listener: MarkerListener) {

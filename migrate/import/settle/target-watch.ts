@@ -103,8 +103,8 @@ export class TargetWatch {
     const reason = this.isEmptied
       ? "the target was flushed or replaced"
       : "the target has failed over or restarted, and may have lost more writes than the import remembers";
-    // Advance the confirmed round only if all unconfirmed writes will be copied again.
-    // A marker's rollback may cover only the later ones.
+    // If the caller will copy all unconfirmed writes again, the earlier rounds need no more tracking, and count as replicated.
+    // That is not always so. A marker key that was rolled back puts only the writes after its value in doubt.
     const coversUnconfirmed = differing === undefined || this.#doubtedRound <= this.#confirmedRound;
     this.isEmptied = false;
     this.#doubtedRound = NONE;
