@@ -156,7 +156,7 @@ export interface TableRow {
   readonly p99Ms: number | null;
   /** Log entries that the slowest follower of any slot lacks. Only a TableView has it. */
   readonly lagEntries: number | null;
-  /** `bytes` over `quota.maxBytes`; null without that limit. */
+  /** The table's size as a fraction of its size quota. Null if it has no size quota. */
   readonly quotaShare: number | null;
   /** The severity with which `quotaShare` is shown. A table that evicts keys gets no warning at its limit, because that is normal. */
   readonly quotaLevel: Severity;
@@ -344,7 +344,7 @@ export interface IndexView {
   readonly percent: number;
   readonly readyReplicas: number;
   readonly replicas: number;
-  /** Nodes that have replicas and report nothing about their indexes. */
+  /** The nodes that hold replicas of the table, but have not reported the state of their ordered indexes. */
   readonly silentNodes: readonly string[];
 }
 

@@ -92,7 +92,10 @@ export class ClusterViews {
     return viewOverview(snapshot, { frame: frame(), history: this.#history.read() }, this.#options.target);
   }
 
-  /** @throws OperatingError `NotFound`, or `ManagerUnavailable` if the managers have never answered. */
+  /**
+   * Returns the view of one table.
+   * @throws OperatingError `NotFound` for an unknown table, or `ManagerUnavailable` if the managers have never answered.
+   */
   async table(name: string): Promise<TableView> {
     const reads = this.#readsOf(name);
     const [{ snapshot, frame }, slots, keys, slow, users] = await Promise.all([
@@ -129,7 +132,10 @@ export class ClusterViews {
     );
   }
 
-  /** @throws OperatingError `NotFound`, or `ManagerUnavailable` if the managers have never answered. */
+  /**
+   * Returns the view of one node.
+   * @throws OperatingError `NotFound` for an unknown node, or `ManagerUnavailable` if the managers have never answered.
+   */
   async node(name: string): Promise<NodePageView> {
     const { target } = this.#options;
     const [{ snapshot, frame }, timeline] = await Promise.all([this.#observe(), this.#events.read()]);

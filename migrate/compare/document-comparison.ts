@@ -23,7 +23,7 @@ interface Mismatch {
 }
 
 interface Rules {
-  /** Whether objects with the same members in another order differ. */
+  /** If true, two objects are equal only if their members are also in the same order. */
   readonly keepsOrder: boolean;
 }
 

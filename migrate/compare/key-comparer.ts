@@ -210,7 +210,8 @@ export class KeyComparer {
     const pieces = mapBoth((side) => this.#readers[side].readPieces(values[side]));
     if (type === "string") return await compareLargeStrings(pieces);
     if (type === "list") return await compareLists(pieces);
-    // Check both directions even if the lengths are equal. Lengths change under writes, and can include expired fields.
+    // Look up each side's elements on the other side. One direction plus equal lengths would not prove equality, because lengths
+    // change under concurrent writes, and can include expired hash fields.
     for (const side of SIDES) {
       const rules = { type, side, toleranceMs: this.#toleranceMs, clock: this.#ends.source.server.clock };
       for await (const piece of pieces[side]) {

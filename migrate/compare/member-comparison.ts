@@ -29,7 +29,7 @@ interface MatchRules {
 
 interface Member {
   readonly name: Buffer;
-  /** The field's value or the member's score. In a set it repeats the name. */
+  /** A hash field's value, or a sorted set member's score. For a set member, it is the same as `name`. */
   readonly value: Buffer;
   /** When a hash field expires, in ms since 1970. 0 means never. */
   readonly expiryMs: number;

@@ -16,7 +16,10 @@ export function hasDisputedEntry(listpacks: Buffer): boolean {
   return DISPUTED_HEADS.some((head) => listpacks.includes(head));
 }
 
-/** Returns whether a DUMP payload may have a disputed entry. It also searches compressed listpacks. */
+/**
+ * Returns whether a DUMP payload may contain a listpack entry that Redis versions encode differently (see the file's header).
+ * Compressed listpacks are searched too.
+ */
 export function isDisputedPayload(payload: Buffer): boolean {
   const reader = new RdbReader({ buf: payload, start: 1, end: payload.length }, (sizeBytes) => {
     if (sizeBytes > MAX_UNPACKED_BYTES) throw new RefusedPayload();

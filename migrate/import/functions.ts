@@ -31,7 +31,7 @@ export async function copyFunctions(ends: Ends, plan: Plan, isReplacing: boolean
 }
 
 interface MirrorOptions {
-  /** Every library of the target that the source lacks may be deleted. */
+  /** If true, any library that exists only in the target is deleted, even if this import did not copy it there. */
   readonly ownsAll: boolean;
   /** An earlier run may have copied libraries. */
   readonly isResumed: boolean;

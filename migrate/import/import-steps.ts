@@ -35,7 +35,7 @@ export interface DatabaseImport extends Omit<PassDeps, "clock"> {
   readonly close: (reason: unknown) => void;
 }
 
-/** The checks at the end of an import. `values` passes if no key was copied only in part. */
+/** The results of the checks at the end of an import. The check `values` fails if any value was copied incompletely. */
 export type ImportVerdict = CopyVerdict<"keys" | "values" | "functions" | "evictions" | "databases">;
 
 export interface DatabaseOutcome {

@@ -24,7 +24,7 @@ export interface StringHead {
 }
 
 const WINDOW_BYTES = 128 * 1024;
-/** The window must fit the longest fixed-size field, a stream id. */
+/** The minimum size of the read buffer. It must fit the longest fixed-size field, which is a stream id. */
 const MIN_WINDOW_BYTES = 16;
 const STRING_AS_LZF = 0xc3;
 const MAX_INTEGER_DIGITS = 11;

@@ -27,7 +27,7 @@ export interface FileSurvey {
   readonly aux: Map<string, string>;
   /** Modules that have saved data outside of keys. */
   readonly modules: Set<string>;
-  /** Data that no import can copy, each with its reason. */
+  /** Messages about the parts of the file that cannot be imported, each with its reason. */
   readonly losses: Set<string>;
   /** The CRC-64 of what was read. */
   checksum: bigint;

@@ -116,8 +116,8 @@ export class KeyExporter {
       if (hasContents === "hasExpiries") {
         file.truncate(start);
         this.#writeHead(key, RDB_TYPE.hashWithExpiries, atMs);
-        // Field expiries are stored relative to the earliest expiry, which is not known yet.
-        // Any earlier base works too, so write 1.
+        // Write the base time from which field expiries are counted. Redis uses the earliest expiry, which is not known yet here.
+        // Any earlier time works too, so use 1 ms.
         file.fields.fixed(1n);
         hasContents = await this.#writePieces(value, true);
       }
@@ -154,8 +154,8 @@ export class KeyExporter {
       const isTaken = isOld || (this.#isTable && payload[0] === RDB_TYPE.hashWithExpiries);
       if (!isTaken) return undefined;
       const isDisputed = isDisputedPayload(payload);
-      // If Redis versions disagree about a listpack entry, read the value by type, which writes no listpacks.
-      // A stream always needs listpacks, so it gets a warning instead.
+      // Do not use a payload with a listpack entry that some Redis versions would misread. The caller then reads the elements,
+      // and writes them without listpacks. Streams have no such encoding, so a stream is written anyway, with a warning.
       if (isDisputed && payload[0] !== RDB_TYPE.stream1 && payload[0] !== RDB_TYPE.stream2) return undefined;
       const outcome = this.#append(key, payload, atMs);
       if (isDisputed && outcome === "written") this.#deps.onFlaw(key, DISPUTED);

@@ -68,7 +68,7 @@ export class LuaMachine {
   readonly api: LuaApi;
   /** The Lua thread (`lua_State`) whose stack the methods work on. */
   state: number;
-  /** A view of the memory. Every call that allocates may replace it. */
+  /** A view of the WebAssembly memory. Do not keep it across a call that allocates, because growing the memory replaces the view. */
   heap: Buffer;
   /** The length of the string from the last call of `pointerTo`. */
   length = 0;

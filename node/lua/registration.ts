@@ -31,8 +31,8 @@ const NAME = "redis.register_function";
 /** The stack index of the callback, once the arguments are read. */
 const CALLBACK = 2;
 /**
- * These two limits bound the memory of function names and descriptions.
- * They are stored outside Lua's memory, so its limit does not cover them.
+ * Limits on the functions per library, and on the size of one function's name and description.
+ * These texts are stored in JavaScript, so Lua's memory limit does not cover them.
  */
 const MAX_FUNCTIONS = 2_000;
 const MAX_TEXT_BYTES = 8 * 1024;

@@ -35,7 +35,7 @@ export function pushReply(lua: LuaMachine, buf: Buffer, start: number): number {
   return next;
 }
 
-/** Pushes the table that stands for an error reply. A text of one word gets the code ERR. */
+/** Pushes `{err = text}`, which is Lua's form of an error reply. If `text` is a single word, it gets the prefix `ERR`. */
 export function pushErrorTable(lua: LuaMachine, text: string): void {
   const space = text.indexOf(" ");
   lua.pushTable(0, 1);

@@ -41,8 +41,11 @@ const PRELUDE_NAME = "=prelude";
 /** The index of the called function, and later of its result, on the worker thread's stack. Index 1 holds the error handler. */
 const RESULT = 2;
 /**
- * Indexes on the main thread's stack. WORKER holds the thread that runs scripts. The others exist only for functions: their
- * globals table, that table's metatable, and the globals that are visible while a library loads.
+ * Fixed positions on the stack of Lua's main thread. Only a sandbox for functions uses the last three.
+ * - WORKER: the Lua thread that runs scripts.
+ * - FUNCTION_GLOBALS: the globals table that functions see.
+ * - FUNCTION_METATABLE: the metatable of that table.
+ * - LOAD_GLOBALS: the globals that are visible while a library loads.
  */
 const [WORKER, FUNCTION_GLOBALS, FUNCTION_METATABLE, LOAD_GLOBALS] = [1, 2, 3, 4];
 
@@ -93,7 +96,10 @@ export class Sandbox {
     return 1024 * this.#lua.api.lua_gc(this.#main, COUNT_KIB, 0);
   }
 
-  /** Makes scripts see the table's version of Redis, which may change while the sandbox lives. */
+  /**
+   * Sets the Redis version that scripts see, 7.4 or 7.0. That is a setting of the table, which can change while the sandbox
+   * exists.
+   */
   useVersion(isRedis74: boolean): void {
     if (this.#redis.isRedis74 === isRedis74) return;
     this.#redis.isRedis74 = isRedis74;

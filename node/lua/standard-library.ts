@@ -83,8 +83,8 @@ export function intercept(lua: LuaMachine, [library, name]: readonly [string, st
 }
 
 /**
- * Prepends a space if the string at `index` is Lua bytecode, which could corrupt the interpreter.
- * Lua then parses it as source, and reports a syntax error.
+ * Prevents Lua from loading bytecode, which could corrupt the interpreter. If the string at `index` is bytecode, this prepends a
+ * space. Lua then parses the string as source code, and reports a syntax error.
  */
 export function spoilCompiledChunk(lua: LuaMachine, index: number): void {
   const pointer = lua.pointerTo(index);
@@ -126,8 +126,8 @@ function parseInBase(lua: LuaMachine): number | undefined {
 }
 
 /**
- * Intercepts `string.format`. It formats the integers that need more than 31 bits, and passes them to the original as `%s`
- * arguments.
+ * Adds 64-bit integers to `string.format`, which this 32-bit interpreter would truncate.
+ * It formats each integer outside 0 to 2^31 - 1 itself, and passes the text to the original function as a `%s` argument.
  */
 function formatWideIntegers(lua: LuaMachine): undefined {
   const isWide = (index: number) => !(lua.number(index) >= 0 && lua.number(index) < 2 ** 31);

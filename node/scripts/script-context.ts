@@ -51,7 +51,7 @@ export interface ScriptDenial {
 
 /** The commands that a node knows. */
 export interface CommandDirectory {
-  /** The command, or the error that a client would get. */
+  /** Looks up the command in `argv`. Returns an error text if it is unknown, or has the wrong number of arguments. */
   resolve(argv: Argv): Command<never> | string;
   /** The session commands that scripts may call, by name. The only other one allowed is SELECT. */
   readonly nodeCommands: ReadonlyMap<string, NodeCommand>;

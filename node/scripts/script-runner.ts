@@ -21,8 +21,8 @@ const MAX_LOG_LINES_A_SECOND = 100;
 /** Added to the random seed for each further script in a transaction, so that the scripts get different random numbers. */
 const SEED_STEP = 0x9e3779b9;
 /**
- * A sliced run with at most this many pauses counts as quick. It could have finished without slicing, even while tables compete
- * for the thread.
+ * If a script that runs in time slices pauses at most this often, it is not remembered as slow.
+ * It is short enough to run without slicing next time, even while other tables wait for the thread.
  */
 const QUICK_PAUSES = 3;
 const MAX_SLOW_SCRIPTS = 1024;

@@ -1,6 +1,6 @@
 /**
- * The map of a table's slots by node and role. A large table starts with ranges of slots, and zooms in to single ones.
- * The selected slot, the zoom and the coloring are in the address.
+ * The map that shows which node leads or follows each slot of a table. For a large table, each column covers a range of slots
+ * until the user zooms in. The selected slot, the zoom and the coloring are stored in the URL.
  */
 
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";

@@ -23,7 +23,10 @@ export function listNodeViews(snapshot: Snapshot): NodeView[] {
     );
 }
 
-/** Returns the node's condition. Managers of 0.3.0 omit `node.liveness`, so the snapshot's `live` reply is the fallback. */
+/**
+ * Returns the node's condition, such as `ready` or `down`. Managers of 0.3.0 omit `node.liveness`, so it falls back to the node's
+ * state in the live traffic report.
+ */
 function conditionOf(node: NodeReply, { nodes, live }: Snapshot): NodeCondition {
   const liveness = node.liveness ?? live?.nodes.find(({ id }) => id === node.id)?.state;
   const state = nodeStateOf({ ...node, liveness }, nodes);

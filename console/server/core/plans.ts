@@ -40,7 +40,7 @@ const NO_RESOURCE =
 
 type Moves = Pick<MovesReply, "count" | "bytes" | "moves" | "nodes">;
 
-/** @param preview undefined from managers before 0.3.0. */
+/** Plans the hand-over of all slots that a node leads. `preview` is undefined if the managers are older than 0.3.0. */
 export function planHandOver(node: NodeReply, preview: HandOverPreview | undefined): Plan {
   const { name } = node;
   const { leads = node.leads, kept = 0, successors = [], tables = [] } = preview ?? {};

@@ -35,7 +35,10 @@ export function diagnoseNode(snapshot: Snapshot, name: string, target: Target): 
   return present(readFindings(repliesOf(snapshot)).filter(concerns), `${name} is healthy.`, target);
 }
 
-/** Returns the replies from which findings are read. Managers of 0.3.0 omit `node.liveness`, so it is filled in from `live`. */
+/**
+ * Converts a snapshot to the input of the diagnosis rules. Managers of 0.3.0 omit `node.liveness`, so it is filled in from
+ * `live`.
+ */
 function repliesOf({ status, nodes, tables, backups, live }: Snapshot): Replies {
   const states = new Map(live?.nodes.map(({ id, state }) => [id, state]));
   const watched = nodes.map((node) => ({ ...node, liveness: node.liveness ?? states.get(node.id) }));

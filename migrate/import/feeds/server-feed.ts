@@ -58,7 +58,10 @@ class ServerFeed implements ChangeFeed {
   #failureCount = 0;
   #pollingSinceMs: number | undefined;
   #replicaSinceMs: number | undefined;
-  /** Whether the source has been unreachable at any time since the last reset. */
+  /**
+   * True from an outage of the source until the feed has recovered. Meanwhile, a sharp drop in a table's keys counts as data
+   * loss.
+   */
   #wasUnseen = false;
   /** The promise that `barrier()` returns to all callers until the next poll begins. It resolves once that poll has succeeded. */
   #nextBarrier: PromiseWithResolvers<void> | undefined;
@@ -181,7 +184,8 @@ class ServerFeed implements ChangeFeed {
   }
 
   async #openWatches(): Promise<void> {
-    // Alternate between the user's address and the cluster's other nodes. The user's address may be the only reachable one.
+    // After failures, try the cluster's other nodes in turn. Every second attempt still goes to the address that the user gave,
+    // because it may be the only one reachable from here.
     const turn = Math.floor(this.#failureCount / 2) % Math.max(1, this.#otherNodes.length);
     const entry = (this.#failureCount % 2 === 0 && this.#failureCount > 0 && this.#otherNodes[turn]) || this.#address;
     const masters = this.#kind === "cluster" ? await this.#findMasters(entry) : [entry];

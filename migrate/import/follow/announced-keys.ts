@@ -31,7 +31,10 @@ export interface WatchFacts extends Omit<TargetSurvey, "keyCount"> {
 export interface Judgement {
   readonly written?: KeyName | undefined;
   readonly unexplained?: KeyName | undefined;
-  /** A hash that was either written or lost an expired field. Set only if the target does not count expired fields. */
+  /**
+   * A changed hash for which a write cannot be distinguished from a field's expiry, because the target does not count expired
+   * fields.
+   */
   readonly undecided?: KeyName | undefined;
 }
 
@@ -62,7 +65,7 @@ const PROBED = { keyCount: 100, fieldCount: 20 };
 export class AnnouncedKeys {
   readonly #keyspaces: ServerKeyspaces;
   #announced: Announcements = { keys: new Set(), moreCount: 0 };
-  /** The state of each announced key when it was last read. */
+  /** For each key that the target reported as changed, its type, length and expiry when it was last read. */
   readonly #sightings = new Map<KeyName, Sighting>();
   /** A key stays in these two sets until a later reading explains its announcement. A watch without announcements clears nothing. */
   readonly #unexplained = new Set<KeyName>();

@@ -202,7 +202,10 @@ export class Cutover {
     return (await this.#passBarrier()) ?? (await this.#settle(shapes));
   }
 
-  /** Waits for the feed to catch up with the source. Returns a refusal if the feed is still broken after FEED_PATIENCE_MS. */
+  /**
+   * Waits until the notifications for all of the source's changes so far have arrived.
+   * Returns a refusal if the change feed is still broken after FEED_PATIENCE_MS.
+   */
   async #passBarrier(): Promise<CutoverResult | undefined> {
     const { clock, feed } = this.#deps;
     const endMs = clock.monotonicMs() + FEED_PATIENCE_MS;

@@ -26,7 +26,7 @@ export async function finishImport(options: FinishOptions, { clock, output, sign
       lines.close();
     });
   let silence = watch();
-  // A broken connection counts as the end of the import.
+  // Ignore connection errors here. A broken connection ends the loop below, which then reports that the import has ended.
   lines.on("error", () => {});
   socket.on("error", () => {}).write(FINISH_REQUEST);
   try {

@@ -15,13 +15,13 @@ export const DEFAULT_STATE_FILE = "pika-import-follow.json";
 const stateSchema = z.object({
   kind: z.literal("follow"),
   version: z.literal(1),
-  /** Both URLs, without passwords. */
+  /** Identifies the import, as `SOURCE_URL to TARGET_URL`. The URLs have no passwords. */
   job: z.string(),
   /** Identifies the processes of the source's masters when the import last started. Empty if the source has no reliable identity. */
   sourceIdentity: z.string(),
   /**
-   * A part of the names of the marker keys in the target. It is the source's URL in the first run.
-   * If absent, the URL in `job` is used.
+   * Makes the names of this import's marker keys unique (target-markers.ts).
+   * It is the source's URL in the first run, and stays the same if that URL changes. It defaults to the source's URL in `job`.
    */
   markerSalt: z.string().optional(),
   /** The id of the last run, which that run wrote into its claim keys in the target (target-claim.ts). */
@@ -31,7 +31,7 @@ const stateSchema = z.object({
   isFinished: z.boolean(),
   /** The import has stopped because the source lost its data. */
   isSourceLost: z.boolean().optional(),
-  /** The import has stopped because it found another import's claim. */
+  /** True if the import stopped because another import had taken over its target. */
   isTakenOver: z.boolean().optional(),
 });
 

@@ -26,7 +26,10 @@ interface StatusDeps {
   readonly stateFile?: string | undefined;
 }
 
-/** The import counts as in sync if copying the backlog would take less than this. Delayed large keys are left out. */
+/**
+ * The import prints "in sync" once the queued keys could be copied within this time.
+ * Large keys are ignored, because their copies are delayed on purpose.
+ */
 const IN_SYNC_MS = 1000;
 /** The decay factor of the copy rate's moving average, applied at each status update. */
 const DECAY = 0.8;

@@ -139,7 +139,10 @@ export class Follower implements FeedListener {
     if (this.pass !== undefined && request.databases === undefined) this.pass.isAbandoned = true;
   }
 
-  /** Schedules the work that the final steps ask for. */
+  /**
+   * Acts on the result of checking the target: queues the keys that differ, requests a full pass if needed, and records
+   * evictions.
+   */
   apply({ differing, resetReason, eviction }: FinalOutcome): void {
     this.eviction = eviction ?? this.eviction;
     for (const { key, database } of differing) this.add(toName(key, database));

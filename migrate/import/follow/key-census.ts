@@ -28,8 +28,8 @@ const RECOUNTS = 3;
 const RECOUNT_MS = 100;
 
 /**
- * The result of comparing key counts, as messages for the user. `missingCount` means that a side reports no count, not that the
- * sides differ.
+ * A problem found by comparing key counts. Each field is a message for the user.
+ * `mismatch` is set if the counts differ. `missingCount` is set if the source or the target reports no count.
  */
 export interface CountFinding {
   readonly mismatch?: string;

@@ -93,8 +93,8 @@ export interface FinalSteps extends CopyObserver {
   /** True if evictions in the target would go unnoticed, because its `evicted_keys` counter is hidden or was reset. */
   readonly mayMissEvictions: boolean;
   /**
-   * Called about once a second while following, also during a full pass. It does work in advance to keep `run` short.
-   * Returns the keys that a failover of the target may have lost, and the data already known not to be copied.
+   * Does background work, so that `run` is quick later. It is called about once a second, even while all keys are being copied.
+   * Returns the keys whose writes the target may have lost in a failover, and messages about data that cannot be copied.
    */
   maintain(): Promise<FinalOutcome>;
   /**

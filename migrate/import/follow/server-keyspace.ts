@@ -22,7 +22,7 @@ export interface KeyspaceDeps {
   /** The scan's rate limit. It also applies to the target's scan, because each key found there is looked up in the source. */
   readonly pace: ScanPace;
   readonly onStream: (key: Buffer) => void;
-  /** Whether an announced name may be meant for another database. */
+  /** Whether several databases are in use. A change notification may then be for a key of the same name in another database. */
   readonly isAmbiguous: () => boolean;
 }
 
@@ -130,8 +130,8 @@ export class ServerKeyspace implements Keyspace {
       unlessRefused(target.call(["PTTL", key])).then(Number),
     ]);
     if (type === "none") return leftMs === -1 || leftMs > EXPIRY_LAG_MS;
-    // The key exists, so its announcement usually proves a write. Compare the values only if a hash field, or the same name in
-    // another database, may have expired.
+    // The key still exists, so it has not expired, and the change notification normally proves a write. There are two exceptions:
+    // a field of a hash has expired, or the notification was for another database. In those cases, compare the values.
     if (type !== "hash" && !this.isAmbiguous) return true;
     if (!(await this.#differs(key))) return false;
     // Wait and compare again. The source may not yet have removed a hash whose last field has expired.

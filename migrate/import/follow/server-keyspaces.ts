@@ -28,7 +28,7 @@ interface KeyspacesDeps {
 export interface TargetSurvey {
   /** Several databases have keys. */
   readonly isAmbiguous: boolean;
-  /** All databases that have keys are imported. */
+  /** True if every non-empty database of the target is part of the import. */
   readonly isWhole: boolean;
   /** The keys in all databases, including expired keys that the server has not removed yet. */
   readonly keyCount: number;

@@ -83,7 +83,10 @@ class WriteWatch {
     }
   }
 
-  /** Collects announcements for WATCH_MS. It reads the counters before and after, so that they include every announced expiry. */
+  /**
+   * Watches the target for WATCH_MS, and judges whether clients have written to it.
+   * The server's counters are read before and after that time, so they include every expiry for which a notification arrives.
+   */
   async #watch(): Promise<TargetUse> {
     const before = await this.#readCounters();
     await this.#useFeed(() => this.#feed.barrier());

@@ -25,7 +25,7 @@ export interface FinalStepsOptions {
   readonly addresses: { readonly source: Address; readonly target: Address };
   readonly plan: Plan;
   /**
-   * The imported databases. The first is 0, which stands for the database in the address.
+   * The numbers of the imported databases. The first is always 0, which means the database that each URL selects.
    * The caller may append more between calls.
    */
   readonly databases: readonly number[];

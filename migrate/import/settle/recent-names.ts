@@ -56,7 +56,7 @@ export class RecentNames {
     chunk.lastRound = this.round;
   }
 
-  /** Frees the chunks that hold only names from before `round`, but keeps about KEPT_BYTES. */
+  /** Frees the memory of the names from before `round`. The newest names, about KEPT_BYTES of them, are always kept. */
   forgetBefore(round: number): void {
     while (this.#sizeBytes > KEPT_BYTES && this.#chunks.length > 1 && (this.#chunks[0] as Chunk).lastRound < round) {
       this.#dropOldest();

@@ -228,7 +228,7 @@ async function listConsumers(stream: StreamKey, group: Group | undefined): Retur
 
 async function readSummary(stream: StreamKey): Promise<Summary> {
   const { groupCount, ...summary } = await readInfo(stream);
-  // Kvrocks does not report the number of groups.
+  // Skip XINFO GROUPS if the stream has no groups. Always send it to Kvrocks, which does not report the number of groups.
   return { ...summary, groups: groupCount > 0 || stream.facts.product === "Kvrocks" ? await readGroups(stream) : [] };
 }
 

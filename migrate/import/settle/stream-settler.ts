@@ -30,7 +30,7 @@ interface Walk extends StreamFindings {
   readonly startMs: number;
   /** The latest time at which a consumer may have read. */
   lastReadMs: number;
-  /** The streams that the target cannot represent. */
+  /** The streams whose consumer groups or last id could not be reproduced in the target. */
   readonly lostIds: Set<string>;
 }
 
@@ -49,7 +49,7 @@ const CONCURRENT_STREAMS = 256;
 const QUIET_MS = 1000;
 /** Covers the rounding of idle times, and a server's cached clock. */
 const IDLE_TOLERANCE_MS = 20;
-/** A walk ends when it has found this many streams that differ or are lost. */
+/** A pass over the streams stops early once this many streams differ or cannot be reproduced in the target. */
 const MAX_FINDINGS = 10_000;
 const NAMED_STREAMS = 20;
 const SURVEYED_STREAMS = 200;
@@ -63,7 +63,10 @@ export class StreamSettler {
   readonly #options: SettlerOptions;
   readonly #clock: Clock;
   readonly #names: StreamNames;
-  /** The streams for which a full copy was requested because a repair had no effect. The value is that repair's digest. */
+  /**
+   * The streams that were queued to be copied whole, because repairing their consumer groups had no effect.
+   * Each maps to a digest of the ineffective changes, to recognize the same difference after that copy.
+   */
   readonly #stuck = new Map<string, string>();
   #hasConsumers = false;
   #scannedKeyCount = 0;
@@ -103,7 +106,10 @@ export class StreamSettler {
     await settleAll(streams.map(surveyOne));
   }
 
-  /** @param meanwhile other work, which runs between the two walks and so shortens the wait for the consumers. */
+  /**
+   * Copies the consumer groups of all streams. Then waits up to QUIET_MS, and checks that no consumer has changed them since.
+   * @param meanwhile unrelated work to run during that wait, to save time.
+   */
   async settle(meanwhile: () => Promise<unknown>): Promise<StreamFindings> {
     const startMs = this.#clock.monotonicMs();
     const findings = { differing: [], busyKeys: [], losses: [] };

@@ -43,7 +43,10 @@ const MARKER_SECONDS = 30 * 24 * 60 * 60;
 /** A seed is a key name that determines a marker's hash slot. Every database has a marker with this seed. */
 const FIRST_SEED = "0";
 
-/** Whether the server's database still has a marker of the import with this salt. */
+/**
+ * Returns whether the database still has this import's marker key, which a flush would have removed.
+ * `salt` identifies the import.
+ */
 export async function hasMarker(server: Server, salt: string): Promise<boolean> {
   return Buffer.isBuffer(await unlessRefused(server.call(["GET", nameMarker(server, FIRST_SEED, salt)])));
 }
@@ -89,8 +92,9 @@ export class TargetMarkers {
   }
 
   /**
-   * Checks one marker and sets it to `round`. It reads first and writes with XX, so that a write whose reply is lost cannot erase
-   * the evidence of a rollback or a flush.
+   * Checks one marker key, and sets it to `round`. An outdated value reveals a rollback, and a missing key reveals a flush.
+   * Both are reported before the key is overwritten or recreated, by using GET and then SET XX.
+   * A single command would destroy that evidence if its reply were lost.
    */
   async #advanceOne(marker: WrittenMarker, round: number): Promise<void> {
     const { server, key } = marker;

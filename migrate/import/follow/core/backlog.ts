@@ -1,10 +1,10 @@
 /**
- * The keys that wait to be copied again, and those in flight.
+ * The queue of changed keys that `pika import --follow` must copy again. It also tracks the copies in flight.
  *
  * Invariants:
- * 1. A name leaves the waiting set before its copy begins, so a change during the copy makes it wait again.
- * 2. A name is never in flight twice, so an older value cannot overtake a newer one.
- * 3. The waiting names take at most `maxBytes`.
+ * 1. A key leaves the queue before its copy begins. So a change during the copy queues it again.
+ * 2. At most one copy of a key is in flight, so an older value cannot overtake a newer one.
+ * 3. The names of the queued keys take at most `maxBytes` of memory.
  */
 
 import { assert } from "../../../../node/base/assert.ts";

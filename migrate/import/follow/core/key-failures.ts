@@ -5,7 +5,10 @@ import { type KeyName, memoryBytesOf } from "./key-name.ts";
 const MAX_BYTES = 4 * 1024 * 1024;
 
 export class KeyFailures {
-  /** The number of failures whose keys did not fit in MAX_BYTES. Only a full pass can clear them. */
+  /**
+   * The number of failed keys whose names were not stored, because MAX_BYTES was reached.
+   * Only copying all keys again retries them.
+   */
   unnamedCount = 0;
   readonly #reasons = new Map<KeyName, string>();
   /** The failed keys for which the target may still have an older value. */

@@ -12,9 +12,9 @@ export interface KeyShape {
 export const NO_KEY: KeyShape = { type: "none", length: 0, fingerprint: "" };
 
 /**
- * Returns whether a client wrote a key that was announced between two readings.
- * The alternative is an expiry, which can only remove the key or fields of a hash.
- * @param isAmbiguous the announcement may be for another database. Then only a changed shape counts as a write.
+ * Decides why a key was reported as changed between the readings `before` and `now`. Returns true if a client wrote it.
+ * Returns false if an expiry explains the report. An expiry can only remove the key, or fields of a hash.
+ * @param isAmbiguous the report may be for a key of the same name in another database. Equal readings then count as no write.
  */
 export function showsWrite(before: KeyShape, now: KeyShape, isAmbiguous: boolean): boolean {
   if (now.type === NO_KEY.type) return before.type === NO_KEY.type && !isAmbiguous;
