@@ -128,13 +128,16 @@ export interface NodeView {
   readonly p99Ms: number | null;
   readonly clients: number | null;
   readonly busyPercent: number | null;
-  /** A node before 0.4.0 includes mapped files, and reports no limit. */
+  /** The node's memory use and its limit. Nodes before 0.4.0 count memory-mapped files as used, and report no limit. */
   readonly memoryBytes: number | null;
   readonly memoryLimitBytes: number | null;
   /** `diskBytes` is the size of the node's data. `diskLimitBytes` adds the space that the node may still fill. */
   readonly diskBytes: number | null;
   readonly diskLimitBytes: number | null;
-  /** Such as `full in 12 days`. Null if the disk is not filling, or if too little is known. */
+  /**
+   * When the disk will be full, such as `full in 12 days`. Null if it is not filling, or if there is too little data for a
+   * forecast.
+   */
   readonly diskForecast: string | null;
 }
 
@@ -165,7 +168,7 @@ export interface TableRow {
   readonly priority: "Low" | "Normal" | "High";
   /** The Redis modules that the table advertises to clients. */
   readonly modules: readonly string[];
-  /** Null for a table that takes writes. */
+  /** Why the table refuses writes. Null for a normal, writable table. */
   readonly writes: "read-only" | "becoming read-only" | "becoming writable" | "standby" | null;
   /** Null if the table is not a standby. After a promotion, it becomes null once `replicaOf` is removed. */
   readonly standby: StandbyView | null;

@@ -205,7 +205,7 @@ export class ClusterViews {
   }
 }
 
-/** Finds or creates the entry, and drops the least recently used one beyond MAX_WATCHED. */
+/** Gets or creates an entry in `watched`, which is an LRU cache of at most MAX_WATCHED entries. */
 function watch<T>(watched: Map<string, T>, key: string, create: () => T): T {
   const entry = watched.get(key) ?? create();
   watched.delete(key);

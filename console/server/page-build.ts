@@ -30,7 +30,7 @@ export async function buildPage(): Promise<Map<string, string>> {
   ]);
 }
 
-/** @throws if a bundled package has no licence file, since the page must not ship without it. */
+/** Returns the licence texts of all bundled packages. @throws if a package has no licence file, so that none ships without one. */
 function listLicenses(modules: readonly string[]): string {
   const folders = new Set(modules.flatMap((id) => /^.*\/node_modules\/(@[^/]+\/)?[^/]+/.exec(id)?.[0] ?? []));
   const sections = [...folders].toSorted().map((folder) => {

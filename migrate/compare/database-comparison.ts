@@ -1,6 +1,7 @@
 /**
- * Compares one database of each side. The first pass lists the source's keys and compares each. The second lists the target's
- * keys and looks for each in the source. With a sample, each pass lists all names and examines only the drawn keys.
+ * Compares one database of the source with one of the target, in two passes. The first scans the source, and compares each key.
+ * The second scans the target for keys that the source lacks.
+ * When sampling, both passes still scan all key names, but examine only a random subset.
  */
 
 import { delay } from "../../node/base/clock.ts";

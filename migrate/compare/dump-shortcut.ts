@@ -12,7 +12,7 @@ import { askBoth, type Both, type CompareEnd, SIDES } from "./sides.ts";
 
 const MAX_VALUE_BYTES = 256 * 1024;
 const SPARE_BYTES = 16 * 1024;
-/** The RDB version and the checksum. */
+/** The size of a DUMP payload's trailer, which has the RDB version and the checksum. The comparison ignores it. */
 const TRAILER_BYTES = 10;
 /**
  * Credits limit failed attempts at the shortcut. An attempt costs one credit, and a success earns two.

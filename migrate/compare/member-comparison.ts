@@ -49,7 +49,7 @@ export function findUnmatched(own: Elements, other: Elements, rules: MatchRules)
   return matchMembers(toMembers(rules.type, own), other, rules);
 }
 
-/** Reads the members of one server by their names. */
+/** Looks up given members of a set, a hash or a sorted set on one server. */
 export class MemberLookup {
   readonly #end: CompareEnd;
   readonly #expiries: FieldExpiryReader;

@@ -11,7 +11,7 @@ const DISPUTED_HEADS = [Buffer.from("f0fa3f0000", "hex"), Buffer.from("f0faff1f0
 /** A payload that decompresses to more than this is assumed to have a disputed entry. */
 const MAX_UNPACKED_BYTES = 64 * 1024 * 1024;
 
-/** @param listpacks bytes that are not compressed. */
+/** Returns whether these uncompressed listpacks may contain a string of exactly 16,378 or 2,097,146 bytes. */
 export function hasDisputedEntry(listpacks: Buffer): boolean {
   return DISPUTED_HEADS.some((head) => listpacks.includes(head));
 }

@@ -147,8 +147,9 @@ export class DumpCopier {
   }
 
   /**
-   * Returns whether the payload may be sent to the target. Module payloads are not portable between a table and another server.
-   * The exception is a JSON document that is copied into a table.
+   * Returns whether the target can safely RESTORE this payload.
+   * - A value of a core type is safe, unless Redis could misread its listpack (disputed-entries.ts).
+   * - A module's value is safe if both sides are tables, or neither is. A table also accepts any server's JSON documents.
    */
   #maySend(payload: Buffer): boolean {
     if (payload[0] !== RDB_TYPE.module) return this.#isIntoTable || !isDisputedPayload(payload);

@@ -53,8 +53,8 @@ export class EndClocks {
   }
 
   /**
-   * Returns how to read expiries. Measures the clocks again after MEASURE_MS.
-   * Rejects with the same errors as a Server's commands.
+   * Returns the command that reads a key's expiry from the source, and a function that converts its reply for the target.
+   * Both depend on the servers' clocks, which are measured again after MEASURE_MS. Rejects if that measurement fails.
    */
   read(): Promise<ExpiryReading> {
     const [wallMs, monotonicMs, last] = [this.#clock.wallMs(), this.#clock.monotonicMs(), this.#last];

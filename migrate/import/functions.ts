@@ -60,7 +60,8 @@ export class FunctionMirror {
   /** Copies and deletes libraries to match the source. Returns a message for each remaining difference. */
   async sync(): Promise<readonly string[]> {
     const { libraries, failures } = await this.#readSource();
-    // Deleting comes first, because a function may have moved to another library.
+    // Delete obsolete libraries before loading. If a function has moved to a new library, its old library would make that load
+    // fail.
     const undeleted = failures.length > 0 ? [] : await this.#deleteExtra(libraries);
     const load = () => loadLibraries(this.#ends.target, this.#plan.target, { libraries, isReplacing: true });
     let loaded = await load();

@@ -85,7 +85,7 @@ export class KeyCopier {
     return this.#writer.isInTarget(key);
   }
 
-  /** Deletes the key in the target, with any unfinished pieces. Returns whether the target had it. It may be repeated. */
+  /** Deletes the key in the target, including any partly written copy. Returns whether the key existed. Safe to retry. */
   remove(key: Buffer): Promise<boolean> {
     return this.#writer.remove(key);
   }

@@ -1,4 +1,7 @@
-/** `pika import`: checks both ends, runs the passes with a journal and a line of progress, and says how it ended. */
+/**
+ * `pika import` from a server. It checks the source and the target, copies and verifies the keys, and prints a summary.
+ * Progress is shown, and saved in a state file from which a later run can resume.
+ */
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { DRY_RUN_END } from "../../node/meta/safety/step-plan.ts";

@@ -230,8 +230,8 @@ export class ValueReader {
     const reportedType = String(await this.#source.call(["TYPE", key]));
     // Pika 4 reports the type of a stream as `streams`.
     if (!isPikaBefore4(this.#facts)) return reportedType === "streams" ? "stream" : reportedType;
-    // Probe the other types by their lengths. Skip strings: TYPE always reports a string first, and STRLEN would miss an empty
-    // one.
+    // Check whether the key also has values of other types, with LLEN, HLEN and so on.
+    // Strings need no check, because TYPE answers `string` whenever the key has one. STRLEN would also miss an empty string.
     const others = Object.entries(LENGTH_COMMANDS).filter(([type]) => type !== "string" && type !== reportedType);
     const lengths = await Promise.all(others.map(([, name]) => unlessRefused(this.#source.call([name, key]))));
     const found = others.filter((_, index) => Number(lengths[index]) > 0).map(([type]) => type);

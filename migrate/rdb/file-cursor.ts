@@ -17,7 +17,7 @@ export function damageAt(offset: number, problem: string): DamagedFile {
 /** The header of a string in an RDB file. */
 export interface StringHead {
   readonly form: "plain" | "integer" | "lzf";
-  /** The size of what follows the head in the file. */
+  /** The number of bytes that the string takes in the file, after its header. */
   readonly storedBytes: number;
   /** The size of the string itself. For an integer, an upper bound. */
   readonly sizeBytes: number;
@@ -118,7 +118,7 @@ export class FileCursor {
     return sizeBytes;
   }
 
-  /** @throws RefusedPayload if the string cannot be decompressed. */
+  /** Reads a string, and decompresses it if needed. @throws RefusedPayload if it cannot be decompressed. */
   string(): Buffer {
     const start = this.offset;
     this.skipString();

@@ -67,7 +67,7 @@ const DECODED_BYTES = 8 * 1024 * 1024;
 const STEP_BYTES = 4 * 1024 * 1024;
 
 export class FileKeys {
-  /** The size of the values that the target has taken. */
+  /** The total size of the values that were written to the target. */
   sentBytes = 0;
   readonly #source: FileDatabase;
   readonly #deps: FileKeysDeps;

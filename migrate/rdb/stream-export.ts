@@ -32,7 +32,7 @@ export interface StreamExport extends StreamKey {
 }
 
 export interface StreamOutcome {
-  /** Whether the stream has an entry that newer servers misread in this encoding. */
+  /** Whether the stream has a field or value that Redis 8.8 and Valkey 9.1 would misread (migrate/import/disputed-entries.ts). */
   readonly isDisputed: boolean;
   readonly hasProducers: boolean;
 }

@@ -8,7 +8,10 @@ export const STRING_PIECE_BYTES = 1024 * 1024;
 const HISTORY_BYTES = 8192;
 const LONGEST_RUN_BYTES = 264;
 
-/** Yields at least one piece. @throws RefusedPayload */
+/**
+ * Yields the string at the cursor in pieces. Even an empty string has one piece.
+ * @throws RefusedPayload if it cannot be decompressed.
+ */
 export function* readStringPieces(cursor: FileCursor): Generator<Buffer> {
   const start = cursor.offset;
   const head = cursor.stringHead();

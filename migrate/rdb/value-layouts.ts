@@ -25,13 +25,13 @@ export type Templates = Map<number, { readonly offset: number; readonly fieldCou
 export interface CollectionLayout {
   readonly kind: "collection";
   readonly type: ValueType;
-  /** The RDB type whose decoder reads this value, if that is not the value's own type. */
+  /** Set if this RDB type has no decoder of its own. It names a similar type whose decoder is used instead. */
   readonly decodeAs?: number;
   /** Whether the value begins with the earliest expiry time of its fields. */
   readonly hasTime?: boolean;
   /**
-   * Skips one item, for a value that is a count followed by items. If absent, the value is a single packed string, such as a
-   * listpack.
+   * Moves the cursor past one item. It is set for encodings that store a count and then the items.
+   * It is absent for encodings that pack the whole value into one string, such as a listpack.
    */
   readonly skipItem?: (cursor: FileCursor) => void;
 }
@@ -60,7 +60,7 @@ export const TIME_BYTES = 8;
 /** In a score's length byte, 253 to 255 stand for NaN and the infinities. No text follows them. */
 const SCORE_WITHOUT_TEXT = 253;
 const MODULE_STRING_TAG = 5;
-/** The name of Valkey's type of Bloom filters. */
+/** The module type name that Valkey uses for Bloom filters. */
 const VALKEY_BLOOM_TYPE_NAME = "bloomfltr";
 
 /** A field to skip: an RDB string, an RDB length, or a fixed number of bytes. */

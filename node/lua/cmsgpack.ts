@@ -1,6 +1,6 @@
 /**
- * The library `cmsgpack`: Lua values as MessagePack, without its types for binary data and extensions, as in Redis 7.0.
- * Source: the MessagePack specification, msgpack.org.
+ * The Lua library `cmsgpack`, which converts Lua values to and from MessagePack.
+ * As in Redis 7.0, MessagePack's binary and extension types are not supported. Source: the specification at msgpack.org.
  */
 
 import { integerArgument, textArgument } from "./arguments.ts";

@@ -23,7 +23,10 @@ import { calleesOf, changeBody, functionBody, I32, op } from "./wasm-code.ts";
 const BINARY = "wasmoon-lua5.1/dist/liblua5.1.wasm";
 const BINARY_SHA256 = "cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474014e610";
 
-/** The offset of the garbage collector's mark byte in a table's header. READ_ONLY is the only bit there that Lua does not use. */
+/**
+ * A Lua table is made read-only by setting the bit READ_ONLY in its header, in the byte at MARKS_OFFSET.
+ * That byte holds the garbage collector's marks, and this is its only unused bit.
+ */
 export const MARKS_OFFSET = 5;
 export const READ_ONLY = 0x80;
 

@@ -229,8 +229,8 @@ function statusReply(lua: LuaMachine): number {
 }
 
 /**
- * `redis.set_repl` only validates its argument. Every write must go to the binlog, which provides durability as well as
- * replication.
+ * `redis.set_repl` validates its argument, and otherwise does nothing.
+ * A script cannot opt out of replication, because the binlog that replicates a write also makes it durable.
  */
 function setReplication(lua: LuaMachine, isRedis74: boolean): number {
   if (lua.top !== 1) return raise(lua, `redis.set_repl() requires ${isRedis74 ? "one argument" : "two arguments"}.`);

@@ -327,8 +327,10 @@ export class Sandbox {
   }
 
   /**
-   * Creates the globals table for functions, which keep the table that their library was loaded with.
-   * The table is therefore an empty proxy. Its `__index` is LOAD_GLOBALS during a load, and GLOBALS otherwise.
+   * Creates the globals table of function libraries. A library must see other globals while it loads than its functions see
+   * later.
+   * But a Lua function keeps the globals table with which it was created.
+   * So this table is an empty proxy whose `__index` is switched: to LOAD_GLOBALS during a load, and to GLOBALS otherwise.
    */
   #pushFunctionGlobals(): void {
     const lua = this.#lua;

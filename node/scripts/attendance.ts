@@ -27,7 +27,10 @@ export type ScriptNeed =
   /** The call must run in time slices. `long` is the script that requested this, or undefined if an EXEC or a scan did. */
   | { readonly long: PreparedScript | undefined };
 
-/** The state that is kept between the attempts of a call that a script has interrupted. */
+/**
+ * A script can abort its call to wait for something, and the call is then retried.
+ * This holds the state that survives those retries.
+ */
 export class Attendance {
   /** The SHA-1s of the scripts that were already requested from the other nodes. */
   readonly searched = new Set<string>();

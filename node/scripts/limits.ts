@@ -17,7 +17,10 @@ export const MAX_SOURCE_BYTES = 4 * MIB;
 /** The limit on the total stored size of one table's function libraries. */
 export const MAX_LIBRARY_BYTES = 8 * MIB;
 export const MAX_SANDBOXES = 64;
-/** Scripts below this size skip the check for free memory. Every node has that much, and the check costs more than a small script. */
+/**
+ * A script may use this much memory before the node checks whether it has enough.
+ * Every node can spare that much, and the check takes longer than a small script.
+ */
 const UNMEASURED_BYTES = 4 * MIB;
 const UNMEASURED_STEP_BYTES = MIB / 4;
 /**

@@ -55,7 +55,10 @@ export interface CommandDirectory {
   resolve(argv: Argv): Command<never> | string;
   /** The session commands that scripts may call, by name. The only other one allowed is SELECT. */
   readonly nodeCommands: ReadonlyMap<string, NodeCommand>;
-  /** Reports an ACL denial. It is called only after the script's transaction, because a script may be restarted several times. */
+  /**
+   * Reports an ACL denial for ACL LOG. It is called only after the script has committed, so that a restarted script does not
+   * report the same denial twice.
+   */
   readonly onDenial?: (table: number, denial: ScriptDenial) => void;
 }
 

@@ -70,7 +70,7 @@ export class ScriptRunner {
     throw LONG;
   }
 
-  /** Returns and clears the need that interrupted the last transaction. */
+  /** Returns the argument of the last `interrupt`, which says what the call needs before its retry, and clears it. */
   takeNeed(): ScriptNeed {
     const need = this.#need ?? { long: undefined };
     this.#need = undefined;
@@ -100,7 +100,10 @@ export class ScriptRunner {
     });
   }
 
-  /** Runs a script whose context may pause it. `position` is its place among the commands of its call. */
+  /**
+   * Runs a script in time slices. `script.position` is its index among the commands of its transaction, and varies the random
+   * seed.
+   */
   runLong(
     context: ScriptContext,
     script: PreparedScript & { readonly position: number },

@@ -60,7 +60,10 @@ export class EventCoverage {
     if (flag !== "") this.#proven.add(flag);
   }
 
-  /** Records a poll's command counters, to learn which event classes are needed. The first call only sets the baseline. */
+  /**
+   * Uses INFO commandstats to find the write commands that ran since the previous call, and records the keyspace event classes
+   * that they require. The first call only sets the baseline.
+   */
   noteCounters(calls: ReadonlyMap<string, number>, info: Info): void {
     const before = this.#calls;
     const evictedCount = Number(info.get("evicted_keys") ?? 0);

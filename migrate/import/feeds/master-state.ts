@@ -80,7 +80,11 @@ export function sumOf(counts: readonly KeyCounts[]): KeyCounts {
   };
 }
 
-/** Compares all masters at two polls. Returns the reason why a full pass is needed, or undefined. */
+/**
+ * Compares the masters' states at two polls, to find events that change keys without a notification, such as a failover or
+ * SWAPDB.
+ * Returns a description of the first such event, or undefined.
+ */
 export function findChange(before: readonly MasterState[], now: readonly MasterState[]): string | undefined {
   const reasons = now.map((state) => {
     const former = findPredecessor(before, state);

@@ -140,7 +140,7 @@ export class MasterWatch {
     return state;
   }
 
-  /** Asks a node for the slot map, without watching it. */
+  /** Reads CLUSTER NODES over a new connection, without subscribing to the node's changes. */
   async askSlotMap(): Promise<SlotMap> {
     return await this.#readSlotMap(await this.#connect());
   }

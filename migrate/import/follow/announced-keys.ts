@@ -67,7 +67,10 @@ export class AnnouncedKeys {
   #announced: Announcements = { keys: new Set(), moreCount: 0 };
   /** For each key that the target reported as changed, its type, length and expiry when it was last read. */
   readonly #sightings = new Map<KeyName, Sighting>();
-  /** A key stays in these two sets until a later reading explains its announcement. A watch without announcements clears nothing. */
+  /**
+   * The keys that may have been written by another client. A key is removed only when it is reported again, and a second reading
+   * then shows a harmless cause. A quiet period does not remove it.
+   */
   readonly #unexplained = new Set<KeyName>();
   readonly #undecided = new Set<KeyName>();
 

@@ -41,7 +41,10 @@ function socketPathOf(stateFile: string): string {
   return join(tmpdir(), `pika-import-${hash("sha256", path).slice(0, 16)}.sock`);
 }
 
-/** Returns undefined if no import runs with this state file. @throws OperatingError `StateFile` */
+/**
+ * Connects to the running import that uses this state file. Returns undefined if there is none.
+ * @throws OperatingError `StateFile`
+ */
 export async function connectToImport(stateFile: string): Promise<Socket | undefined> {
   const path = socketPathOf(stateFile);
   const socket = connect(path);

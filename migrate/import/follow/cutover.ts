@@ -1,8 +1,11 @@
 /**
- * Runs `pika import finish` inside the import's process. A round has four steps: wait for the feed to catch up (a barrier), empty
- * the backlog, run the final steps, and check with a last barrier that no client has written.
+ * Carries out `pika import finish` inside the running import. Each attempt, or *round*, has four steps:
+ * 1. Wait until all of the source's change notifications have arrived. Such a wait is called a *barrier*.
+ * 2. Copy the keys that are still queued.
+ * 3. Run the *final steps*, which copy consumer groups and functions, and compare a sample of the keys.
+ * 4. Wait for another barrier, and check that no client has written to the source meanwhile.
  *
- * An unexplained difference in the key counts or the sample means that any key may differ, so it starts a full pass.
+ * If the key counts or the sample differ for no known reason, any key may differ. All keys are then copied again.
  */
 
 import { delay } from "../../../node/base/clock.ts";

@@ -17,7 +17,11 @@ const stateSchema = z.object({
   version: z.literal(1),
   /** Identifies the import, as `SOURCE_URL to TARGET_URL`. The URLs have no passwords. */
   job: z.string(),
-  /** Identifies the processes of the source's masters when the import last started. Empty if the source has no reliable identity. */
+  /**
+   * Identifies the source's master processes at the start of the last run, so that the next run can detect a restart or a
+   * failover.
+   * Empty if the source has no reliable identity.
+   */
   sourceIdentity: z.string(),
   /**
    * Makes the names of this import's marker keys unique (target-markers.ts).

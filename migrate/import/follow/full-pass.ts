@@ -11,7 +11,7 @@ import type { SharedPatience } from "./shared-patience.ts";
 export interface PassRequest {
   /** Why the pass is needed, as a message for the user. */
   readonly reason: string;
-  /** Undefined for all databases. */
+  /** The databases to copy. Undefined means all imported databases. */
   readonly databases?: readonly number[] | undefined;
   /** Skips the scan for extra keys. Set if this import has written all of the target's keys since the feed started. */
   readonly skipsTarget?: boolean;
@@ -46,7 +46,7 @@ export class FullPass {
     this.#deps = deps;
   }
 
-  /** Returns the number of keys that the source listed. */
+  /** Runs the pass, and returns the number of keys that it found in the source. */
   async run(): Promise<number> {
     const { keyspaces, patience, sync } = this.#deps;
     const databases = this.request.databases ?? [...keyspaces.numbers];

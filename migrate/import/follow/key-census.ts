@@ -21,8 +21,8 @@ export interface CensusDeps extends Pick<FollowerDeps, "clock" | "keyspaces" | "
 }
 
 /**
- * How often unequal key counts are read again. A difference can be transient: a hash whose last field has expired is counted
- * until the server removes it.
+ * If the key counts differ, they are read again up to this many times, because the difference may be temporary.
+ * For example, a hash whose last field has expired still counts until the server removes it.
  */
 const RECOUNTS = 3;
 const RECOUNT_MS = 100;

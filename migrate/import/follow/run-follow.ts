@@ -99,7 +99,8 @@ class FollowingImport {
     if (this.#isComplete !== undefined) return this.#isComplete;
     const state = this.#following?.state;
     if (state === undefined) throw signal.reason;
-    // Record the source's data loss. Otherwise a restarted Kubernetes Job would delete the lost keys in the target too.
+    // Record in the state file that the source has lost data, so that the next run refuses to start.
+    // Otherwise a Kubernetes Job would restart the import, which would delete the lost keys from the target too.
     if (codeOf(signal.reason) === "SourceLost") writeState(this.#stateFile, { ...state, isSourceLost: true });
     else if (codeOf(signal.reason) !== "TakenOver") output.line("not finished: run the same command again to continue");
     throw signal.reason;

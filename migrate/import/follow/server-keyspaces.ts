@@ -26,7 +26,7 @@ interface KeyspacesDeps {
 }
 
 export interface TargetSurvey {
-  /** Several databases have keys. */
+  /** True if several of the target's databases have keys. A change notification then does not show which database it is for. */
   readonly isAmbiguous: boolean;
   /** True if every non-empty database of the target is part of the import. */
   readonly isWhole: boolean;

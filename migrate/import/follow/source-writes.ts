@@ -81,7 +81,10 @@ export class SourceWrites {
     return this.#held.has(name);
   }
 
-  /** Returns the check's result after no write was found. It is inconclusive if writes may have gone unnoticed. */
+  /**
+   * Returns the verdict on whether the source's writes have stopped. Call it only if no write was found.
+   * The verdict is "not checked" instead of "passed" if some writes could have gone unnoticed.
+   */
   conclude(): Check {
     const reason = this.#deps.feed.silentWriteReason;
     if (reason === undefined || this.#countChanges() === 0) return PASSED;

@@ -1,6 +1,7 @@
 /**
- * Watches the target of a following import before it begins, to learn whether other clients write to it. A table's logs give
- * a certain answer. Without them, the evidence is the server's counters and its announcements.
+ * Before `pika import --follow` starts, this checks whether other clients are writing to the target.
+ * If the target is a table, its log positions show that for certain.
+ * Otherwise the check relies on INFO counters and change notifications.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";

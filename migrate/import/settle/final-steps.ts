@@ -1,6 +1,7 @@
 /**
- * The work of a following import besides copying announced keys. It copies consumer groups and functions, and checks that the
- * target has not lost acknowledged writes. It uses its own connections, because WAIT blocks a connection.
+ * The "final steps" are everything that `pika import --follow` must do besides copying changed keys.
+ * They copy consumer groups and functions, and check that the target has not lost acknowledged writes.
+ * They use their own connections, because WAIT blocks a connection.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";

@@ -26,7 +26,7 @@ const HEADER_BYTES = 12;
 const KEPT_BYTES = 1024 * 1024;
 
 export class RecentNames {
-  /** The round of the names that are added now. */
+  /** The number that `add` stores with each name. TargetWatch increments it whenever it checks the target for lost writes. */
   round = 0;
   readonly #maxBytes: number;
   readonly #chunks: Chunk[] = [];

@@ -43,7 +43,7 @@ export async function compareSample(names: RecentNames, job: ComparedEnds, clock
   const findings: SampleFindings = { differing: [], losses: [] };
   const checks = new Map([...job.ends].map(([database, ends]) => [database, createCheck(ends, job.plan, findings)]));
   const checkRandom = async ([database, ends]: [number, Ends]) => {
-    // Discard the `losses` of random keys, because the follower already reports the keys that it could not read.
+    // Do not report unreadable keys from the random sample (`losses`). They were already reported when their copy failed.
     const check = createCheck(ends, job.plan, { ...findings, losses: [] });
     const drawn = (await drawKeys(ends.source, job.plan.source)).map((key) => ({ key, database }));
     // Skip streams. StreamSettler checks every stream, without reading its entries.

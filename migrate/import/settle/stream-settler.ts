@@ -28,7 +28,7 @@ export interface StreamFindings {
 interface Walk extends StreamFindings {
   /** When `settle` was called, in monotonic ms. A consumer that reads after this time counts as still active. */
   readonly startMs: number;
-  /** The latest time at which a consumer may have read. */
+  /** An upper bound on when any consumer last read from the source, in monotonic ms. */
   lastReadMs: number;
   /** The streams whose consumer groups or last id could not be reproduced in the target. */
   readonly lostIds: Set<string>;
@@ -53,7 +53,7 @@ const IDLE_TOLERANCE_MS = 20;
 const MAX_FINDINGS = 10_000;
 const NAMED_STREAMS = 20;
 const SURVEYED_STREAMS = 200;
-/** The estimated costs of both walks together: per stream, per pending entry and per scanned key. `expectedMs` uses them. */
+/** The estimated time that `settle` takes per stream, per pending entry and per scanned key. `expectedMs` adds them up. */
 const STREAM_MS = 0.5;
 const PENDING_ENTRY_MS = 0.03;
 const SCANNED_KEY_MS = 0.003;
@@ -156,7 +156,10 @@ export class StreamSettler {
     else noteBusy(stream, walk);
   }
 
-  /** Repairs a stream once. Returns undefined if no further attempt is needed: the stream is gone, or was added to the findings. */
+  /**
+   * Repairs a stream's consumer groups once, and returns the changes that it made.
+   * Returns undefined if the stream no longer exists, or was added to `walk.busyKeys` or `walk.differing`.
+   */
   async #attempt(stream: ListedStream, walk: Walk): Promise<Attempt | undefined> {
     const [source, target] = this.#keysOf(stream);
     let attempt: Attempt;
