@@ -95,7 +95,7 @@ export interface History {
   readonly p99Ms: readonly (number | null)[];
   /** Always null for a table. */
   readonly memoryBytes: readonly (number | null)[];
-  /** For a table, this is its size. */
+  /** The disk space in use. In a table's history, this is the table's size. */
   readonly diskBytes: readonly (number | null)[];
   /** Only tables have `clients`, `hitShare` and `evictionsPerSecond`. `hitShare` is null while no key is read. */
   readonly clients: readonly (number | null)[];
@@ -244,7 +244,7 @@ export interface Overview extends Frame {
   readonly desiredNodes: number | null;
   /** In the order of their names. */
   readonly tables: readonly TableRow[];
-  /** null where the cluster cannot move slots, or the managers do not know yet. */
+  /** The replica moves. Null if the cluster does not support moves, or if the managers cannot report them yet. */
   readonly moves: MovesView | null;
   /** null without `spec.backup`. */
   readonly backup: BackupView | null;

@@ -168,8 +168,8 @@ function refuse(error: Error, context: Context, { target, report }: AppDeps): Re
     const text = "the console has failed: its terminal shows the error";
     return context.json({ code: "Internal", error: text } satisfies Refusal, 500);
   }
-  // Report a manager's error as `Refused`, except for `NotFound`. The page must not mistake it for the console's own: a manager's
-  // 401 would end the page's session.
+  // Give the managers' errors the generic code `Refused`, so that the page does not mistake them for the console's own.
+  // For example, a manager's 401 must not log the user out. Only `NotFound` is passed through.
   const isOurs = error.data.status === undefined || error.code === "NotFound";
   const status = isOurs ? STATUSES.get(error.code) : undefined;
   const refusal: Refusal = { code: status ? error.code : "Refused", error: renderCommands(error.message, target) };

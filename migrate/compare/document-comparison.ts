@@ -68,7 +68,8 @@ function findMismatch(values: Values, rules: Rules): Mismatch | undefined {
   if (source.equals(target)) return undefined;
   if (source[0] === OBJECT && target[0] === OBJECT) return compareObjects({ source, target }, rules);
   if (source[0] === ARRAY && target[0] === ARRAY) return compareArrays({ source, target }, rules);
-  // Only numbers can still be equal here, because `compactJson` has normalized the spelling of strings.
+  // The texts differ, so the values are equal only if both are numbers, such as `1.0` and `1`.
+  // Equal strings would have had equal texts, because `compactJson` normalizes them.
   return isSameNumber(source.toString("latin1"), target.toString("latin1")) ? undefined : { path: "", values };
 }
 

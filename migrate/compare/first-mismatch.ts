@@ -4,7 +4,7 @@ import { askBoth, type Both, mapBoth } from "./sides.ts";
 
 export type Paged<Item> = AsyncIterable<ArrayLike<Item>> | Iterable<ArrayLike<Item>>;
 
-/** A side's item is undefined if its sequence has ended. */
+/** The first index at which two sequences differ, with each side's item there. An item is undefined if that sequence has ended. */
 export interface Mismatch<Item> extends Both<Item | undefined> {
   readonly index: number;
 }

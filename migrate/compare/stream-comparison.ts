@@ -55,7 +55,10 @@ export async function compareStreams(
   return await compareGroups(streams, entryCount);
 }
 
-/** @param entryCount the number of entries that were ever added. With it, the groups' `entries-read` are compared too. */
+/**
+ * Returns the first difference between the consumer groups of two streams.
+ * @param entryCount the number of entries that were ever added. If undefined, the groups' `entries-read` is not compared.
+ */
 async function compareGroups(
   streams: Both<StreamKey>,
   entryCount: number | undefined,

@@ -58,7 +58,10 @@ export class Suspects {
     this.#keyBytes += key.length;
   }
 
-  /** Compares all suspect keys again after each pause, reports the outcomes, and clears the list. */
+  /**
+   * Compares the differing keys again several times, with growing pauses.
+   * Then reports those that still differ, and clears the list.
+   */
   async settle(): Promise<void> {
     const { compare, pause, onEqual, onFinding } = this.#deps;
     for (const share of PAUSE_SHARES) {

@@ -8,7 +8,7 @@ import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
 import { RdbReader, RefusedPayload } from "../../node/datatypes/dump/rdb-reader.ts";
 
 const DISPUTED_HEADS = [Buffer.from("f0fa3f0000", "hex"), Buffer.from("f0faff1f00", "hex")];
-/** A payload that decompresses to more than this is assumed to have a disputed entry. */
+/** A listpack that decompresses to more than this is not searched. To be safe, it is assumed to have an entry of a disputed size. */
 const MAX_UNPACKED_BYTES = 64 * 1024 * 1024;
 
 /** Returns whether these uncompressed listpacks may contain a string of exactly 16,378 or 2,097,146 bytes. */

@@ -51,8 +51,8 @@ const BATCH_KEYS = 125;
 /** The limit on the estimated size of a batch. A larger value gets a batch of its own. */
 const BATCH_BYTES = 256 * 1024;
 /**
- * The limit on the bytes of DUMPs in flight, because the source runs all pipelined DUMPs before it serves another client.
- * A larger value is dumped alone.
+ * Limits the total size of the DUMPs in flight. Redis runs all pipelined DUMPs before it serves another client, so more would
+ * stall the source. A value above this limit is dumped alone.
  */
 const DUMPING_BYTES = 1024 * 1024;
 /** The size limit of a DUMP reply is twice the key's MEMORY USAGE, plus this many bytes. */

@@ -33,7 +33,7 @@ export async function copyFunctions(ends: Ends, plan: Plan, isReplacing: boolean
 interface MirrorOptions {
   /** If true, any library that exists only in the target is deleted, even if this import did not copy it there. */
   readonly ownsAll: boolean;
-  /** An earlier run may have copied libraries. */
+  /** True if the import continues an earlier run. A library that only the target has may then have come from that run. */
   readonly isResumed: boolean;
 }
 

@@ -24,7 +24,10 @@ import { PIECE_BYTES, pieceBudgetOf, type SourceValue, toPayload, ValueReader } 
 
 interface CopierDeps {
   readonly clock: Clock;
-  /** Called for a part of a value that cannot be copied, before the rest of the value appears in the target. */
+  /**
+   * Reports a part of a value that cannot be copied. It is called before the key appears in the target, so the report survives a
+   * crash.
+   */
   readonly onLoss: (key: Buffer, part: string) => void;
   /** Called for each stream that is read from the source, before it is written. */
   readonly onStream?: (key: Buffer) => void;

@@ -37,8 +37,8 @@ const TRIES = 3;
 const MAX_REPEATS = 10;
 const NAMED_FAILURES = 20;
 /**
- * With `--replace`, an interruption repeats this much of the latest work.
- * A lost overwrite leaves the old value, which the check pass cannot detect.
+ * With `--replace`, the import redoes this much of its latest work after a connection to the target breaks.
+ * A failover may have undone an overwrite. The check pass would not notice, because the key still exists with its old value.
  */
 const REWIND_MS = 30_000;
 

@@ -77,7 +77,7 @@ export async function readGroups({ source, key }: StreamKey): Promise<Group[]> {
 /** Returns the fields of XINFO CONSUMERS for each consumer of the group. */
 export async function readConsumers({ source, facts, key }: StreamKey, { name, consumerCount }: Group) {
   const rows = itemsOf(await source.call(["XINFO", "CONSUMERS", key, name], LARGEST_REPLY_BYTES)).map(fieldsOf);
-  // Kvrocks also lists the consumers of later groups, so cut those off.
+  // Kvrocks wrongly appends the consumers of other groups to the reply, so keep only the first `consumerCount` rows.
   return facts.product === "Kvrocks" ? rows.slice(0, consumerCount) : rows;
 }
 

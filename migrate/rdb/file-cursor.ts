@@ -19,7 +19,7 @@ export interface StringHead {
   readonly form: "plain" | "integer" | "lzf";
   /** The number of bytes that the string takes in the file, after its header. */
   readonly storedBytes: number;
-  /** The size of the string itself. For an integer, an upper bound. */
+  /** The string's size after decoding. For a string that is stored as an integer, this is an upper bound. */
   readonly sizeBytes: number;
 }
 

@@ -57,7 +57,10 @@ const MAX_KEY_BYTES = 1024 * 1024;
 const MAX_AUX_BYTES = 256;
 const MAX_LIBRARY_BYTES = 64 * 1024 * 1024;
 const MAX_TEMPLATES = 1_000_000;
-/** The bytes to read for detecting the file's format. They reach the magic string of a tar archive. */
+/**
+ * How many bytes are read to detect the file's format. That is enough to include the magic string of a tar archive, at offset
+ * 257.
+ */
 const SNIFFED_BYTES = 262;
 const unpackWith = (format: string, command: string) => `it is ${format}, so unpack it first with ${command}`;
 /** Advice for files in other formats. Each pattern matches the file's first bytes in hex. */
@@ -252,8 +255,8 @@ export class RecordReader {
     if (type === RDB_TYPE.oldModule && version === 8) {
       return new DamagedFile(`cannot be read past offset ${offset}: only its module knows where this value ends`);
     }
-    // An unknown type means damage only in a known RDB version. A newer file is readable up to here, because existing types never
-    // change their layout.
+    // In a known RDB version, an unknown type means that the file is damaged. In a newer version, it may be a new type.
+    // The records before it were still read correctly, because existing types never change their layout.
     if (version <= NEWEST_VERSIONS[isValkey ? "valkey" : "redis"])
       return damageAt(offset, `no record has the type ${type}`);
     const remedy = "import from its running server instead";

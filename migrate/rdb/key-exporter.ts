@@ -57,7 +57,10 @@ export class KeyExporter {
   readonly #hasExpireTime: boolean;
   /** Whether to try DUMP. It becomes false when a source other than a table returns a format newer than Redis 7.0's. */
   #canDump: boolean;
-  /** Whether the source is a table. A table dumps in a newer format only the values that need it, so DUMP stays usable. */
+  /**
+   * Whether the source is a table. If so, one payload in a newer RDB format does not turn `#canDump` off, because a table uses
+   * that format only for the values that need it.
+   */
   readonly #isTable: boolean;
 
   constructor(source: Server, facts: ServerFacts, deps: ExporterDeps) {

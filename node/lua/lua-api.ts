@@ -1,5 +1,5 @@
 /**
- * Lua's C API, as the interpreter's module exports it. All pointers are numbers, and the first argument is a thread.
+ * Lua's C API, as the WebAssembly module exports it. Pointers are numbers, and the first argument is a `lua_State` pointer.
  * Source: Lua 5.1 Reference Manual, chapters 3 and 4.
  */
 

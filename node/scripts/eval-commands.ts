@@ -80,7 +80,8 @@ export class EvalCommands {
     if (script !== undefined) return script;
     const searched = this.#runner.attendance?.searched;
     if (!this.#peers.hasPeers || searched?.has(sha)) return NO_SCRIPT;
-    // The first attempt has no Attendance to record the search in. It only interrupts the call, and the retry does the search.
+    // Ask the other nodes for the script, and record that in `searched` so that they are asked only once.
+    // `searched` exists only after the call was interrupted once. So the first attempt just forces a retry, which then asks.
     searched?.add(sha);
     return this.#runner.interrupt({ ready: searched ? this.#peers.search(table, sha) : Promise.resolve() });
   }

@@ -28,7 +28,7 @@ import { LOAD_TIMEOUT, type SlicedLoads } from "./sliced-loads.ts";
  * It is higher than LOAD_MS, so that the library also loads on a slower or busier node.
  */
 const RELOAD_MS = 2 * LOAD_MS;
-/** FUNCTION runs in slot 0, which a transaction of another slot cannot reach. */
+/** The error for a FUNCTION command in a transaction that cannot access slot 0, where the libraries are stored. */
 const NOT_IN_REACH = ERRORS.crossSlot;
 
 /** Notifies the other nodes of changes to a table's functions. */
@@ -219,8 +219,8 @@ export class FunctionCommands {
 
   #readAnywhere(run: CommandRunner): Catalog {
     const catalog = this.store.read(run) ?? this.#copies.find(run.table, this.#runner.attendance !== undefined);
-    // Defer the fetch until this transaction has ended. The leader of slot 0 may be this node, which must not be asked during a
-    // transaction.
+    // Without a catalog, abort the call and fetch one from the leader of slot 0.
+    // `then` delays the fetch until this transaction has ended. This node may be that leader, and transactions cannot nest.
     return (
       catalog ??
       this.#runner.interrupt({ ready: Promise.resolve(run.table).then((table) => this.#copies.refresh(table)) })

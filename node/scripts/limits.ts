@@ -10,7 +10,7 @@ const MIB = 1024 * 1024;
 
 /** A script that runs longer than this is restarted in time slices, so that other commands can run in between. */
 export const SHORT_RUN_MS = 30;
-/** Redis's limit for the code that registers a library's functions. It holds for compiling, too. */
+/** The time limit for running a library's code during FUNCTION LOAD, as in Redis. It also applies to compiling a script. */
 export const LOAD_MS = 500;
 /** The size limit for the source of one script or library, which is sent to every node. */
 export const MAX_SOURCE_BYTES = 4 * MIB;
@@ -46,7 +46,7 @@ export function keptLimitBytes(): number {
   return Math.min(512 * MIB, replyLimit.bytes) / 4;
 }
 
-/** Counts what a script keeps until its commit: its writes and its messages. */
+/** Tracks and limits the memory of a script's writes and published messages, which are buffered until the script commits. */
 export class KeptWrites {
   #count = 0;
   #argumentBytes = 0;

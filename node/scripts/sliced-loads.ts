@@ -31,8 +31,9 @@ export class SlicedLoads {
   }
 
   /**
-   * Interrupts the call if its libraries must first be loaded in slices.
-   * Returns normally if they are already loaded, or if no tables compete.
+   * If other tables are waiting for the thread, aborts the call and loads its libraries in time slices.
+   * The call is retried afterwards.
+   * Does nothing if no table is waiting, or if an earlier attempt has already loaded the libraries.
    */
   prepare(table: number, libraries: () => readonly Library[]): void {
     const { runner, isContended } = this.#deps;

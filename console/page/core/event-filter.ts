@@ -24,7 +24,7 @@ export function filterEvents(events: readonly EventView[], { kind, table, node, 
 
 /** One mark on the time line. It stands for all events that are too close in time to be drawn apart. */
 export interface EventMark {
-  /** From 0 at `fromMs` to 1 at `untilMs`. */
+  /** The mark's position on the time axis, from 0 at its start to 1 at its end. */
   readonly position: number;
   readonly count: number;
   /** The mark's most severe event. In a tie, the first in the list wins. */

@@ -19,7 +19,10 @@ export interface SlotRange {
 
 export interface Lane {
   readonly node: string;
-  /** For each column, the highest figure among the slots that the node leads, or EMPTY. `follower` works the same way. */
+  /**
+   * The node's two rows of cells, indexed by column. A `leader` cell has the highest figure of that column's slots that the node
+   * leads, or EMPTY. A `follower` cell has the same for the slots that it follows.
+   */
   readonly leader: number[];
   readonly follower: number[];
   /** `leads` and `follows` count slots in the whole table, not only in the visible range. */

@@ -41,7 +41,7 @@ const COLUMNS = [
 
 interface Sample {
   readonly atMs: number;
-  /** One row of COLUMNS for each subject. NaN is a figure that is not known. */
+  /** A flat matrix of figures. It has a row of COLUMNS for the cluster, for each node and for each table. NaN means unknown. */
   readonly rows: Float32Array;
   /**
    * Maps the cluster, each table and each node to its row in `rows`.

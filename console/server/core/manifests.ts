@@ -60,8 +60,8 @@ export function writeTableChange(
 }
 
 /**
- * Returns a warning if the quota evicts keys. The YAML never includes the CONFIRM_EVICTION annotation, because a mistyped size
- * would then confirm itself.
+ * Returns a warning if the quota makes the table evict keys. A drastic change also needs the annotation CONFIRM_EVICTION.
+ * The warning names it, but the generated YAML omits it on purpose. Otherwise it would be no protection against a mistyped size.
  */
 function warnOfEviction(quota: PikaTable["spec"]["quota"], table: TableReply): string | undefined {
   const { evictionPolicy = "noeviction" } = quota ?? {};

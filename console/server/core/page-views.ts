@@ -112,7 +112,7 @@ export function viewTable(snapshot: Snapshot, details: TableDetails, target: Tar
   };
 }
 
-/** The nodes have escaped keys and arguments already. */
+/** Converts a key for display. It does no escaping, because the nodes send keys and arguments already escaped. */
 function viewKey({ key, keyBytes, database, slot }: HotKey | LargeKey): KeyView {
   return { key, isCut: keyBytes > MAX_KEY_BYTES, database, slot };
 }

@@ -1,7 +1,7 @@
 /**
- * Plans each action from the managers' previews. Pure.
- * A confirmation is bound to the plan's `effects`. The action runs only if all its effects were in the plan that the user
- * confirmed.
+ * Builds the plan that the user sees before confirming an action, from the managers' previews. Pure.
+ * After the confirmation, the action is planned again. It runs only if the new plan has no `effects` that the confirmed plan
+ * lacked.
  */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
@@ -130,7 +130,7 @@ export function planRebalance(moves: MovesReply): Plan {
   };
 }
 
-/** @param preview undefined from managers before 0.3.0. */
+/** Plans the drain of a node. `preview` is undefined if the managers are older than 0.3.0. */
 export function planCancel(moves: MovesReply, preview: CancelReply | undefined): Plan {
   const { running, pending } = moves.summary;
   const { cancelled = running + pending, finishing = 0 } = preview ?? {};

@@ -48,7 +48,7 @@ const UNANNOUNCED_IN_CLUSTER = [...UNANNOUNCED, "migrate", "restore-asking"];
  * string even if it then writes nothing. Applications may call them constantly, so they trigger only one full pass, at the end.
  */
 const SILENT_WRITES = ["bitfield", "xcfgset", "xidmprecord"];
-/** The loss of half of the keys counts as data loss only from this key count. Smaller counts often halve in normal use. */
+/** Losing half of its keys suggests data loss only if the server had at least this many. Smaller counts often halve in normal use. */
 const MIN_HALVED_KEYS = 100;
 
 export function parseInfo(text: string): Info {

@@ -96,7 +96,10 @@ export class MasterWatch {
     return gap && `at ${this.name}, ${gap}`;
   }
 
-  /** Resolves when every later change will be announced. @throws OperatingError `Unfit`, or that of a connection. */
+  /**
+   * Connects to the master and subscribes to its changes. Once this resolves, every later change is reported.
+   * @throws OperatingError `Unfit` if the master cannot report its changes, or a connection error.
+   */
   async open(): Promise<void> {
     const pair = await this.#connectPair();
     const { control, listener, info } = pair;
@@ -206,7 +209,7 @@ export class MasterWatch {
   }
 
   async #listenToEvents({ control, listener }: Pair): Promise<void> {
-    // Keyspace events are no fallback for a table, which can silently lose events between its nodes.
+    // Refuse to fall back to keyspace events if the source is a table, because events can be lost silently between its nodes.
     if (this.#deps.kind === "table") throw this.#noFeed("is a table, whose keyspace events cannot replace that");
     try {
       const rows = itemsOf(await this.#ask(control, ["COMMAND"])).map(itemsOf);

@@ -266,7 +266,7 @@ class ServerFeed implements ChangeFeed {
     this.#watches = [];
   }
 
-  /** Returns false if the feed had already ended. */
+  /** Stops the feed, and closes its connections. Returns false if it was already stopped. */
   #end(reason: OperatingError): boolean {
     if (this.#endedBy !== undefined) return false;
     this.#endedBy = reason;

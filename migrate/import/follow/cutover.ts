@@ -18,7 +18,10 @@ import type { FinalOutcome } from "./ports.ts";
 import { type Shapes, SourceWrites } from "./source-writes.ts";
 
 export type CutoverResult =
-  /** The import ends. `finalSteps` covers functions, consumer groups, evictions and the comparison of the sample. */
+  /**
+   * The import has finished, and `verdict` has the result of each check.
+   * The check `finalSteps` covers functions, consumer groups, evictions, and the comparison of sampled keys.
+   */
   | {
       readonly kind: "finished";
       readonly verdict: CopyVerdict<"keys" | "scans" | "databases" | "finalSteps" | "census" | "writers">;

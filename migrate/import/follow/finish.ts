@@ -11,8 +11,8 @@ import { DEFAULT_STATE_FILE, readState } from "./follow-state.ts";
 const SILENCE_MS = 30_000;
 
 /**
- * Returns whether the target has everything. The import has then ended either way.
- * @throws OperatingError if no import runs, or if it keeps following.
+ * Asks the running import to finish, and waits for its result. Returns whether the target has all of the source's data.
+ * @throws OperatingError if no import is running, or if it could not finish, for example because the source still takes writes.
  */
 export async function finishImport(options: FinishOptions, { clock, output, signal }: ImportDeps): Promise<boolean> {
   const { stateFile = DEFAULT_STATE_FILE } = options;

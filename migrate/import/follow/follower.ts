@@ -61,7 +61,7 @@ export class Follower implements FeedListener {
   expectedPassMs = 0;
   /** Messages about damaged data that SCAN could not list. A new pass over all databases clears them. */
   gaps: readonly string[] = [];
-  /** Messages about data that the final steps are already known to be unable to copy. */
+  /** Messages about data other than keys that is already known to be impossible to copy, such as a refused function library. */
   losses: readonly string[] = [];
   /** A message for the user, set once the target has evicted keys. */
   eviction: string | undefined;
@@ -69,7 +69,7 @@ export class Follower implements FeedListener {
   suspicion: string | undefined;
   /** For the copy rate: how many changed keys were processed, and the total time in which any was in flight. */
   readonly work = { keyCount: 0, busyMs: 0 };
-  /** True during a round of `finish`. Large keys are then copied without delay. */
+  /** True while `pika import finish` is copying the last changes. Large keys are then copied without their usual delay. */
   skipsDelays = false;
   /** Whether any change notification has named a key but not its database, as those of CLIENT TRACKING do. */
   hasOmittedDatabase = false;
@@ -98,7 +98,10 @@ export class Follower implements FeedListener {
     return this.pass !== undefined || this.#nextPass !== undefined;
   }
 
-  /** Follows until the signal aborts. The feed must have started. */
+  /**
+   * Starts the first full pass, and keeps copying changed keys until the signal aborts.
+   * Start the change feed before calling this.
+   */
   start(first: PassRequest): void {
     this.requestPass(first);
     for (const loop of [this.#runPasses(), this.#copyChanges(), this.#maintain()]) loop.catch(this.#deps.fail);
@@ -157,7 +160,10 @@ export class Follower implements FeedListener {
       this.requestPass({ reason: `the source uses database ${databases.join(", ")}`, databases });
   }
 
-  /** Runs `work` while nothing else uses the final steps. */
+  /**
+   * Runs `work` under the lock that keeps `pika import finish` and the periodic maintenance from using FinalSteps at the same
+   * time.
+   */
   exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     return this.#exclusive.run(work);
   }

@@ -33,7 +33,7 @@ export class FullPass {
   /** The side that is being scanned. `doneCount` counts its processed keys. */
   side: Side = "source";
   doneCount = 0;
-  /** The keys that only the target had. */
+  /** The number of keys that were found only in the target. */
   extraCount = 0;
   /** Messages about damaged data in the source or the target that SCAN could not list. */
   readonly gaps: string[] = [];

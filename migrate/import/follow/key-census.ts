@@ -16,7 +16,7 @@ import { describeName, fromName, type KeyName, toName } from "./core/key-name.ts
 import type { FollowerDeps } from "./follower.ts";
 
 export interface CensusDeps extends Pick<FollowerDeps, "clock" | "keyspaces" | "patience" | "signal"> {
-  /** These keys are known to differ. */
+  /** The keys whose copy failed. They are reported elsewhere, so this check ignores them. */
   readonly failures: KeyFailures;
 }
 

@@ -20,8 +20,8 @@ export interface CopyResult {
 }
 
 /**
- * One database of the source and its counterpart in the target. Calls reject with the errors of a Server's commands, and are safe
- * to retry.
+ * One database of the source, paired with its counterpart in the target.
+ * A method rejects if a command to either server fails, and is then safe to retry.
  */
 export interface Keyspace {
   /** Whether an announced key may belong to another database of the source. Tracking does not name the database. */

@@ -1,7 +1,8 @@
 /**
  * The interfaces between the parts of `pika import --follow`. The import copies values, and does not replay commands.
- * A feed announces the changed keys. The follower copies each of them again.
- * The final steps copy the data that no feed announces.
+ * - A ChangeFeed reports ("announces") the keys that change in the source.
+ * - The Follower copies each of those keys again. If changes were missed, it copies all keys again, which is a *full pass*.
+ * - The FinalSteps copy the data whose changes are not reported, such as consumer groups and functions.
  */
 
 import type { OperatingError } from "../../../node/base/errors.ts";
@@ -44,7 +45,10 @@ export interface ChangeFeed {
    * It may miss some writes, but never includes expiries.
    */
   readonly changeCount?: number | undefined;
-  /** Resolves when every later change will reach the listener, as keys or as a reset. @throws OperatingError `Unfit` */
+  /**
+   * Subscribes to the source's changes. Once this resolves, every later change leads to `onKeys` or `onReset`.
+   * @throws OperatingError `Unfit` if the source cannot report its changes.
+   */
   start(listener: FeedListener): Promise<void>;
   /**
    * Resolves when every change that the source had acknowledged before this call has reached the listener, as keys or as a

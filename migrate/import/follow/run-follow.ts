@@ -1,4 +1,7 @@
-/** `pika import --follow`: checks both ends, starts the feed and the follower, and serves `pika import finish`. */
+/**
+ * `pika import --follow`. It checks the source and the target, subscribes to the source's changes, and starts copying.
+ * It then runs until `pika import finish` asks it to end.
+ */
 
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
@@ -60,7 +63,7 @@ class FollowingImport {
   readonly #signal: AbortSignal;
   readonly #control: ControlSocket;
   readonly #runId = randomUUID();
-  /** These close the connections, once the target has answered the last writes. */
+  /** Callbacks that close the connections when the import ends. They run after the target has answered the last writes. */
   readonly #closers: ((reason: unknown) => void)[] = [];
   /** Releases the target and saves the state when the import stops unfinished. Set once the import may have written to the target. */
   #leave: ((reason: unknown) => Promise<void>) | undefined;

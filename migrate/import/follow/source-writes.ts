@@ -134,8 +134,9 @@ export class SourceWrites {
   }
 
   /**
-   * Returns the shapes of the keys that were announced repeatedly. This catches writes that a comparison with the target misses,
-   * such as a queue that a worker keeps empty, or a hash whose TTL is refreshed.
+   * Reads the type, length and expiry of each key that was reported as changed more than once, as a baseline for `examine`.
+   * That reveals writes after which the key still equals its copy in the target.
+   * Examples are a queue that a worker empties at once, and a hash whose TTL is refreshed.
    */
   async readRepeated(): Promise<Shapes> {
     const names = [...this.#repeated];

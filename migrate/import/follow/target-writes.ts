@@ -39,8 +39,8 @@ interface Counters extends TargetSurvey {
 }
 
 /**
- * The duration of one watch. It is long enough to see an older release's import update its marker key.
- * Such an import writes no claim.
+ * How long the target is watched for writes at a time. This must also reveal a running import of an older release, which writes
+ * no claim key. So it is longer than the interval at which such an import updates its marker key.
  */
 const WATCH_MS = 1500;
 const MAX_WATCHES = 3;

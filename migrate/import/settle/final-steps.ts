@@ -36,7 +36,7 @@ export interface FinalStepsOptions {
   readonly isResumed: boolean;
   /** Distinguishes this import's markers from those of another import into the same target. Default: the source's URL. */
   readonly markerSalt?: string;
-  /** The memory limit for each of two lists of names: keys with unconfirmed writes, and streams. */
+  /** The memory limit for remembering the names of recently written keys. The names of streams have a separate limit of this size. */
   readonly maxNameBytes?: number;
 }
 
@@ -58,7 +58,10 @@ export interface OwnedFinalSteps extends FinalSteps {
 const NAME_BYTES = 32 * 1024 * 1024;
 /** The estimated fixed cost of `run`: its round trips and the comparison of the sample. */
 const FIXED_MS = 300;
-/** Function libraries are copied this often while following, so that the user sees a refusal before stopping the writers. */
+/**
+ * The interval for copying function libraries. They are copied early, and not only at the end, so that the user learns of a
+ * refused library before stopping the application's writes.
+ */
 const FUNCTIONS_MS = 60_000;
 
 export function createFinalSteps(options: FinalStepsOptions, deps: { readonly clock: Clock }): OwnedFinalSteps {

@@ -7,12 +7,15 @@ import { isWorkKey } from "../../../operator/redis/writer/work-keys.ts";
 import { idOf, type KeyName, nameOf } from "./recent-names.ts";
 
 export interface ListedStream extends KeyName {
-  /** Absent if SCAN has found the stream. */
+  /** The data that StreamNames keeps about the stream. Absent if the names outgrew their limit, and SCAN found the stream instead. */
   readonly record?: StreamRecord;
 }
 
 interface StreamRecord {
-  /** False if the stream was copied after it was last listed. */
+  /**
+   * Set when the stream is handed out for a check, and cleared when it is copied again.
+   * That keeps `forget` from dropping a stream that was recreated during the check.
+   */
   isListed: boolean;
   pendingCount: number;
 }
@@ -26,7 +29,7 @@ export class StreamNames {
   isOverflowed = false;
   /** The number of known streams. It stops changing once `isOverflowed` is set. */
   count = 0;
-  /** The pending entries of all streams, as last reported. */
+  /** The total number of pending entries in all streams, from the latest calls of `notePending`. */
   pendingCount = 0;
   readonly #maxBytes: number;
   readonly #records = new Map<string, StreamRecord>();

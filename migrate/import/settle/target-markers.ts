@@ -18,7 +18,7 @@ export interface Marker {
 
 export interface MarkerListener {
   onMissing(): void;
-  /** The writes that were acknowledged in this round or later may be lost. */
+  /** Called when a marker key has gone back to the older value `round`. Writes from that round onwards may have been lost. */
   onRollback(round: number): void;
 }
 

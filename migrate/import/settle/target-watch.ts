@@ -54,8 +54,8 @@ export class TargetWatch {
   #partial: { readonly round: number; readonly atMs: number } | undefined;
   #doubtedRound = NONE;
   /**
-   * The round of the check that last found a loss. `takeDoubts` returns its keys once more, because the reply to a lost write can
-   * arrive after that check.
+   * The round in which lost writes were last detected. The next `takeDoubts` returns the keys written since then too.
+   * That is needed because the acknowledgement of a lost write can arrive after the loss was detected.
    */
   #lateRound = NONE;
 
@@ -74,8 +74,8 @@ export class TargetWatch {
   }
 
   /**
-   * Begins a round, and checks the target for lost writes. The first check must precede the import's first write.
-   * @param isFinal if true, rejects with `Interrupted` when there are replicas and none has all writes.
+   * Checks whether the target has lost writes, and starts a new round of writes. Call it once before the import's first write.
+   * @param isFinal if true, rejects with `Interrupted` if the target has replicas, but none of them has all writes.
    */
   async check(isFinal: boolean): Promise<void> {
     const round = ++this.#names.round;
