@@ -157,7 +157,10 @@ export interface TableRow {
   readonly opsPerSecond: number | null;
   readonly errorsPerSecond: number | null;
   readonly p99Ms: number | null;
-  /** Log entries that the slowest follower of any slot lacks. Only a TableView has it. */
+  /**
+   * The highest replication lag of any of the table's followers, in log entries.
+   * It is set only in a TableView, and null in the overview.
+   */
   readonly lagEntries: number | null;
   /** The table's size as a fraction of its size quota. Null if it has no size quota. */
   readonly quotaShare: number | null;
@@ -193,7 +196,7 @@ export interface MoveView {
   readonly table: string;
   readonly slot: number;
   readonly from: string;
-  /** null: the replica is only removed. */
+  /** The node that receives the replica. Null if the replica is removed without a replacement. */
   readonly to: string | null;
   readonly bytes: number;
   readonly copiedBytes: number;

@@ -154,7 +154,7 @@ export class ClusterViews {
     return viewNode(snapshot, { ...details, events: events && describeEvents(events, target) }, target);
   }
 
-  /** @throws the managers' OperatingError. */
+  /** Asks the managers for split keys that divide a table evenly. @throws OperatingError if that request fails. */
   async proposeSplitKeys({ table, count, by }: SplitRequest): Promise<SplitProposal> {
     return viewProposal(await this.#managers.proposeSplitKeys(table, { count, by }));
   }

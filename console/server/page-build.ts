@@ -1,4 +1,4 @@
-/** Bundles console/page with rolldown, in memory: for `make build`, and on demand in a checkout. */
+/** Bundles console/page in memory, with rolldown. `make build` uses this, and so does a console that runs from a source checkout. */
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

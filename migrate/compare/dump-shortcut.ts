@@ -1,6 +1,7 @@
 /**
- * Proves two small collections equal by their DUMP payloads, which saves parsing their elements. Unequal payloads prove
- * nothing, since encodings and orders differ. So the shortcut is tried for a type only as long as it mostly succeeds.
+ * A fast path that compares two small collections by their DUMP payloads, without parsing their elements.
+ * Equal payloads prove equal values. Unequal payloads prove nothing, because the encoding or the order of elements may differ.
+ * So if the fast path mostly fails for a data type, it is only rarely tried for that type.
  */
 
 import type { Side } from "../../operator/redis/address.ts";

@@ -18,7 +18,10 @@ export interface KeyFinding {
   readonly text: string;
 }
 
-/** A finding that concerns no single key. `skipped` marks a database or namespace that the URLs implicitly leave out. */
+/**
+ * A finding that is not about one key. The status `skipped` marks a database or namespace that was not compared, although the
+ * user did not explicitly exclude it.
+ */
 export interface OtherFinding {
   readonly status: KeyStatus | "skipped";
   readonly subject: "function" | "database" | "namespace" | "scan";

@@ -27,7 +27,7 @@ export interface Difference {
   readonly text: string;
   /** The field, member, group, list index, byte offset or stream id that differs. */
   readonly element?: CutName | undefined;
-  /** Stays the same from one comparison to the next, unless the part that differs has changed. */
+  /** A hash of the difference. If a later comparison gives the same hash, the differing part has not changed in between. */
   readonly fingerprint: string;
   /** How much later the key expires in the target. It varies a little between comparisons, so the fingerprint omits it. */
   readonly expiryGapMs?: number;

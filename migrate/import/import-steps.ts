@@ -46,7 +46,7 @@ export interface DatabaseOutcome {
 
 const SAVE_MS = 1000;
 
-/** Returns the address of a database on the same server. For 0, returns `address` unchanged, even if it names another database. */
+/** Returns the address of another database on the same server. The number 0 means the database that `address` already selects. */
 export function inDatabase(address: Address, database: number): Address {
   return database === 0 ? address : { ...address, database, label: `${address.label}/${database}` };
 }

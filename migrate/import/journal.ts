@@ -14,7 +14,7 @@ const positionSchema = z.object({
   isIncomplete: z.boolean().default(false),
   /** The `copy` pass copies all keys. The `check` pass then looks up each key in the target, and copies it if it is missing. */
   pass: z.enum(["copy", "check"]),
-  /** The identities of the source's masters that this pass has scanned. `master` identifies the master that `cursor` belongs to. */
+  /** The scan's progress. `doneMasters` lists the source's masters that are fully scanned. `master` is being scanned, at `cursor`. */
   doneMasters: z.array(z.string()).readonly(),
   master: z.string(),
   cursor: z.string().regex(/^(\d+|x[0-9a-f]+(-[0-9a-f]*)?)$/),

@@ -1,8 +1,9 @@
 /**
- * Lists the keys of an original Pika server, one type after another, because its SCAN is unreliable. In 3.5, SCAN skips the
- * streams or loops forever, depending on where a page ends. Also, all clients share one map from cursors to positions.
+ * Lists the keys of an original Pika server type by type, mostly with SCANX. Its plain SCAN is unreliable:
+ * - In 3.5, it skips the streams or loops forever, depending on where a page ends.
+ * - All clients share one map from cursors to positions, so their scans can disturb each other.
  *
- * A cursor here is "0" at the beginning and the end. Otherwise it is `x`, followed by the next key in hex.
+ * The cursors of this file are `x` followed by the next key in hex. "0" marks the beginning and the end.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";

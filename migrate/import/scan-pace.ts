@@ -12,7 +12,10 @@ export interface ScanPaceDeps {
   readonly isLifted?: () => boolean;
 }
 
-/** A page holds as many keys as the limit allows in this time. A wait also polls `isLifted` at this interval. */
+/**
+ * Under a rate limit, SCAN pages are sized so that one is read about this often.
+ * A waiting scan also rechecks `isLifted` this often.
+ */
 const PAGE_MS = 50;
 
 export class ScanPace {

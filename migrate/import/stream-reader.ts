@@ -30,7 +30,7 @@ export async function readServerStream(stream: StreamKey): Promise<SourceStream>
   const readInfo = async () => fieldsOf(await source.call(["XINFO", "STREAM", key], LARGEST_REPLY_BYTES));
   const isKvrocks = facts.product === "Kvrocks";
   const first = await readInfo();
-  // Kvrocks does not report the number of groups.
+  // Skip XINFO GROUPS if the stream has no groups. Always send it to Kvrocks, which does not report the number of groups.
   const groups = isKvrocks || Number(first.get("groups")) > 0 ? await readGroups(stream) : [];
   const lastPendingIds = await Promise.all(groups.map((group) => readLastPendingId(stream, group)));
   // Read the stream's last id again after the groups. Otherwise a group's position could lie beyond the last copied entry.

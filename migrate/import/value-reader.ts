@@ -155,8 +155,8 @@ export class ValueReader {
   }
 
   /**
-   * Yields a Bloom filter's chunks, which hold every item that it had at the start.
-   * That fails if the filter is replaced meanwhile. A falling item count reveals most replacements, and throws `Changed`.
+   * Yields a Bloom filter in chunks. Together they contain every item that the filter had when reading began, unless a client
+   * replaces the filter meanwhile. To catch most replacements, it throws `Changed` if BF.CARD decreases.
    */
   readChunks(key: Buffer): AsyncGenerator<FilterChunk> {
     let itemCount = 0;

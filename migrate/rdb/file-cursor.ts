@@ -38,7 +38,7 @@ export class FileCursor {
   #windowStart = 0;
   #windowEnd = 0;
 
-  /** @param expectedBytes how many bytes will be read sequentially. A small value makes the window smaller. */
+  /** @param expectedBytes how many bytes the caller will read in sequence. It limits the size of the read buffer. */
   constructor(file: ByteSource, offset: number, expectedBytes = WINDOW_BYTES) {
     this.file = file;
     this.offset = offset;
@@ -110,7 +110,7 @@ export class FileCursor {
     return { form: "lzf", storedBytes: this.length(), sizeBytes: this.length() };
   }
 
-  /** Returns the string's size. */
+  /** Moves the cursor past a string, and returns the string's decoded size. */
   skipString(): number {
     const { form, storedBytes, sizeBytes } = this.stringHead();
     this.skip(storedBytes);
@@ -146,7 +146,10 @@ export class FileCursor {
     throw damageAt(this.offset - 1, "a length has an unknown encoding");
   }
 
-  /** Moves the cursor past a field, and returns the field's offset in the window. */
+  /**
+   * Makes sure that the next `sizeBytes` are in the read buffer, and moves the cursor past them.
+   * Returns their offset in that buffer.
+   */
   #field(sizeBytes: number): number {
     const start = this.offset;
     this.skip(sizeBytes);

@@ -1,6 +1,6 @@
 /**
- * An RDB file that is open for reading at any offset. Reads are synchronous, so the parsers above are plain generators,
- * and a value can be read again after a failed write.
+ * An RDB file that is open for reading. Reads are synchronous, so the parsers need no `await`.
+ * They can start at any offset, so a value can be read again if writing it to the target fails.
  */
 
 import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";

@@ -26,7 +26,7 @@ export function isGzip(file: ByteSource): boolean {
 
 export class UnpackedFile implements ImportedFile {
   sizeBytes = 0;
-  /** Why the contents end early or may be wrong. It is printed after the file's name. */
+  /** Describes damage to the gzip data, if any, such as "is a truncated gzip file: …". It is printed after the file's name. */
   damage: string | undefined;
   readonly #packed: ImportedFile;
   #file: TemporaryFile | undefined;
@@ -55,7 +55,8 @@ export class UnpackedFile implements ImportedFile {
     }
     const source = Readable.from(readSteps(), { highWaterMark: 1 });
     const gunzip = createGunzip({ chunkSize: STEP_BYTES });
-    // Use a `data` listener, which receives all bytes before any damage. An async iterator would drop its buffer on an error.
+    // Use a `data` listener, so that everything before a damaged spot is unpacked.
+    // An async iterator would lose its buffered bytes on the error.
     gunzip.on("data", (bytes: Buffer) => {
       try {
         this.#append(bytes);

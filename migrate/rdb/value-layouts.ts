@@ -153,7 +153,10 @@ const OF_VALKEY: Readonly<Record<number, Layout>> = {
   23: foreign("path hashes are", skipPathHash),
 };
 
-/** Returns undefined for a type that this dialect does not have. */
+/**
+ * Returns the layout of values with this RDB type byte. Returns undefined if the file's product, Redis or Valkey, has no such
+ * type.
+ */
 export function layoutOf(type: number, { isValkey, version }: Dialect): Layout | undefined {
   if (isValkey && type > RDB_TYPE.stream3) return OF_VALKEY[type];
   const streamVersion = STREAM_VERSIONS[type];

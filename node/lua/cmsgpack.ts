@@ -21,8 +21,9 @@ const UNSIGNED = 0xcc;
 const SIGNED = 0xd0;
 
 /**
- * The length encoding of strings, arrays or maps. A length below `smallCount` is added to the tag `small`.
- * A larger length follows the tag for its width.
+ * How MessagePack encodes the length of a string, an array or a map.
+ * A length below `smallCount` is the single byte `small + length`. A larger one is a tag from `tags`, and then the length in
+ * `width` bytes.
  */
 interface Family {
   readonly small: number;

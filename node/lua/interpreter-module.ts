@@ -42,7 +42,10 @@ export const PAUSE_AND_REPEAT = 0x4000_0000;
 export const PAGE_BYTES = 64 * 1024;
 /** A machine's initial memory: the binary's constants, a stack of 4 MiB and a small heap. Unused stack takes no physical memory. */
 export const INITIAL_BYTES = 68 * PAGE_BYTES;
-/** Copying `2 ** BYTES_A_FUEL_SHIFT` bytes costs one unit of fuel, like one loop iteration. */
+/**
+ * Memory copies count towards the "fuel" after which a running script is checked for a pause or a timeout.
+ * Copying 32 bytes (`2 ** BYTES_A_FUEL_SHIFT`) counts as much as one loop iteration.
+ */
 export const BYTES_A_FUEL_SHIFT = 5;
 
 const STACK_POINTER = 0;

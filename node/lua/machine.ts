@@ -60,7 +60,7 @@ export interface Supervisor {
   notePauseIsLate?(): void;
   /** Resolves when a paused script is to go on. */
   pause(): Promise<void>;
-  /** Throws unless the script may have `totalBytes`, of which `moreBytes` are new. */
+  /** Called before the script's memory grows by `moreBytes`, to `totalBytes`. Throws if that is not allowed. */
   requireMemory(totalBytes: number, moreBytes: number): void;
 }
 
@@ -359,7 +359,10 @@ export class LuaMachine {
     this.api.lua_concat(this.state, 2);
   }
 
-  /** Refills the fuel, and polls the supervisor. Returns 1 if the script must pause now. */
+  /**
+   * Called when the script has used up its budget of loop iterations (FUEL).
+   * Resets the budget, and asks the supervisor whether to pause. Returns 1 if the script must pause now.
+   */
   #refuel(): number {
     this.api.fuel.value = FUEL;
     this.isBroken = true;

@@ -1,9 +1,10 @@
 /**
- * A Lua machine with Redis's libraries, in which the scripts or functions of one table run, one at a time.
+ * A Lua interpreter with Redis's libraries. It runs the scripts or the functions of one table, one at a time.
  * All globals are read-only, and reading an undefined global is an error.
  *
- * Scripts run on a separate Lua thread, the worker. If the ScriptWorld throws, the worker is replaced and the sandbox stays
- * usable, so restarting a script is cheap. If the machine is broken, the owner must create a new sandbox.
+ * Scripts run on a separate Lua thread (a coroutine), the worker. If a command aborts the script by throwing, only the worker is
+ * replaced, so restarting the script is cheap.
+ * Other failures, such as a timeout inside Lua code, set `isBroken`. The owner must then create a new sandbox.
  */
 
 import type { Argv } from "../base/argv.ts";

@@ -39,7 +39,7 @@ export const op = {
   loop: (...body: Bytes[]): Bytes => [LOOP, NO_RESULT, ...body.flat(), END],
   /** Branches to the enclosing block or loop that is `depth` levels further out. */
   branch: (depth: number): Bytes => [0x0c, depth],
-  /** Runs `body`. If it throws `tag`, execution continues after it. */
+  /** A try block with an empty catch. If `body` throws an exception with this tag, execution continues after the block. */
   catching: (tag: number, ...body: Bytes[]): Bytes => [
     ...[0x02, NO_RESULT, 0x1f, NO_RESULT, 1, 0, tag, 0],
     ...body.flat(),

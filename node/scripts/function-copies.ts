@@ -1,7 +1,8 @@
 /**
- * Caches the function catalogs of tables, for calls that cannot read slot 0, where the catalog is stored. A change of functions
- * is acknowledged only after all live nodes have dropped their copies.
- * An unreachable node uses its stale copy for at most MAX_AGE_MS.
+ * Caches each table's function libraries (its catalog) on this node.
+ * They are stored in slot 0, which an FCALL in another slot may be unable to read.
+ * A change such as FUNCTION LOAD is acknowledged only after all live nodes have dropped their cached copies.
+ * An unreachable node can use its stale copy for at most MAX_AGE_MS.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -26,7 +27,11 @@ export class FunctionCopies {
     this.#fetch = fetch;
   }
 
-  /** @param takesOld Whether to accept a copy older than MAX_AGE_MS. Set for a call that has already waited for this copy. */
+  /**
+   * Returns the table's cached function catalog, or undefined if there is none or it is older than MAX_AGE_MS.
+   * @param takesOld ignores the age. A call that has already waited for a fetch sets this, so that a slow fetch is not repeated
+   * forever.
+   */
   find(table: number, takesOld = false): Catalog | undefined {
     const copy = this.#copies.get(table);
     return copy && (takesOld || this.#clock.monotonicMs() - copy.askedMs < MAX_AGE_MS) ? copy.catalog : undefined;

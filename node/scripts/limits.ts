@@ -64,7 +64,7 @@ export class KeptWrites {
     const limitBytes = transactionLimitBytes();
     if (this.#argumentBytes > limitBytes)
       throw refusal(`ERR Script writes more than ${limitBytes} bytes, and was rolled back`);
-    // The commit copies each write into the log and into the cache.
+    // Count each write twice, because the commit copies it into both the log and the cache.
     const commitBytes = 2 * (this.#argumentBytes + this.#count * COMMITTED_OVERHEAD_BYTES);
     if (objectBytes > HEAP_LIMIT_BYTES / 2) {
       throw refusal(

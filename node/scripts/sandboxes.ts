@@ -13,7 +13,7 @@ import { keptLimitBytes, MAX_SANDBOXES, refusal, requireScriptMemory } from "./l
 import type { Script } from "./script-cache.ts";
 import { withoutShebang } from "./shebang.ts";
 
-/** When memory is short, sandboxes that were not used for this long are dropped before the largest. */
+/** A sandbox that was not used for this long counts as idle. Idle sandboxes are dropped first when memory is short. */
 const IDLE_MS = 60_000;
 
 /** A Lua sandbox, together with the scripts and function libraries that were compiled in it. */
@@ -42,7 +42,7 @@ export class Workplace {
     return found;
   }
 
-  /** Runs a library's code, also if it has run here before. */
+  /** Runs a library's code, even if it is already loaded. Returns the functions that it registers, or an error text. */
   load({ code, sha }: { code: string; sha: string }, world: ScriptWorld): RegisteredFunctions | string {
     return this.#keep(sha, this.sandbox.load(withoutShebang(code), world));
   }

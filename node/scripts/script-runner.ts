@@ -37,15 +37,15 @@ export class ScriptRunner {
    */
   directory: CommandDirectory;
   /**
-   * Returns an observer if tracking or MONITOR needs a script's commands. `origin` identifies the script's client.
-   * If undefined, the origin of the currently running call is used.
+   * A hook that returns an observer of a script's commands, if CLIENT TRACKING or MONITOR needs one.
+   * `origin` identifies the script's client, and defaults to the client of the call that is running now.
    */
   watch: ((table: number, script: PreparedScript, origin: object | undefined) => ScriptWatch | undefined) | undefined;
   /** Returns how long a script may run without a pause while other tables compete for the thread. */
   stepLimitMs = (): number => Number.POSITIVE_INFINITY;
   /** The number of scripts that were restarted to run in time slices. */
   longCount = 0;
-  /** Scripts whose last run in slices needed more than QUICK_PAUSES. */
+  /** The scripts that paused more than QUICK_PAUSES times when they last ran in time slices. */
   readonly #slowScripts = new Set<string>();
   readonly #permissions = new PermissionsCache();
   readonly #clock: Clock;

@@ -51,7 +51,10 @@ export interface Viewport {
   readonly slot: number;
 }
 
-/** Returns a power of two, so that a column's boundaries line up with the visible range of the next zoom level. */
+/**
+ * Returns how many slots each column must cover, so that at most `maxColumns` are needed.
+ * The result is a power of two, so that column boundaries line up across zoom levels.
+ */
 function slotsPerColumnOf(slotCount: number, maxColumns: number): number {
   return 2 ** Math.max(0, Math.ceil(Math.log2(slotCount / maxColumns)));
 }

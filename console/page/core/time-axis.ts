@@ -1,4 +1,7 @@
-/** The labels of a time axis: round times in the browser's time zone, as many as fit without touching. */
+/**
+ * Chooses the labels of a time axis. They fall on round times in the browser's time zone, and are as dense as fits without
+ * overlap.
+ */
 
 import { formatClock, formatDate } from "./format.ts";
 

@@ -12,7 +12,7 @@ export const route = signal<Route>(parseRoute(""));
 
 let cancelWrite = () => {};
 
-/** Changes the state of the view, and adds no step to the browser's history. */
+/** Updates the view's URL parameters, without adding an entry to the browser's history. */
 export function setParams(params: Params): void {
   route.value = { ...route.value, params: { ...route.value.params, ...params } };
   cancelWrite();

@@ -103,7 +103,10 @@ function writePart(part: Resource, { program }: Target): Manifest {
   };
 }
 
-/** Kubernetes reads YAML 1.1, in which names such as `no` and `on` need quotes. */
+/**
+ * Formats a resource as YAML 1.1, which Kubernetes reads. That version quotes names such as `no` and `on`, which would be
+ * booleans.
+ */
 function toYaml({ kind, resource: { name, namespace }, spec }: Resource): string {
   return stringify({ apiVersion: API_VERSION, kind, metadata: { name, namespace }, spec }, { version: "1.1" });
 }

@@ -23,7 +23,7 @@ const CLASSES: readonly (readonly [flag: string, names: RegExp])[] = [
  * steps copy.
  */
 const COVERED_OTHERWISE = /^(flushall|flushdb|swapdb|pfdebug|function|xack|xclaim|xautoclaim|xreadgroup)$/;
-/** After this many writes without any event, the events are taken to be off. */
+/** If the master has run this many writes without sending any keyspace event, assume that the events are disabled. */
 const MAX_SILENT_WRITES = 1000;
 
 export class EventCoverage {

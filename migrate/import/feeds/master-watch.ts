@@ -26,7 +26,7 @@ export interface WatchDeps {
   readonly kind: SourceKind;
   readonly clock: Clock;
   onKeys(keys: readonly Buffer[], database: number | undefined): void;
-  /** Called when any key may have changed without being named, as after a flush or a lost connection. */
+  /** Called when keys may have changed and it is not known which, for example after a flush or a lost connection. */
   onDoubt(reason: string): void;
 }
 

@@ -32,7 +32,10 @@ const SLOW_POLL_MS = 3000;
 /** How long the source may be a replica before the import fails. After a failover, DNS may point to the old master for a while. */
 const REPLICA_MS = 60_000;
 
-/** The feed covers all databases, and has connections of its own. If `start` fails with `Interrupted`, it may be called again. */
+/**
+ * Creates a feed that reports the changed keys in all databases of a server. It opens its own connections.
+ * If its `start` fails with `Interrupted`, that call may be retried.
+ */
 export function createServerFeed(address: Address, deps: ServerFeedDeps): ChangeFeed {
   return new ServerFeed(address, deps);
 }

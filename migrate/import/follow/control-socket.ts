@@ -102,7 +102,7 @@ export class ControlSocket {
     throw new OperatingError("StateFile", `${this.#path} was deleted, or another import has taken it over`);
   }
 
-  /** @param last is sent to every `finish` that still waits. */
+  /** Stops listening. First sends the reply `last` to every `pika import finish` that is still connected. */
   stop(last: ControlReply): void {
     for (const client of this.#clients) send(client, last);
     // Closing the server deletes the socket file, so skip that if the file now belongs to another import.

@@ -26,7 +26,7 @@ export type CutoverResult =
       readonly kind: "finished";
       readonly verdict: CopyVerdict<"keys" | "scans" | "databases" | "finalSteps" | "census" | "writers">;
     }
-  /** The import keeps following. */
+  /** The import cannot finish now, and keeps copying changes. */
   | { readonly kind: "refused"; readonly reason: string };
 
 export interface CutoverDeps extends Omit<FollowerDeps, "output" | "fail"> {

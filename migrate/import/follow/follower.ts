@@ -55,7 +55,7 @@ export class Follower implements FeedListener {
   /** The pass that is running. */
   pass: FullPass | undefined;
   passCount = 0;
-  /** The keys that the passes have deleted, because only the target had them. */
+  /** The number of keys that the import has deleted from the target, because the source does not have them. */
   extraCount = 0;
   /** How long a pass over all databases would take, judging by the last one. */
   expectedPassMs = 0;

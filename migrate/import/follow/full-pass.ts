@@ -21,7 +21,10 @@ interface PassDeps {
   readonly keyspaces: Keyspaces;
   readonly feed: Pick<ChangeFeed, "noteScan">;
   readonly patience: SharedPatience;
-  /** Resolves when the key is equal, has failed, or waits in the backlog. It never rejects. */
+  /**
+   * Makes one key equal in the target, and resolves once that has succeeded or failed. It never rejects.
+   * Returns undefined if the key was queued to be copied later instead.
+   */
   readonly sync: (key: Buffer, database: number) => Promise<void> | undefined;
   readonly signal: AbortSignal;
 }

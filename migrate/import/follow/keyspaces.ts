@@ -11,7 +11,7 @@ export interface CopyResult {
   readonly isGone: boolean;
   /** The size of the copied value. It is set even if the copy failed. */
   readonly sizeBytes: number;
-  /** How long a large key had left until its expiry, if it has one. */
+  /** The key's remaining TTL in the target. Set only for a large key that has an expiry. */
   readonly lifeMs?: number | undefined;
   /** Why the target lacks the value or a part of it. */
   readonly failure: string | undefined;

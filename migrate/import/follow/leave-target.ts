@@ -20,9 +20,9 @@ export interface Leaving {
 const LEAVE_MS = 5000;
 
 /**
- * Stops the import's writes synchronously, waits for their replies, and releases the claims.
- * Returns the target's log positions, and never rejects.
- * Returns undefined if a write stays unanswered. That write could be applied later, and be mistaken for another client's.
+ * Stops writing to the target at once, waits for the outstanding replies, and deletes the import's claim keys. It never rejects.
+ * Returns the target's log positions, from which the next run can tell whether others have written since.
+ * Returns undefined if a write got no reply. That write could still be applied, and would then look like another client's.
  */
 export async function leaveTarget(
   { runId, keyspaces, writers, reason }: Leaving,

@@ -26,7 +26,10 @@ export interface KeyspaceDeps {
   readonly isAmbiguous: () => boolean;
 }
 
-/** How much later a key may expire in the target than in the source. The copy's transit time extends its TTL. */
+/**
+ * A key may expire up to this much later in the target, and still count as equal.
+ * A relative TTL grows by the duration of the copy.
+ */
 const EXPIRY_LAG_MS = 2000;
 /**
  * If copying a key takes longer than this, the key's TTL is set again in the target, because the delay has extended it.

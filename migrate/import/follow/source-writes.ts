@@ -164,8 +164,9 @@ export class SourceWrites {
   }
 
   /**
-   * Returns the source table's log positions, unless its ACL hides keys from the user.
-   * The logs would count writes to hidden keys too. For a table, `finalPassReason` is set only in that case.
+   * Returns the log positions of a source table, from which its writes can be counted.
+   * Returns undefined if the ACL hides some keys from this user, because the logs would count the writes to those keys too.
+   * `feed.finalPassReason` serves as the test, because for a table it is set only in that case.
    */
   async #readLogs(): Promise<LogReading | undefined> {
     const { feed, keyspaces, patience } = this.#deps;

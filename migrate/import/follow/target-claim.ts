@@ -59,8 +59,9 @@ export class TargetClaim {
   readonly #runId: string;
   readonly #deps: ClaimDeps;
   /**
-   * The run ids whose claims do not mean a takeover: this run, and the runs that it replaced.
-   * A failover of the target can bring an old claim back.
+   * The run ids that are expected in a claim key. Any other id means that another import has taken over the target.
+   * Besides this run's id, the set has the ids that this run has overwritten, because a failover of the target can bring those
+   * back.
    */
   readonly #harmless: Set<string | undefined>;
   #renewalCount = 0;
@@ -88,7 +89,10 @@ export class TargetClaim {
     signal.addEventListener("abort", () => this.#timer?.cancel());
   }
 
-  /** Claims one more database, before it is added to the targets. Returns false if another import is alive there. */
+  /**
+   * Reserves one more target database for this import. Call it before importing into that database.
+   * Returns false if another running import has reserved it.
+   */
   async extend(server: Server): Promise<boolean> {
     const owner = runIdOf(await readClaim(server));
     const rival = await findRival(this.#runId, { ...this.#deps, keyspaces: { targets: [server] } });

@@ -151,7 +151,8 @@ class ServerFinalSteps implements OwnedFinalSteps {
     if (this.#isEnded) return { differing: [], resetReason: undefined, losses: [] };
     this.#openDatabases();
     await settleAll([this.#check(false), this.#findEvictions()]);
-    // Ignore interruptions here, because the target must still be watched while the source is down.
+    // Ignore connection failures in these two steps, which need the source.
+    // The target must still be checked while the source is down.
     await settleAll([this.#streams.survey(), this.#syncFunctionsIfDue()]).catch((error: unknown) => {
       if (codeOf(error) !== "Interrupted") throw error;
     });

@@ -26,7 +26,10 @@ export interface Repair {
    * All were sent, except for pending entries that XNACK has released.
    */
   readonly changes: string;
-  /** Bounds on the time of the last read or claim by any consumer in the source, in monotonic ms. */
+  /**
+   * When a consumer last read or claimed an entry in the source, in monotonic ms.
+   * It is a range, because the server measured the idle time at some point between the request and the reply.
+   */
   readonly lastRead: readonly [earliestMs: number, latestMs: number];
 }
 

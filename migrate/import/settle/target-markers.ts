@@ -1,8 +1,7 @@
 /**
- * Markers are work keys that reveal lost writes in the target. Each imported database has one; in a Redis Cluster, each master
- * does.
- * A marker holds the number of the last round of TargetWatch. A missing marker reveals a flush.
- * An earlier number shows how far the server has rolled back.
+ * Marker keys reveal whether the target has lost writes. The import writes one to each database, and in a Redis Cluster to each
+ * master. On every check, TargetWatch sets them to a growing number, the *round*.
+ * If a marker is missing, the database was flushed. If it holds an older number, the server has lost the writes since that round.
  */
 
 import { redisSlotOf } from "../../../node/meta/slot.ts";

@@ -60,7 +60,7 @@ export class RedisReplicas implements TargetReplicas {
     const replicaCount = (await readInfo()).match(/^slave\d+:.*state=online/gm)?.length ?? 0;
     const wanted = isOneEnough ? 1 : replicaCount;
     const wait = () => unlessRefused(server.callAt(node, ["WAIT", wanted, WAIT_MS]));
-    // Without replicas, skip WAIT. The marker key is enough to show which writes the server has lost.
+    // Skip WAIT if the master has no replicas. If it later restarts and loses writes, the value of its marker key reveals that.
     const count = replicaCount === 0 ? 0 : ((await wait()) ?? (await awaitOffsets(readInfo, wanted, server)));
     const copies = toCopies(Number(count), replicaCount);
     return { copies, history: /^master_replid:(\w+)/m.exec(await readInfo())?.[1] ?? "" };
@@ -86,7 +86,7 @@ async function awaitOffsets(readInfo: () => Promise<string>, wanted: number, { c
 export class TableReplicas implements TargetReplicas {
   readonly #server: Server;
   readonly #facts: ServerFacts;
-  /** The highest reply to WAIT so far. No command gives the number of a table's replicas. */
+  /** The table's number of followers per slot. No command reports it, so this is the highest count that WAIT has returned so far. */
   #followerCount = 0;
   #last = { history: "", leaders: "" };
 
