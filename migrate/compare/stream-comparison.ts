@@ -63,9 +63,7 @@ async function compareGroups(
   streams: Both<StreamKey>,
   entryCount: number | undefined,
 ): Promise<Difference | undefined> {
-  const groups = await askBoth(async (side) =>
-    streams[side].facts.product === "Pika" ? [] : readGroups(streams[side]),
-  );
+  const groups = await askBoth((side) => readGroups(streams[side]));
   const lone = findLoneName(mapBoth((side) => groups[side].map(({ name }) => name)));
   if (lone) return differ("groups", `group ${quote(lone.name)} is only in the ${lone.side}`, { element: lone.name });
   const inTarget = new Map(groups.target.map((group) => [identityOf(group.name), group]));

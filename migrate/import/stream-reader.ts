@@ -62,7 +62,9 @@ export async function readServerStream(stream: StreamKey): Promise<SourceStream>
   };
 }
 
-export async function readGroups({ source, key }: StreamKey): Promise<Group[]> {
+export async function readGroups({ source, facts, key }: StreamKey): Promise<Group[]> {
+  // The original Pika has no consumer groups, and does not implement XINFO GROUPS.
+  if (facts.product === "Pika") return [];
   const groups = itemsOf(await source.call(["XINFO", "GROUPS", key], LARGEST_REPLY_BYTES)).map(fieldsOf);
   return groups.map((fields) => ({
     name: fields.get("name") as Buffer,

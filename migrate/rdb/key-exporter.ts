@@ -100,7 +100,10 @@ export class KeyExporter {
 
   async writeLarge(key: Buffer): Promise<ExportOutcome> {
     const { file, onFlaw } = this.#deps;
-    const [value, atMs] = await Promise.all([this.#reader.describe(key), this.#readExpiry(key)]);
+    const [value, reportedMs] = await Promise.all([this.#reader.describe(key), this.#readExpiry(key)]);
+    // In the original Pika, a stream cannot expire, and PTTL reports it as a missing key.
+    const isPikaStream = value?.type === "stream" && this.#facts.product === "Pika";
+    const atMs = isPikaStream ? NEVER : reportedMs;
     if (value === undefined || atMs === GONE) return "gone";
     if (value.type === "filter") throw new OperatingError("Refused", "Redis cannot load a table's Bloom filter");
     if (value.type === "document") {
@@ -125,7 +128,9 @@ export class KeyExporter {
         hasContents = await this.#writePieces(value, true);
       }
       // Check that the key still exists. If it is deleted during the scan, the scan ends early without an error.
-      isWhole = hasContents === true && (await this.#readExpiry(key)) !== GONE;
+      const exists = async () =>
+        isPikaStream ? (await this.#reader.describe(key)) !== undefined : (await this.#readExpiry(key)) !== GONE;
+      isWhole = hasContents === true && (await exists());
       if (isWhole && stream?.isDisputed) onFlaw(key, DISPUTED);
       if (isWhole && stream?.hasProducers) onFlaw(key, "its idempotent producers are left out");
       return isWhole ? "written" : "gone";

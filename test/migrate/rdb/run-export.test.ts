@@ -17,6 +17,7 @@ import {
 import { FAR_MS, fillLarge, fillSmall, numbered, readEverything } from "../../support/backup/rdb-data.ts";
 import { exportFile, importFile, startFrom } from "../../support/backup/rdb-files.ts";
 import { seedOr } from "../../support/random-budget.ts";
+import { asPika } from "../../support/redis/pika-stand-in.ts";
 
 const SEED = seedOr(1);
 const newPath = () => join(makeFolder(), "dump.rdb");
@@ -247,4 +248,20 @@ test("redis-cli --rdb and PSYNC get an error that suggests pika export", async (
   const run = promisify(execFile)("redis-cli", ["-h", "127.0.0.1", "-p", String(table.port), "--rdb", newPath()]);
   await expect(run).rejects.toThrow(/SYNC with master failed: -ERR .*'pika export URL dump.rdb'/);
   expect(await table.ask("PSYNC", "?", "-1")).toEqual({ error: expect.stringContaining("pika export") });
+});
+
+test.each(["3.5.5", "4.0.0"])("streams of Pika %s are exported, unless they are deleted meanwhile", async (version) => {
+  const pika = await startRedis();
+  await pika.send([...["kept", "deleted"].map((key) => ["XADD", key, "1-1", "f", "v"]), ["SET", "string", "v"]]);
+  const rewrite = asPika(version);
+  const deletion = ["EVAL", "redis.call('DEL', 'deleted') return {}", "0"];
+  const url = await startProxy(pika, (command) =>
+    command[0] === "XRANGE" && command[1] === "deleted" ? deletion : rewrite(command),
+  );
+  const path = newPath();
+  const { result, text } = await exportFile(url, path);
+  expect([result, text]).toEqual([true, expect.stringMatching(/wrote 2 keys .*; 1 expired or were deleted/)]);
+  const loaded = await startFrom(path);
+  expect(await readAll(loaded)).toEqual(await readAll(pika));
+  expect(await loaded.ask("PTTL", "kept")).toBe(-1);
 });

@@ -71,6 +71,8 @@ export function asPika(version: string): Rewrite {
   const scripts = { ...OF_ALL_VERSIONS, ...(version.startsWith("3") ? OF_VERSION_3 : OF_VERSION_4) };
   return ([name = "", ...rest]) => {
     if (name === "INFO" && rest[0] === "server") return ["ECHO", `pika_version:${version}\r\n`];
+    // Pika's source has no reply for XINFO GROUPS or CONSUMERS, and reads past the end of their arguments.
+    if (name === "XINFO" && rest[0] !== "STREAM") return ["NO-XINFO", ...rest];
     const script = scripts[name];
     if (script !== undefined) return ["EVAL", PRELUDE + script, "0", ...rest];
     return [UNKNOWN.test(name) ? `NO-${name}` : name, ...rest];
