@@ -58,7 +58,7 @@ export const transactionCommands = defineSessionCommands("transactions", [
     flags: ANY_TIME,
     execute: exec,
     traits: ["transactionControl", "withoutTable"],
-    docs: "1.2.0 | Depends on the commands in the transaction | Runs the queued commands as one; all keys must hash to one slot.",
+    docs: "1.2.0 | Depends on the commands in the transaction | Runs the queued commands atomically. Their keys must be in one slot, unless the table has leaders: Together.",
   },
   {
     name: "discard",

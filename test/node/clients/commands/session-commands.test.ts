@@ -128,6 +128,10 @@ it("COMMAND describes the table of commands", async () => {
   expect(docs[0]).toBe("config");
 });
 
+it("COMMAND DOCS says when EXEC accepts keys of several slots", async () => {
+  expect(String(await call("COMMAND", "DOCS", "exec"))).toContain("unless the table has leaders: Together");
+});
+
 it("what is asked out of habit is answered, what cannot be is refused with a reason", async () => {
   expect(await call("FUNCTION", "FLUSH")).toBe("OK");
   expect(await call("SCRIPT", "FLUSH", "SYNC")).toBe("OK");
