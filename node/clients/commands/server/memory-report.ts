@@ -93,7 +93,7 @@ function doctor(session: Session, _argv: Argv, reply: ReplyWriter): void {
   if (of("mem_fragmentation_ratio") > LARGE_GAP) {
     found.push(
       `The process holds ${lines.used_memory_rss_human}, of which ${lines.used_memory_human} are in use: V8 and the ` +
-        "LevelDB block cache keep the rest for reuse.",
+        "storage engine's block cache keep the rest for reuse.",
     );
   }
   if (of("mem_clients_normal") > of("used_memory_dataset")) {
