@@ -55,7 +55,7 @@ export function findShortTable(tables: readonly LevelTable[]): DamagedFile | und
   return undefined;
 }
 
-/** Files of a database that another version of LevelDB made may end in .sst. */
+/** LevelDB 1.20, which every release has used, names its SST files `.ldb`. Only RocksDB writes `.sst` files here. */
 function tablePath(location: string, number: number): string {
   return join(location, `${String(number).padStart(6, "0")}.ldb`);
 }
