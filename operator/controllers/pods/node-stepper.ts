@@ -24,8 +24,12 @@ export interface StepCall {
 
 const MAX_TRIES = 5;
 
-/** Sends the steps in order. Stops at the first that fails, and returns its error. */
-export async function stepNodes(steps: readonly NodeStep[], call: StepCall): Promise<Blocker | undefined> {
+/** Sends the steps in order. Stops at the first that fails, and returns the result of `toBlocker` for its error. */
+export async function stepNodes(
+  steps: readonly NodeStep[],
+  call: StepCall,
+  toBlocker: (step: NodeStep, error: OperatingError) => Blocker | undefined = toScaleInBlocker,
+): Promise<Blocker | undefined> {
   let { epoch } = call;
   for (const step of steps) {
     // Only the leading operator may remove nodes, because a deposed operator may have an outdated spec.
@@ -36,10 +40,14 @@ export async function stepNodes(steps: readonly NodeStep[], call: StepCall): Pro
       report(step, reply, call);
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error;
-      return retry("ScalingIn", `${step.node.name}: ${messageOf(error)}`);
+      return toBlocker(step, error);
     }
   }
   return undefined;
+}
+
+function toScaleInBlocker({ node }: NodeStep, error: OperatingError): Blocker {
+  return retry("ScalingIn", `${node.name}: ${messageOf(error)}`);
 }
 
 async function askWhileDue(step: NodeStep, call: StepCall, plannedEpoch: number): Promise<NodeStepReply> {

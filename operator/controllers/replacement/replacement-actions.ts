@@ -4,6 +4,7 @@
  * the leading manager, bypassing all caches. If a check fails, the action is skipped, and the next reconcile plans again.
  */
 
+import type { OperatingError } from "../../../node/base/errors.ts";
 import { controllerUidOf, type KubeObject, type Resource } from "../../kube/core/api-object.ts";
 import { etcdReplicas } from "../../resources/addresses.ts";
 import { CLAIMS, PODS, STATEFUL_SETS } from "../../resources/kinds.ts";
@@ -12,16 +13,18 @@ import { recordEvent } from "../cluster/cluster-events.ts";
 import { isSpecCurrent } from "../cluster/presence.ts";
 import type { Claim, ClusterObservation, Pod } from "../core/cluster-observation.ts";
 import type { Blocker } from "../core/task.ts";
+import { isTransient } from "../manager-poller.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { claimNameOf } from "../pods/core/node-places.ts";
 import { isReady, podsOf } from "../pods/core/node-sets.ts";
+import type { NodeStep } from "../pods/core/plan-spread.ts";
 import type { PodRestart } from "../pods/core/plan-update.ts";
 import { stepNodes } from "../pods/node-stepper.ts";
 import { findRestartBlocker, restartPod } from "../pods/pod-restarter.ts";
 import type { RestartCall } from "../pods/restart-call.ts";
 import { removeObserved } from "../volumes/claim-remover.ts";
 import { mayHoldData, type VolumeRole } from "../volumes/core/volume-roles.ts";
-import { isClaimGone, isDrained, type Member, type ReplacementAction } from "./core/survey.ts";
+import { blocked, isClaimGone, isDrained, type Member, type ReplacementAction } from "./core/survey.ts";
 
 export interface ActionCall extends RestartCall {
   readonly port: ManagerPort;
@@ -40,7 +43,7 @@ type Action<Kind> = Extract<ReplacementAction, { readonly kind: Kind }>;
 export async function carryOut(action: ReplacementAction, call: ActionCall): Promise<Blocker | undefined> {
   switch (action.kind) {
     case "stepNode":
-      return stepNodes([action.step], call);
+      return stepNodes([action.step], call, toDrainBlocker);
     case "deleteClaim":
       return deleteClaim(action, call);
     case "evictPod":
@@ -52,6 +55,13 @@ export async function carryOut(action: ReplacementAction, call: ActionCall): Pro
       await remove(STATEFUL_SETS, action.set, call);
       return undefined;
   }
+}
+
+/** Reports a lasting refusal by the managers. An election or an outdated plan is no blocker, because a later reconcile retries. */
+function toDrainBlocker({ kind, node }: NodeStep, error: OperatingError): Blocker | undefined {
+  const isPlanOutdated = error.code === "EpochChanged" || error.code === "NodeRetired";
+  if (isPlanOutdated || isTransient(error)) return undefined;
+  return blocked(`the managers refuse to ${kind} ${node.name}: ${error.message}`).result;
 }
 
 async function deleteClaim(action: Action<"deleteClaim">, call: ActionCall): Promise<Blocker | undefined> {

@@ -5,12 +5,6 @@ import { carryOut } from "../../replacement/replacement-actions.ts";
 import type { StepResult } from "../../step-runner.ts";
 import { connectForWrites, type PlannedCluster } from "../context.ts";
 
-/**
- * Blocker reasons that mean a short, normal wait: for the disruption budget (`Updating`), or for the retry of a drain request
- * (`ScalingIn`). They are not reported, so that `Ready` keeps showing the progress of the volume replacement.
- */
-const BRIEF_WAITS: readonly string[] = ["Updating", "ScalingIn"];
-
 export async function replaceVolumes(context: PlannedCluster): Promise<StepResult> {
   const { manager, spec } = context.observation;
   for (const action of context.plan.replacement?.actions ?? []) {
@@ -21,7 +15,8 @@ export async function replaceVolumes(context: PlannedCluster): Promise<StepResul
     if (action.kind === "orphanSet" && !context.areChildrenApplied) continue;
     try {
       const blocker = await carryOut(action, { ...context, port, spec, epoch: manager.status.epoch });
-      if (blocker && !BRIEF_WAITS.includes(blocker.reason)) return blocker;
+      // `Updating` is a short, normal wait, such as for the disruption budget. `Ready` keeps showing the replacement's progress.
+      if (blocker && blocker.reason !== "Updating") return blocker;
     } catch (error) {
       if (!isTransient(error)) throw error;
     }
