@@ -245,6 +245,26 @@ describe("manual changes to the certificate Secrets", () => {
     },
   );
 
+  test("a valid private key of another CA is reported, and signs no certificate", async () => {
+    const otherKey = textsOf(stored("demo-ca"))["ca.key"];
+    lose("demo-ca");
+    for (const role of ROLES) lose(secretNames.certificate("demo", role));
+    await settle();
+    const ownKey = textsOf(stored("demo-ca"))["ca.key"];
+    edit("demo-ca", { "ca.key": otherKey });
+    // The certificates are now due for renewal.
+    nowMs += 61 * DAY_MS;
+    const before = ROLES.map(texts);
+    expect(await once()).toMatchObject({
+      result: { reason: "CertificatesInvalid", message: expect.stringContaining("ca.key does not belong to it") },
+    });
+    expect(ROLES.map(texts)).toEqual(before);
+    expect(textsOf(stored("demo-ca"))["ca.key"]).toBe(otherKey);
+    edit("demo-ca", { "ca.key": ownKey });
+    expect(await settle()).toMatchObject({ result: { kind: "Complete" } });
+    expect(ROLES.map(texts)).not.toEqual(before);
+  });
+
   test("another cluster's CA is refused", async () => {
     const mine = textsOf(stored("demo-ca"));
     const elsewhere = api;
