@@ -74,7 +74,7 @@ export function planUndoHandOver({ name, isRelieved }: NodeReply): Plan {
   };
 }
 
-/** @param preview undefined from managers before 0.3.0. */
+/** Plans the drain of a node. `preview` is undefined if the managers are older than 0.3.0. */
 export function planDrain(
   node: NodeReply,
   { preview, status }: { readonly preview: DrainPreview | undefined; readonly status: StatusReply },
@@ -130,7 +130,7 @@ export function planRebalance(moves: MovesReply): Plan {
   };
 }
 
-/** Plans the drain of a node. `preview` is undefined if the managers are older than 0.3.0. */
+/** Plans the cancellation of all moves. `preview` is undefined if the managers are older than 0.3.0. */
 export function planCancel(moves: MovesReply, preview: CancelReply | undefined): Plan {
   const { running, pending } = moves.summary;
   const { cancelled = running + pending, finishing = 0 } = preview ?? {};
