@@ -224,7 +224,7 @@ export interface BackupView {
   readonly check: { readonly timeMs: number; readonly result: "Passed" | "Failed" } | "pending" | null;
   /** The progress of the table's base copy. Null unless one is being made. */
   readonly copy: { readonly doneSlots: number; readonly totalSlots: number } | null;
-  /** The newest 20, newest first. */
+  /** The 20 most recent named backups, newest first. */
   readonly named: readonly NamedBackupView[];
 }
 
@@ -427,7 +427,7 @@ export interface HoldingView {
   readonly table: string;
   readonly leads: number;
   readonly follows: number;
-  /** Slots of which no other node has a replica. */
+  /** The number of slots whose only replica is on this node. */
   readonly unreplicated: number;
 }
 

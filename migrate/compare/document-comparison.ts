@@ -12,7 +12,7 @@ import { JsonFault } from "../../node/datatypes/json/text/fault.ts";
 import { quote } from "../../operator/redis/writer/progress.ts";
 import { type Both, contrast, type Difference, differ, mapBoth, SIDES } from "./sides.ts";
 
-/** The compact text of a value. A side's value is undefined if it lacks the member or element. */
+/** The JSON text, without whitespace, that each side has at one path. Undefined for a side that has nothing at that path. */
 type Values = Both<Buffer | undefined>;
 
 interface Mismatch {
@@ -29,7 +29,7 @@ interface Rules {
 
 const [OBJECT, ARRAY, STRING] = Buffer.from('{["');
 const NUMBER = /^-?\d/;
-/** Servers store an integer of up to 64 bits exactly, and any other number as a double. */
+/** Matches an integer that may fit in 64 bits. Servers store those exactly, and all other numbers as doubles. */
 const INTEGER = /^-?\d{1,20}$/;
 const MAX_SHOWN_BYTES = 100;
 

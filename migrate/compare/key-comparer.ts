@@ -35,7 +35,7 @@ export type KeyVerdict =
   /** Neither side has the key. */
   | { readonly kind: "absent" }
   | Difference
-  /** A side refuses to read the key, or has a type that is not known here. */
+  /** The key cannot be compared, because a server refuses to read it, or its type is not supported. */
   | { readonly kind: "unreadable"; readonly text: string }
   /** The key changed while it was read. */
   | { readonly kind: "changing"; readonly text: string };
@@ -59,7 +59,7 @@ const SPARE_BYTES = 16 * 1024;
 const PROMPT_REPLY_MS = 50;
 const EXPIRY_TRIES = 3;
 const MAX_REASON_LENGTH = 300;
-/** All TTLs above this count as equal, because an import lowers expiry times beyond 2^53 ms. */
+/** All TTLs above this count as equal. An import caps expiry times at 2^53 ms, so such a TTL can differ even in a correct copy. */
 const LONGEST_LIFE_MS = 2 ** 52;
 const NO_EXPIRY = -1;
 const NO_KEY = -2;

@@ -44,7 +44,10 @@ const LOOKUPS = {
   zset: { one: "ZSCORE", many: "ZMSCORE" },
 } as const;
 
-/** Returns the difference for the first element of `own` without a match in `other`. A match has the same value, score and expiry. */
+/**
+ * Checks that each element of `own` is also in `other`, with the same value, score and expiry.
+ * Returns the first difference, if any.
+ */
 export function findUnmatched(own: Elements, other: Elements, rules: MatchRules): Difference | undefined {
   return matchMembers(toMembers(rules.type, own), other, rules);
 }

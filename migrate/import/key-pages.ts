@@ -17,7 +17,7 @@ export interface KeyPage {
   /** The page's keys, without duplicates. */
   readonly keys: readonly Buffer[];
   readonly next: ScanPosition;
-  /** Describes damaged data of a table that were skipped before `next`. */
+  /** A message for the user, set if the scan had to skip damaged data of a table. Keys in that part are not listed. */
   readonly gap?: string | undefined;
 }
 
@@ -27,7 +27,10 @@ interface PageLimits {
   readonly pageKeys?: number;
 }
 
-/** One unit of scanning, usually a master. The original Pika is scanned by value type, so it has one listing for each type. */
+/**
+ * A part of the source that is scanned with its own cursor. That is usually one master.
+ * For the original Pika, it is one value type.
+ */
 interface Listing extends Master {
   readonly type?: ValueType;
 }

@@ -46,7 +46,7 @@ export class Passes {
   position: Position;
   /** The number of processed keys in the current page. */
   doneOfPage = 0;
-  /** Damaged parts of the source that the check has skipped. Each counts as one missing key. */
+  /** The number of damaged parts of the source that the check pass could not scan. Each is also counted as one missing key. */
   gapCount = 0;
   readonly #isReplacing: boolean;
   readonly #deps: PassDeps;
@@ -137,7 +137,8 @@ export class Passes {
     const isCheck = counts.pass === "check";
     const outcome = isCheck && (await isInTarget()) ? "kept" : await this.#copy(task);
     if (typeof outcome === "object") {
-      // The copy pass records only failed overwrites. The check pass retries missing keys, and counts them.
+      // The copy has failed. If the target keeps an old value, record that now, because the check pass would not notice it.
+      // A missing key is recorded only in the check pass, which tries to copy it once more.
       const isStale = task.isReplacing && (await isInTarget());
       if (isCheck || isStale)
         noteFailure(counts, isStale ? "stale" : "missing", `${quote(task.key)}: ${outcome.reason}`);

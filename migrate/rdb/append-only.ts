@@ -1,6 +1,7 @@
 /**
- * The multi-part append-only file (AOF) of Redis 7 and Valkey: a folder with a manifest, a base file, and incremental files
- * of commands. An import reads only a base in the RDB format, so it must say when that is not all of the data.
+ * Handles the multi-part append-only file (AOF) of Redis 7 and Valkey. That is a folder with a manifest, a base file, and
+ * incremental files of commands. An import reads only the base, which must be in the RDB format.
+ * So it must warn if the incremental files contain writes.
  *
  * A manifest has one line for each file, such as `file appendonly.aof.1.base.rdb seq 1 type b`. Type `i` is incremental.
  */

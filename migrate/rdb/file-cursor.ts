@@ -32,7 +32,7 @@ const MAX_INTEGER_DIGITS = 11;
 export class FileCursor {
   readonly file: ByteSource;
   offset: number;
-  /** The total bytes that decompression would add to the strings that the cursor has passed. */
+  /** A running total over all strings read or skipped so far: their decompressed size minus their size in the file. */
   growthBytes = 0;
   readonly #window: Buffer;
   #windowStart = 0;
@@ -163,7 +163,7 @@ export class FileCursor {
   }
 }
 
-/** A reader of bytes that were taken from the file. */
+/** Returns an RdbReader for a buffer that was already read from the file. */
 export function createReader(buf: Buffer): RdbReader {
   return new RdbReader({ buf, start: 0, end: buf.length }, () => {});
 }

@@ -49,7 +49,10 @@ export interface FileKeysDeps {
   readonly plan: TargetPlan;
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** Called for a part of a value that cannot be copied, before the rest of the value appears in the target. */
+  /**
+   * Reports a part of a value that cannot be copied. It is called before the key appears in the target, so the report survives a
+   * crash.
+   */
   readonly onLoss: (key: Buffer, part: string) => void;
 }
 
@@ -74,7 +77,7 @@ export class FileKeys {
   readonly #writer: KeyWriter;
   readonly #budget = new ByteBudget(BUDGET_BYTES);
   readonly #cursor: FileCursor;
-  /** The records of the last page, keyed by the identity of the page's key buffers. */
+  /** The file records of the keys that the last `read` returned. A lookup needs the same Buffer object, not just equal bytes. */
   #records = new Map<Buffer, KeyRecord>();
 
   constructor(source: FileDatabase, deps: FileKeysDeps) {
@@ -112,7 +115,7 @@ export class FileKeys {
     return this.#pageUpTo(end);
   }
 
-  /** @param task its key must be one of the buffers that the last `read` returned. */
+  /** Copies one key from the file to the target. `task.key` must be one of the Buffer objects that the last `read` returned. */
   async copy(task: KeyTask): Promise<CopyOutcome> {
     const record = present(this.#records.get(task.key), "a record for each key of the page");
     const { layout, expiresAtMs, refusal, sizeBytes } = record;

@@ -53,7 +53,10 @@ const LIBRARY_OVERHEAD_BYTES = 1024;
 /** Matches the end-of-transfer marker that `redis-cli --rdb -` leaves after the RDB data. */
 const TRANSFER_MARK = /^[0-9a-f]{40}$/;
 
-/** @throws DamagedFile only if the file has no RDB header. Other damage is returned in `damage`. */
+/**
+ * Reads and validates the whole RDB file, and returns a summary of it. Any damage is described in the result's `damage`.
+ * @throws DamagedFile only if the file has no RDB header.
+ */
 export async function surveyFile(file: ByteSource, deps: SurveyDeps): Promise<FileSurvey> {
   const surveyor = new Surveyor(file, deps);
   try {

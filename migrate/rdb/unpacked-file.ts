@@ -15,7 +15,7 @@ import type { ByteSource, ImportedFile } from "./input-file.ts";
 import { TemporaryFile } from "./temporary-file.ts";
 
 const STEP_BYTES = 256 * 1024;
-/** Enough to tell what kind of file it is. */
+/** The RDB header is checked once this many bytes are unpacked. They suffice to recognize the file's format. */
 const HEAD_BYTES = 512;
 
 export function isGzip(file: ByteSource): boolean {

@@ -36,7 +36,7 @@ export interface CollectionLayout {
   readonly skipItem?: (cursor: FileCursor) => void;
 }
 
-/** A hash of Redis 8.10 whose values are stored apart from the names of its fields. */
+/** Redis 8.10's template encoding of a hash. The field names are stored as one list, the template, and the values as another. */
 export interface TemplateLayout {
   readonly kind: "template";
   readonly type: "hash";

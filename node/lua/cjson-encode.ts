@@ -10,7 +10,7 @@ import { formatGeneral } from "./number-text.ts";
 import { Output } from "./output.ts";
 
 export interface EncodeSettings {
-  /** An array with too many holes becomes an object instead of an error. */
+  /** If true, an array with too many holes is encoded as an object. If false, it causes an error. */
   readonly convertsSparse: boolean;
   readonly sparseRatio: number;
   readonly safeSparseLength: number;

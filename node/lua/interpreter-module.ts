@@ -30,13 +30,20 @@ const BINARY_SHA256 = "cba969b97e8a319eba8996b5df488aed5cdd22a56f2de53b42598e474
 export const MARKS_OFFSET = 5;
 export const READ_ONLY = 0x80;
 
-/** A host function returns its number of results, or one of the following codes. RAISE raises the error on top of the stack. */
+/**
+ * A host function (JavaScript that Lua calls) normally returns its number of results.
+ * It can return one of the codes below instead.
+ * RAISE raises the value on top of the stack as a Lua error.
+ */
 export const RAISE = -1;
 /** A host function returns `RAISE_FOR_ARGUMENT - n` to raise a "bad argument #n" error, with the message on top of the stack. */
 export const RAISE_FOR_ARGUMENT = -2;
 /** A host function returns `DELEGATE - address` to pass its call on to Lua's built-in C function at that address. */
 export const DELEGATE = -0x10000;
-/** Pauses the script, and then calls the host function again with the same stack. Allowed only under `callPausable`. */
+/**
+ * A host function returns this to pause the script. After the pause, the function is called again with the same arguments.
+ * It is allowed only if the script was started with `callPausable`.
+ */
 export const PAUSE_AND_REPEAT = 0x4000_0000;
 
 export const PAGE_BYTES = 64 * 1024;

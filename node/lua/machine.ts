@@ -205,8 +205,8 @@ export class LuaMachine {
   }
 
   /**
-   * Returns the offset of a string's bytes in `heap`, and sets `length`. A number is first converted to a string in place.
-   * Returns 0 for any other type.
+   * Returns the offset in `heap` of the string at stack position `index`, and stores its size in `this.length`.
+   * A number is first converted to a string in place. Returns 0 if the value is neither a string nor a number.
    */
   pointerTo(index: number): number {
     const pointer = this.api.lua_tolstring(this.state, index, this.#lengthAt);

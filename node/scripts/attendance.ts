@@ -1,7 +1,9 @@
 /**
- * How a script makes its call wait. The script records a ScriptNeed and throws LONG, which rolls back its transaction.
- * node/calls/scripts then meets the need and retries the call. Such a call is "attended": an Attendance carries results from one
- * attempt to the next.
+ * The types with which a script command waits for something, such as a script that must be fetched from another node.
+ * It cannot wait inside its transaction. So it records what it needs (a ScriptNeed), and throws LONG to roll the transaction
+ * back.
+ * The code in node/calls/scripts waits for that, and then runs the command again.
+ * An Attendance keeps state between those attempts.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -24,7 +26,10 @@ export interface PreparedScript {
 export type ScriptNeed =
   /** The call waits for other nodes, or for a library to load. The promise resolves to an error text on failure. */
   | { readonly ready: Promise<string | undefined | void> }
-  /** The call must run in time slices. `long` is the script that requested this, or undefined if an EXEC or a scan did. */
+  /**
+   * The call must be restarted to run in time slices. `long` is the script that needs this.
+   * It is undefined if the cause is not a script, but an EXEC or a scan.
+   */
   | { readonly long: PreparedScript | undefined };
 
 /**

@@ -104,7 +104,7 @@ export function encodeLibrary({ code, functions }: Library): Buffer {
   return out.written();
 }
 
-/** @throws OperatingError with the error reply for bytes that are no library. */
+/** Decodes a stored library. @throws OperatingError, whose message is the client's error reply, if the bytes are malformed. */
 export function decodeLibrary(name: string, bytes: Buffer): Library {
   const damaged = (problem: string) => refusal(`ERR the stored library '${name}' cannot be read: ${problem}`);
   const input = new ByteReader(damaged);

@@ -12,7 +12,7 @@ import { Catalog, createLibrary, type Library } from "./catalog.ts";
 import { MAX_LIBRARY_BYTES } from "./limits.ts";
 import { readReplyValue } from "./reply-values.ts";
 
-/** The opcode of RDB before the code of a library. */
+/** The RDB opcode that precedes each function library. */
 const LIBRARY = 245;
 
 /** FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE] */

@@ -36,7 +36,10 @@ export function cacheLimitBytes(): number {
   return Math.min(64 * MIB, commandLimit.bytes);
 }
 
-/** The memory limit for one running script: its Lua values, garbage included. That is about half of the node's memory for commands. */
+/**
+ * Returns the memory limit for one running script's Lua values, including garbage.
+ * It is about half of the memory that the node sets aside for commands, and at most 512 MiB.
+ */
 function scriptLimitBytes(): number {
   return Math.min(512 * MIB, 2 * replyLimit.bytes);
 }

@@ -82,7 +82,7 @@ export class ScriptCache {
     this.#tables.delete(table);
   }
 
-  /** Gives a function that shows whether the table's scripts were flushed since this call. */
+  /** Returns a function that tests whether the table's script cache has been flushed since `watchFlushes` was called. */
   watchFlushes(table: number): () => boolean {
     const scripts = this.#obtain(table);
     return () => this.#tables.get(table) !== scripts;

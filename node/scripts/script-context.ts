@@ -53,7 +53,10 @@ export interface ScriptDenial {
 export interface CommandDirectory {
   /** Looks up the command in `argv`. Returns an error text if it is unknown, or has the wrong number of arguments. */
   resolve(argv: Argv): Command<never> | string;
-  /** The session commands that scripts may call, by name. The only other one allowed is SELECT. */
+  /**
+   * The non-data commands that scripts may call, such as PUBLISH, by name.
+   * SELECT is allowed too, but ScriptContext implements it.
+   */
   readonly nodeCommands: ReadonlyMap<string, NodeCommand>;
   /**
    * Reports an ACL denial for ACL LOG. It is called only after the script has committed, so that a restarted script does not
@@ -64,7 +67,10 @@ export interface CommandDirectory {
 
 /** Decides when a running script must pause. */
 export interface Pacer extends Pick<ScriptWorld, "wantsPause" | "notePauseIsLate" | "pause"> {
-  /** Called when the script must pause now. If this run cannot pause, it throws, and the script is restarted in time slices. */
+  /**
+   * Called before the script waits for a command's reply. Only a script that runs in time slices can wait.
+   * For any other, this throws, and the script is restarted in time slices.
+   */
   requirePause?(): void;
 }
 

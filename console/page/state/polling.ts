@@ -19,7 +19,10 @@ export interface Polled<T> {
   readonly refusal: Refusal | null;
 }
 
-/** Polls `path`. If the path changes, the component must get a new `key`. Otherwise it shows the old view until the next reply. */
+/**
+ * A hook that polls the view at `path`. When `path` changes, remount the component by giving it a new `key` prop.
+ * Otherwise it shows the old view until the next reply.
+ */
 export function usePolled<T extends Frame>(path: string): Polled<T> {
   const [polled, setPolled] = useState<Polled<T>>({ view: null, refusal: null });
   useEffect(() => {

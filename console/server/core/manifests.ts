@@ -1,4 +1,7 @@
-/** YAML to copy, for changes that belong in a manifest. The resources' own schemas check the values. Pure. */
+/**
+ * Generates YAML snippets for changes that the user must make in a manifest. It validates the values with the CRDs' schemas.
+ * Pure.
+ */
 
 import { stringify } from "yaml";
 import type { ZodType } from "zod";

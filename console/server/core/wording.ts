@@ -8,7 +8,10 @@ export function compareNames(a: string, b: string): number {
 
 const NAME_ORDER = new Intl.Collator("en", { numeric: true });
 
-/** Capitalizes a manager's text and ends it with a period. A first word that may be a name or a field keeps its case. */
+/**
+ * Turns a manager's message into a sentence, with a capital letter and a period.
+ * The first word is not capitalized if it looks like a name or a field.
+ */
 export function toSentence(text: string): string {
   const capital = capitalize(text);
   return /[.?]$/.test(capital) ? capital : `${capital}.`;

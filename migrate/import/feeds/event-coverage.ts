@@ -19,8 +19,8 @@ const CLASSES: readonly (readonly [flag: string, names: RegExp])[] = [
   ["t", /^x[\w-]+$/],
 ];
 /**
- * Write commands that need no keyspace event. Each either triggers a full pass, or changes only data that the import's final
- * steps copy.
+ * Write commands that the import handles without a keyspace event. After a flush, SWAPDB or PFDEBUG, it copies all keys again.
+ * Functions and consumer groups are copied separately, when the import finishes.
  */
 const COVERED_OTHERWISE = /^(flushall|flushdb|swapdb|pfdebug|function|xack|xclaim|xautoclaim|xreadgroup)$/;
 /** If the master has run this many writes without sending any keyspace event, assume that the events are disabled. */

@@ -41,7 +41,10 @@ const FLUSHES = ["flushall", "flushdb", "sflush", "trimslots", "cluster|flushslo
  * their own.
  */
 const UNANNOUNCED = [...FLUSHES, "swapdb", "debug", "pfdebug"];
-/** In a cluster, MIGRATE and RESTORE-ASKING count too. They move keys between masters, so a SCAN can miss those keys. */
+/**
+ * The commands after which all keys of a Redis Cluster must be copied again.
+ * MIGRATE and RESTORE-ASKING are added because they move keys between masters, so a running SCAN can miss those keys.
+ */
 const UNANNOUNCED_IN_CLUSTER = [...UNANNOUNCED, "migrate", "restore-asking"];
 /**
  * Ordinary writes that can change one key without an announcement. For example, BITFIELD with OVERFLOW FAIL creates or extends a
@@ -134,7 +137,8 @@ function findUnannounced(before: MasterState, now: MasterState): string | undefi
   }
   const command = findCalled(before, now, now.slotMap === undefined ? UNANNOUNCED : UNANNOUNCED_IN_CLUSTER);
   if (command !== undefined) return `${name} has run ${command.toUpperCase().replace("|", " ")}`;
-  // All counters are compared, because the count of CONFIG RESETSTAT itself is 1 after every reset.
+  // Detect CONFIG RESETSTAT by any counter that has decreased. Its own counter would miss a second reset, because it is 1 after
+  // each.
   const wasReset = [...(before.calls ?? [])].some(([called, count]) => (now.calls?.get(called) ?? 0) < count);
   return wasReset ? `the command statistics of ${name} were reset, which could hide a SWAPDB` : undefined;
 }

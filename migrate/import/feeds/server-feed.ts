@@ -281,7 +281,10 @@ class ServerFeed implements ChangeFeed {
   }
 }
 
-/** @throws OperatingError `Interrupted` if a slot is moving, or the watched masters are not exactly the slots' owners. */
+/**
+ * Checks that a Redis Cluster's slots are stable, and that the feed watches exactly the masters that own them.
+ * @throws OperatingError `Interrupted` otherwise, so that the feed reconnects.
+ */
 function checkSlots(states: readonly MasterState[]): void {
   for (const { name, slotMap } of states) {
     if (slotMap === undefined) continue;

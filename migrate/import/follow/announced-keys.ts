@@ -126,8 +126,8 @@ export class AnnouncedKeys {
   }
 
   /**
-   * Returns whether this hash, or a random key of its database, has a field with an expiry.
-   * Only then can an expiry explain the hash's change.
+   * Returns whether the target's database uses expiring hash fields, judging by the hash `name` and some random keys.
+   * If it does not, an expiry is no plausible reason for that hash's change.
    */
   async findsExpiringFields(name: KeyName): Promise<boolean> {
     const { key, database } = fromName(name);

@@ -104,8 +104,8 @@ export class Cutover {
     if (silent !== undefined) return silent;
     const quietUntilMs = clock.monotonicMs() + QUIET_MS;
     follower.hold = (name) => this.#writes.hold(name);
-    // Reset the baseline of the source's write counters, except after a final pass that the feed required.
-    // Such a feed may have missed a write during that pass, and the old baseline reveals it.
+    // Start counting the source's writes from here. There is one exception: all keys were just copied again because the feed can
+    // miss writes. It may then have missed a write during that copy too, so keep counting from before the copy.
     if (!this.#hasFinalPass || feed.finalPassReason === undefined) await this.#writes.beginCounting();
     for (const name of [...follower.sync.failures.reasons.keys()]) follower.add(name);
     report(`copying the last changes: ${formatKeys(follower.backlog.waitingCount)}`);

@@ -13,7 +13,7 @@ export interface PassRequest {
   readonly reason: string;
   /** The databases to copy. Undefined means all imported databases. */
   readonly databases?: readonly number[] | undefined;
-  /** Skips the scan for extra keys. Set if this import has written all of the target's keys since the feed started. */
+  /** Skips the scan for keys that only the target has. Set for the first pass into an empty target, which can have no such keys. */
   readonly skipsTarget?: boolean;
 }
 

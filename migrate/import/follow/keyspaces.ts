@@ -1,4 +1,4 @@
-/** The interfaces through which a following import accesses the databases of the source and the target. */
+/** The interfaces through which `pika import --follow` accesses the databases of the source and the target. */
 
 import type { Side } from "../../../operator/redis/address.ts";
 import type { LogReading } from "../../../operator/redis/table-logs.ts";
@@ -7,7 +7,7 @@ import type { KeyPage, ScanPosition } from "../key-pages.ts";
 import type { KeyShape } from "./core/key-shape.ts";
 
 export interface CopyResult {
-  /** The source lacks the key, or it expired in transit. The target is then unchanged. */
+  /** True if nothing was written, because the key does not exist in the source, or expired during the copy. */
   readonly isGone: boolean;
   /** The size of the copied value. It is set even if the copy failed. */
   readonly sizeBytes: number;
@@ -38,8 +38,8 @@ export interface Keyspace {
   /** Deletes the key in the target. */
   remove(key: Buffer): Promise<unknown>;
   /**
-   * Returns whether a client wrote a key that was announced during `finish`.
-   * Returns false if an expiry explains the announcement.
+   * Examines a key that the source reported as changed during `pika import finish`.
+   * Returns true if a client wrote it, or false if an expiry explains the report.
    */
   wasWritten(key: Buffer): Promise<boolean>;
 }

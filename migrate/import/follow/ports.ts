@@ -51,8 +51,9 @@ export interface ChangeFeed {
    */
   start(listener: FeedListener): Promise<void>;
   /**
-   * Resolves when every change that the source had acknowledged before this call has reached the listener, as keys or as a
-   * reset. It waits while the source is down, and rejects after `stop` or a failure.
+   * Waits until the listener has been notified of every write that the source acknowledged before this call, by `onKeys` or
+   * `onReset`.
+   * It keeps waiting while the source is down. It rejects once the feed is stopped or has failed.
    */
   barrier(): Promise<void>;
   /**
@@ -68,7 +69,7 @@ export interface ChangeFeed {
   stop(): void;
 }
 
-/** What the follower reports about its work, for the final steps. Each call must be cheap. */
+/** Receives a call for each copied key, so that FinalSteps knows which keys to check later. The methods must therefore be cheap. */
 export interface CopyObserver {
   /** Called each time that a stream is copied. */
   noteStream(key: Buffer, database: number): void;

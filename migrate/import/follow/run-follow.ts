@@ -65,7 +65,11 @@ class FollowingImport {
   readonly #runId = randomUUID();
   /** Callbacks that close the connections when the import ends. They run after the target has answered the last writes. */
   readonly #closers: ((reason: unknown) => void)[] = [];
-  /** Releases the target and saves the state when the import stops unfinished. Set once the import may have written to the target. */
+  /**
+   * The cleanup for an import that stops before it has finished. It deletes the claim keys in the target, and saves the state
+   * file.
+   * Undefined until the import may have written to the target.
+   */
   #leave: ((reason: unknown) => Promise<void>) | undefined;
   #closed: Promise<void> | undefined;
   #following: Following | undefined;
@@ -190,8 +194,8 @@ class FollowingImport {
       this.#leave = (reason) =>
         this.#saveStop(state, { runId, keyspaces, writers: [...keyspaces.targets, ...steps.targets], reason });
     };
-    // When resuming, drop the saved `targetLogs` before writing the first marker key.
-    // Otherwise a later run would mistake that write for another client's.
+    // When resuming, save the state first, which drops the log positions of the last stop (`targetLogs`).
+    // `steps.start` writes to the target. After a crash, the old positions would make that write look like another client's.
     if (isResumed) saveState();
     await patience.insist(() => steps.start());
     if (!isResumed) saveState();

@@ -19,7 +19,10 @@ import type { CopyResult, Keyspace } from "./keyspaces.ts";
 
 export interface KeyspaceDeps {
   readonly clock: Clock;
-  /** The scan's rate limit. It also applies to the target's scan, because each key found there is looked up in the source. */
+  /**
+   * The rate limit that protects the source. It also slows the scan of the target, because each key there is looked up in the
+   * source.
+   */
   readonly pace: ScanPace;
   readonly onStream: (key: Buffer) => void;
   /** Whether several databases are in use. A change notification may then be for a key of the same name in another database. */
@@ -40,7 +43,7 @@ const MAX_CORRECTIONS = 3;
 /** A server is expected to remove expired hash fields within this time. */
 const COLLECTION_MS = 200;
 const SHAPE_BYTES = 256;
-/** The keys per scan page; a pass has two pages in flight. More keys in flight would raise the garbage collection cost per key. */
+/** The number of keys per SCAN page. Two pages are copied at a time. Larger pages would cost more garbage collection per key. */
 const PAGE_KEYS = 500;
 
 export class ServerKeyspace implements Keyspace {

@@ -70,7 +70,8 @@ export async function checkStart(
   if (!isTargetEmpty) refuseEndedImport(request);
   if (!isTargetEmpty && isResumed) refuseOtherDatabase(saved.job, request);
   const { source, target } = splitJob(job);
-  // A count below the sample's size means "unknown". Some servers do not count their keys, and some users may not read the count.
+  // If the target reports fewer keys than were just sampled from it, treat its key count as unknown.
+  // Some servers do not count their keys, and some users may not read the count.
   const counted = await keyspaces.countTargetKeys();
   const keyCount = isTargetEmpty ? 0 : counted < sample.targetCount ? undefined : counted;
   const rival = await findRival(saved?.runId, { ...deps, keyspaces });

@@ -1,9 +1,9 @@
 /**
- * Keeps two following imports out of the same database of a target, since each would delete the other's keys.
- * A running import rewrites a *claim* key in each of its databases once a second (docs/formats/import-state.md).
+ * Prevents two runs of `pika import --follow` from using the same target database, where each would delete the other's keys.
+ * A running import holds a *claim* key in each of its databases, and rewrites it once a second (docs/formats/import-state.md).
  *
- * The import's marker keys cannot serve as claims. Another import does not know their names, and they are not updated while the
- * source is down.
+ * The marker keys that detect lost writes (target-markers.ts) cannot serve as claims.
+ * Another import does not know their names, and they are not updated while the source is down.
  */
 
 import { type Clock, delay, every, type RepeatingTimer } from "../../../node/base/clock.ts";

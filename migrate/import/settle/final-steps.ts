@@ -45,7 +45,10 @@ export interface FinalStepsOptions {
  * A call rejects if a command to the source or the target fails, and is then safe to retry.
  */
 export interface OwnedFinalSteps extends FinalSteps {
-  /** Must precede the first write to the target. @throws OperatingError `Unfit` */
+  /**
+   * Starts watching the target for lost writes. Call it before the import's first write.
+   * @throws OperatingError `Unfit` if the target refuses a command that this needs.
+   */
   start(): Promise<void>;
   /** Deletes the work keys in the target. Call it after the last `run`. */
   end(): Promise<void>;

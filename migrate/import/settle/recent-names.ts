@@ -91,7 +91,7 @@ export class RecentNames {
   }
 }
 
-/** A text that identifies the name, for maps. */
+/** Combines the database number and the key into one string, for use as a Map key. */
 export function idOf({ key, database }: KeyName): string {
   return `${database} ${key.toString("latin1")}`;
 }

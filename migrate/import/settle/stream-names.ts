@@ -54,7 +54,10 @@ export class StreamNames {
     if (this.isOverflowed) this.#records.clear();
   }
 
-  /** Forgets a key that is no longer a stream. Keeps it if it was copied as a stream again since it was listed. */
+  /**
+   * Removes a key that the caller has found to be no stream any more.
+   * Does nothing if `add` was called for the key in the meantime, because the stream may have been recreated.
+   */
   forget(stream: ListedStream): void {
     const id = idOf(stream);
     if (!stream.record?.isListed || !this.#records.delete(id)) return;

@@ -47,7 +47,7 @@ interface SettlerOptions {
 const CONCURRENT_STREAMS = 256;
 /** A consumer that has not read for this long counts as stopped. */
 const QUIET_MS = 1000;
-/** Covers the rounding of idle times, and a server's cached clock. */
+/** The margin of error of a consumer's idle time. The server rounds that time, and computes it from a cached clock. */
 const IDLE_TOLERANCE_MS = 20;
 /** A pass over the streams stops early once this many streams differ or cannot be reproduced in the target. */
 const MAX_FINDINGS = 10_000;

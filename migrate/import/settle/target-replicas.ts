@@ -44,8 +44,8 @@ const OFFSET_POLL_MS = 100;
 const FIRST_FOLLOWER_MS = 50;
 
 /**
- * TargetReplicas for Redis and Valkey. WAIT covers its connection's last write, which is the marker.
- * A replica that has the marker also has all earlier writes.
+ * Checks the replication of a Redis or Valkey target. WAIT waits only for its own connection's last write, which here is the
+ * import's marker key. That suffices, because a replica that has this write also has the earlier writes of all connections.
  */
 export class RedisReplicas implements TargetReplicas {
   async read(markers: readonly Marker[], isOneEnough: boolean): Promise<ReplicaState> {

@@ -58,7 +58,10 @@ export class Backlog {
     return this.#waiting.has(name);
   }
 
-  /** Adds a changed key. Returns false on overflow. The backlog has then dropped all waiting names, so a full pass is needed. */
+  /**
+   * Queues a changed key. If that exceeds the memory limit, it clears the queue and returns false.
+   * All keys must then be copied again.
+   */
   add(name: KeyName): boolean {
     if (this.#waiting.has(name)) return true;
     this.#waiting.add(name);
