@@ -105,7 +105,7 @@ export class Actions {
     }
   }
 
-  /** @throws OperatingError `BadRequest`, or an error from the managers. */
+  /** Returns the YAML for a change, without applying it. @throws OperatingError `BadRequest`, or an error from the managers. */
   async writeManifest(change: ManifestChange): Promise<Manifest> {
     const target = this.#target;
     if (change.kind === "nodes") return writeNodeCount(change.count, target);

@@ -1,4 +1,7 @@
-/** `pika console`: serves the page on loopback with the caller's credentials, and prints the links that open it. */
+/**
+ * `pika console`: serves the web page on 127.0.0.1, and prints one-time login links for it.
+ * It accesses the cluster with the credentials of the user who runs the command.
+ */
 
 import { once } from "node:events";
 import type { Server } from "node:http";

@@ -36,7 +36,7 @@ export class SharedRead<T> {
     this.#clock = clock;
   }
 
-  /** Never rejects. */
+  /** Returns the managers' answer, and refreshes it first if it is due. It never rejects: an error is returned in `failure`. */
   async read(): Promise<Reading<T>> {
     if (this.#waiting === undefined && this.#clock.monotonicMs() >= this.#dueMs) this.#start();
     await this.#waiting;
@@ -69,8 +69,8 @@ export class SharedRead<T> {
       const value = await this.#ask();
       this.#reading = { last: { value, atMs: this.#clock.wallMs() }, failure: undefined };
       this.#answeredMs = this.#clock.monotonicMs();
-      // Pause for as long as the request took, up to MAX_PAUSE_MS. Otherwise the console could saturate a large cluster's
-      // manager.
+      // Delay the next request by as long as this one took, up to MAX_PAUSE_MS.
+      // Otherwise slow requests would follow each other without a break, and overload the manager of a large cluster.
       this.#dueMs = Math.max(this.#dueMs, this.#answeredMs + Math.min(this.#answeredMs - askedMs, MAX_PAUSE_MS));
     } catch (error) {
       this.#reading = { last: this.#reading.last, failure: { code: codeOf(error), message: messageOf(error) } };

@@ -16,8 +16,9 @@ const SPARE_BYTES = 16 * 1024;
 /** The size of a DUMP payload's trailer, which has the RDB version and the checksum. The comparison ignores it. */
 const TRAILER_BYTES = 10;
 /**
- * Credits limit failed attempts at the shortcut. An attempt costs one credit, and a success earns two.
- * Every key also earns `passedOver`, so that attempts resume after the credits run out.
+ * Each data type has a balance of credits that decides whether the comparison by DUMP is tried.
+ * It starts at `first`, and is capped at `most`. An attempt costs one credit, and a success earns two.
+ * Every key also earns `passedOver`. So even after constant failures, one key in 64 is still tried.
  */
 const CREDITS = { first: 16, most: 2000, passedOver: 1 / 64 };
 

@@ -20,8 +20,8 @@ import { askBoth, type Both, type CompareEnd, mapBoth, otherSide, SIDES } from "
 const SILENT: Printer = { line: () => {}, status: () => {} };
 
 /**
- * Returns whether everything that was to be compared is equal.
- * @throws OperatingError if the comparison could not begin or go on, or the signal's reason.
+ * Runs `pika compare`. Returns true if it found no difference, and nothing that it could not compare.
+ * @throws OperatingError if the comparison could not begin or continue, or the signal's reason.
  */
 export async function runCompare(options: CompareOptions, given: ImportDeps): Promise<boolean> {
   const { clock, signal } = given;
@@ -93,8 +93,9 @@ async function checkEnds(ends: Both<CompareEnd>, output: Printer): Promise<void>
 }
 
 /**
- * Returns the numbers of the databases to compare. The number 0 stands for the pair of databases that the URLs select.
- * If neither URL names a database, the result also has every database with keys on either side. These are paired by number.
+ * Returns the numbers of the databases to compare. It always includes 0, which means the database that each URL selects.
+ * If neither URL names a database, it adds every database that has keys on either side.
+ * Each is compared with the same number on the other side.
  */
 async function chooseDatabases(ends: Both<CompareEnd>, findings: Findings): Promise<readonly number[]> {
   const named = mapBoth((side) => ends[side].server.address.database);

@@ -53,7 +53,8 @@ export async function scanAroundDamage(
 async function findWorkingCursor(failed: number, works: (cursor: number) => Promise<boolean>): Promise<number> {
   let low = failed;
   let high = END_CURSOR;
-  // A SCAN at the end of one slot continues into the next slot. So the probes restart with small steps in each slot.
+  // Search slot by slot, and begin with small steps in each. A SCAN runs on from the end of one slot into the next, so the damage
+  // may be at the start of a later slot.
   for (let origin = failed; origin < END_CURSOR && high === END_CURSOR; origin = endOfSlot(origin)) {
     const probes = probesFrom(origin);
     const at = (await Promise.all(probes.map(works))).indexOf(true);

@@ -12,7 +12,7 @@ import type { Ends, Plan } from "./preflight.ts";
 export interface FunctionsOutcome {
   /** The number of the source's libraries that the target now has with identical code. */
   readonly copiedCount: number;
-  /** Names of the libraries that the target already had with other code. */
+  /** The libraries that were not copied, because the target has a library of the same name with different code. */
   readonly kept: readonly string[];
   /** One message for each function library that was not copied, with the reason. */
   readonly failures: readonly string[];
@@ -65,7 +65,8 @@ export class FunctionMirror {
     const undeleted = failures.length > 0 ? [] : await this.#deleteExtra(libraries);
     const load = () => loadLibraries(this.#ends.target, this.#plan.target, { libraries, isReplacing: true });
     let loaded = await load();
-    // Retry while the failures decrease. A load fails if another library, not yet replaced, still defines one of its functions.
+    // Retry as long as each attempt has fewer failures. If a function has moved from library A to B, then B loads only after A is
+    // replaced.
     for (let count = libraries.size; loaded.failures.length > 0 && loaded.failures.length < count; ) {
       count = loaded.failures.length;
       loaded = await load();
@@ -156,8 +157,9 @@ function describeFailures(reasons: ReadonlyMap<string, string>): string[] {
 }
 
 /**
- * Returns a node's function libraries. A server that is too old for FUNCTION has none.
- * If a newer server refuses the command, this throws, unless INFO shows zero libraries.
+ * Returns a node's function libraries. If the node refuses FUNCTION LIST, this throws, except where it certainly has no
+ * libraries:
+ * the server is too old to know the command, or INFO shows zero libraries.
  */
 export async function listLibraries(server: Server, facts: ServerFacts, node: ClusterNode): Promise<Libraries> {
   const hasFunctions = facts.product === "Valkey" || (facts.product === "Redis" && isAtLeast(facts, 7));

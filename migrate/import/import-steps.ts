@@ -29,7 +29,7 @@ export interface DatabaseImport extends Omit<PassDeps, "clock"> {
   readonly isReplacing: boolean;
   readonly from: Position;
   readonly totalKeys: number;
-  /** The summary's words for keys that were listed but no longer existed. They are printed after the number of those keys. */
+  /** How the summary describes keys that were gone before they could be copied, as in "3 expired or were deleted meanwhile". */
   readonly goneText: string;
   /** Closes all connections, so that the import fails with this reason. */
   readonly close: (reason: unknown) => void;

@@ -41,7 +41,7 @@ type Facts = Pick<Plan, Side>;
 /** The RDB version of Redis 2.6, which every server with RESTORE accepts. */
 export const OLDEST_RDB_VERSION = 6;
 
-/** MEMORY USAGE is exact up to this many elements. */
+/** The SAMPLES argument of MEMORY USAGE. The size of a value with more elements is only estimated. */
 export const MEMORY_SAMPLES = 1000;
 
 /** The key for test commands. Its name is random, so that it exists in neither the source nor the target. */
@@ -49,8 +49,8 @@ const PROBE_KEY = Buffer.from(`pika-import:probe:${randomUUID()}`);
 /** Matches the ACL error for a user who may run the command, but not on that key. */
 const KEY_DENIED = /^NOPERM .*to access .*key/;
 /**
- * An invalid RDB type, for probing RESTORE. A server that accepts the payload's RDB version answers "Bad data format", and stores
- * nothing.
+ * An invalid RDB type, with which RESTORE can be tested without creating a key.
+ * The error "Bad data format" then shows that the server has accepted the payload's RDB version.
  */
 const NO_TYPE = 99;
 const SAMPLE_KEYS = 20;

@@ -8,7 +8,7 @@ import { type Clock, delay } from "../../node/base/clock.ts";
 export interface ScanPaceDeps {
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** While it returns true, there is no limit. */
+  /** The rate limit is suspended while this returns true, as during `pika import finish`. */
   readonly isLifted?: () => boolean;
 }
 

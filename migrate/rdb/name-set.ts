@@ -29,7 +29,10 @@ export class NameSet {
     this.#memoryBytes = memoryBytes;
   }
 
-  /** Returns false if the set already has the name. @throws OperatingError `NotWritten` */
+  /**
+   * Adds a name. Returns false if the set already has it. @throws OperatingError `NotWritten` if the temporary file cannot be
+   * written.
+   */
   add(name: Buffer): boolean {
     const digest = hash("sha256", name, "buffer").subarray(0, DIGEST_BYTES);
     // Make the digest's last byte non-zero, because 0 marks a free entry in a bucket.

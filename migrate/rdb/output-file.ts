@@ -1,7 +1,7 @@
 /**
- * An RDB file that is being written under a temporary name. It gets its own name only when it is complete and synced.
- * Until `settle`, what was written can be overwritten or dropped: the checksum is computed from the file afterwards.
- * Failures of the disk are OperatingErrors `NotWritten`.
+ * Writes an RDB file under a temporary name, and renames it once it is complete and synced.
+ * Written bytes can still be overwritten or truncated, until `settle` reads them back and adds them to the checksum.
+ * A disk error is thrown as OperatingError `NotWritten`.
  */
 
 import { lstatSync } from "node:fs";

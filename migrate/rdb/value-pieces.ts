@@ -1,7 +1,7 @@
 /**
- * Decodes a value of an RDB file in pieces. It does not decode streams.
- * Memory holds one piece, or one packed string or element if that is larger.
- * It reuses the decoders of RESTORE, by splitting a long value into several short values.
+ * Decodes a value of an RDB file in pieces. It handles all types except streams.
+ * Only one piece is in memory at a time, but a single element or listpack is always read whole.
+ * A large collection is split into several small ones, so that the decoders of RESTORE can be reused.
  */
 
 import { present } from "../../node/base/assert.ts";
@@ -127,8 +127,8 @@ function* readTemplateHash(cursor: FileCursor, layout: TemplateLayout, templates
 }
 
 /**
- * Returns the field names stored in a template hash, and moves the cursor past them at once.
- * After a leading 0 they are a listpack; otherwise they are a count and strings.
+ * Returns the field names that a template-encoded hash stores inline. The cursor is past them on return, even though they are
+ * read lazily. If the first number is 0, the names follow as a listpack. Otherwise a count and separate strings follow.
  */
 function readOwnNames(cursor: FileCursor): Iterable<Buffer> {
   if (cursor.length() === 0) return readPack(cursor.string());

@@ -12,7 +12,10 @@ import { type HostFunction, LuaError, type LuaMachine } from "./machine.ts";
 const MAX_INT = 2 ** 31 - 1;
 const SWITCH = ["off", "on"];
 
-/** A setting is either an integer in a range or one of `words`. Scripts may pass false and true for the first two words. */
+/**
+ * A cjson setting is either an integer from `least` to `most`, or one of `words`.
+ * Scripts may pass false for "off", and true for "on".
+ */
 type Setting = { readonly initial: number } & (
   | { readonly least: number; readonly most: number }
   | { readonly words: readonly string[] }

@@ -123,7 +123,7 @@ class Packer {
   }
 }
 
-/** Decodes the MessagePack string in argument 1, in place in Lua's memory. */
+/** Decodes the MessagePack string in the first Lua argument. It reads directly from Lua's memory, without copying the string. */
 class Unpacker {
   at: number;
   readonly start: number;

@@ -214,8 +214,8 @@ class Patcher {
   }
 
   /**
-   * Returns a function's index after patching. Imports are numbered first, so the added host imports shift the binary's own
-   * functions up.
+   * Converts a function's index in the original binary to its index in the patched module.
+   * WebAssembly numbers the imports first, so the added imports raise the index of every function that the binary defines.
    */
   #renumber(index: number): number {
     return index < this.#imports.length ? index : index + HOST_NAMES.length;

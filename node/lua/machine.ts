@@ -282,7 +282,10 @@ export class LuaMachine {
     this.#refuel();
   }
 
-  /** Empties the fuel, so that the interpreter's next loop iteration polls the supervisor. */
+  /**
+   * Makes the interpreter call `supervisor.wantsPause` at its next loop iteration, by setting the remaining iteration budget to
+   * 0.
+   */
   askSoon(): void {
     this.api.fuel.value = 0;
   }

@@ -88,8 +88,9 @@ export class RedisLibrary {
   #call(lua: LuaMachine, onError: number): number {
     const argv = readCommand(lua, this.isRedis74);
     if (argv === undefined) return onError;
-    // Poll the supervisor before the command, not after it. A script whose only slow command is its last then finishes without
-    // being restarted.
+    // Check the script's time limit before the command, and not after it.
+    // A script that exceeds the limit is restarted in time slices.
+    // That would be wasted work if the slow command was its last.
     if (lua.supervisor.wantsPause()) lua.askSoon();
     scratch.reply ??= new ReplyWriter();
     const { reply } = scratch;

@@ -14,7 +14,7 @@ import type { Workplace } from "./sandboxes.ts";
 /** A script or function whose arguments were checked. */
 export interface PreparedScript {
   readonly kind: ScriptKind;
-  /** The SHA-1 or the function's name. */
+  /** The script's SHA-1, or the function's name. */
   readonly name: string;
   readonly argv: Argv;
   readonly keyCount: number;

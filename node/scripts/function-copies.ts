@@ -38,8 +38,9 @@ export class FunctionCopies {
   }
 
   /**
-   * Fetches the catalog from the leader of slot 0, unless a fetch is in flight.
-   * `find` can still return undefined afterwards, if the copy was dropped meanwhile.
+   * Fetches the table's function catalog from the leader of slot 0, or joins the fetch in flight.
+   * Resolves to an error text on failure.
+   * `find` can miss even after a success, if a change of the functions has invalidated the cache meanwhile.
    */
   refresh(table: number): Promise<string | undefined> {
     const asked = this.#copies.get(table);

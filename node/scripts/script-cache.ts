@@ -1,6 +1,6 @@
 /**
- * This node's cache of script sources, by table. When it is full, the table that uses the most memory evicts scripts.
- * Scripts that came only through EVAL go before those from SCRIPT LOAD. Within each group, eviction approximates LRU.
+ * This node's cache of script sources, by table. When it is full, it evicts scripts of the table that uses the most memory.
+ * Scripts that were only sent with EVAL are evicted before those from SCRIPT LOAD. Within each group, eviction approximates LRU.
  */
 
 import { hash } from "node:crypto";

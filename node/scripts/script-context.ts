@@ -42,7 +42,7 @@ export interface NodeCommand {
   readonly execute: (script: CallingScript, argv: Argv, reply: ReplyWriter) => void | Promise<LaterReply>;
 }
 
-/** A command of a script that the rules of its user deny. */
+/** An entry for ACL LOG: a script has called a command that its user's ACL rules deny. */
 export interface ScriptDenial {
   readonly reason: "command" | "key" | "channel";
   readonly object: string;

@@ -3,7 +3,7 @@
 import { signal } from "@preact/signals";
 import type { Action, ManifestChange, SplitRequest } from "../../api/views.ts";
 
-/** The subject of the open dialog, or null if no dialog is open. */
+/** Selects the open dialog: an action to confirm, a manifest change, or a request for split keys. Null if no dialog is open. */
 export const asked = signal<
   { readonly action: Action } | { readonly change: ManifestChange } | { readonly request: SplitRequest } | null
 >(null);

@@ -18,7 +18,7 @@ const FIGURES = {
 
 export type SortKey = "name" | keyof typeof FIGURES;
 
-/** Unless reversed, names ascend and figures descend. */
+/** The sort order of the table list. By default, names are sorted in ascending order, and numbers in descending order. */
 export interface TableOrder {
   readonly key: SortKey;
   readonly isReversed: boolean;

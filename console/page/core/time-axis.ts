@@ -31,7 +31,7 @@ export interface TimeLabel {
   readonly position: number;
 }
 
-/** Every label lies wholly within the axis. */
+/** Returns the labels of a time axis. A label that would stick out at either end is left out. */
 export function listTimeLabels({ fromMs, untilMs, widthPixels, endPixels = 0 }: TimeAxis): TimeLabel[] {
   const spanMs = untilMs - fromMs;
   if (!(spanMs > 0)) return [];

@@ -1,4 +1,7 @@
-/** Failovers, elections, moves, backups and changes of nodes and tables on one time line. The filters are in the address. */
+/**
+ * The events page: a time line of failovers, elections, moves, backups, and changes to nodes and tables.
+ * Its filters are kept in the URL.
+ */
 
 import type { EventsView, EventView } from "../../api/views.ts";
 import { filterEvents, markEvents } from "../core/event-filter.ts";

@@ -1,4 +1,4 @@
-/** The times that can be restored, and the named backups. */
+/** The backup card. It shows the time spans to which the data can be restored, and the named backups. */
 
 import type { BackupView } from "../../api/views.ts";
 import { ActionButton } from "../actions/buttons.tsx";

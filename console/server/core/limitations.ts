@@ -39,7 +39,10 @@ export function explainGaps(gaps: readonly Gap[]): string[] {
   ];
 }
 
-/** Returns one sentence for each reason why nodes are missing. @param opening the words before the nodes' names. */
+/**
+ * Names the nodes whose data is missing, in one sentence for each reason. Example: "The sample leaves out demo-nodes-1 (down)."
+ * @param opening the words before the nodes' names.
+ */
 export function explainMissing(opening: string, missing: readonly MissingNode[]): string[] {
   return [...Map.groupBy(missing, ({ reason }) => reason)].map(([reason, group]) => {
     const names = joinNames([...new Set(group.map(({ node }) => node))]);

@@ -25,7 +25,10 @@ export interface ResourceName {
 
 export type TableChange = Exclude<ManifestChange, { kind: "nodes" }>;
 
-/** Precedes a partial manifest. Applying it alone would remove all other fields from the resource. */
+/**
+ * The first line of a partial manifest. It warns the user, because applying such a manifest would remove the resource's other
+ * fields.
+ */
 const PART_WARNING = "# Merge this into the existing manifest. Do not apply it by itself.\n";
 
 /** @throws OperatingError `BadRequest`. */

@@ -30,7 +30,7 @@ export interface Plan {
   readonly manifest?: Manifest | undefined;
 }
 
-/** The owner of a drain that a person has asked for, here or with `pika drain`. */
+/** Each drain records who started it. This value marks a drain that a person started, in the console or with `pika drain`. */
 export const DRAIN_OWNER = "cli";
 
 const MAX_ROUTES = 30;

@@ -6,7 +6,10 @@
 
 import type { Info } from "./master-state.ts";
 
-/** The `notify-keyspace-events` flag of each event class, with a pattern for its commands and events. The first match wins. */
+/**
+ * Maps command and event names to their class in `notify-keyspace-events`, such as `lpush` to `l`.
+ * The first matching pattern wins.
+ */
 const CLASSES: readonly (readonly [flag: string, names: RegExp])[] = [
   ["g", /^(del|delex|delifeq|unlink|p?expire(at)?|persist|getdel|getex|migrate|(rename|move|copy|restore)[\w-]*)$/],
   ["e", /^evicted$/],

@@ -9,7 +9,7 @@ export type Info = ReadonlyMap<string, string>;
 
 export interface KeyCounts {
   readonly keyCount: number;
-  /** The keys without an expiry. */
+  /** The number of keys without an expiry. */
   readonly lastingCount: number;
 }
 
@@ -110,7 +110,10 @@ export function countChanges(before: readonly MasterState[], now: readonly Maste
   return count;
 }
 
-/** Compares all masters at two polls, and finds keys that are gone although nobody has deleted them. */
+/**
+ * Compares the masters' key counts at two polls, to detect data loss such as a restart without persistence.
+ * Returns the counts before and after the loss, or undefined if there was none.
+ */
 export function findLoss(before: readonly MasterState[], now: readonly MasterState[]): Loss | undefined {
   const removed = new Set(before);
   for (const state of now) {
@@ -148,7 +151,10 @@ export function findSilentWrite(before: MasterState, now: MasterState): string |
   return findCalled(before, now, SILENT_WRITES)?.toUpperCase();
 }
 
-/** Returns the earlier state of the same process. Falls back to the master that owned the same slots. */
+/**
+ * Finds this master in the previous poll, by its `run_id`. After a restart or a failover, it finds the master that had the same
+ * slots.
+ */
 function findPredecessor(before: readonly MasterState[], now: MasterState): MasterState | undefined {
   return (
     before.find(({ runId }) => runId === now.runId && runId !== "") ??

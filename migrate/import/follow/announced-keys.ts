@@ -116,7 +116,8 @@ export class AnnouncedKeys {
       this.#unexplained.delete(name);
       this.#undecided.delete(name);
     }
-    // On the first watch, existing keys stay unexplained. Only a second reading shows whether they change.
+    // The first time, report the keys that still exist as unexplained, so that the caller watches the target again.
+    // It takes a second reading to see whether they change.
     const seenOnce = isFirst ? namesOf("hash", "namesake") : [];
     return {
       written: namesOf("written")[0],

@@ -200,8 +200,8 @@ export class Cutover {
     const { clock, signal } = this.#deps;
     const shapes = await this.#writes.readRepeated();
     if (shapes.size === 0) return undefined;
-    // Handle the announcements up to this barrier without `shapes`. They may be for expiries that happened before `shapes` was
-    // read.
+    // First process the notifications that are already under way, without comparing against `shapes`.
+    // They may be for expiries from before `shapes` was read, and the comparison would mistake those for writes.
     const early = (await this.#passBarrier()) ?? (await this.#settle());
     if (early !== undefined) return early;
     await delay(clock, QUIET_MS, signal);

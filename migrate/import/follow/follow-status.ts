@@ -1,4 +1,7 @@
-/** What a following import shows: the progress of a full pass, the backlog, and the pause that `finish` would need. */
+/**
+ * The status output of `pika import --follow`. It shows the progress of the copy, the number of changed keys that are waiting,
+ * and an estimate of how long writes must stop for `pika import finish`.
+ */
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";

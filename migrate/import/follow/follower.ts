@@ -65,7 +65,11 @@ export class Follower implements FeedListener {
   losses: readonly string[] = [];
   /** A message for the user, set once the target has evicted keys. */
   eviction: string | undefined;
-  /** An unexplained difference that `finish` has found. It stays set if that `finish` fails, until the next full pass begins. */
+  /**
+   * A message, set if `pika import finish` has found a difference that no reported change explains.
+   * All keys must then be copied again.
+   * It is cleared only when that copy begins, so it survives a failed or cancelled `finish`.
+   */
   suspicion: string | undefined;
   /** For the copy rate: how many changed keys were processed, and the total time in which any was in flight. */
   readonly work = { keyCount: 0, busyMs: 0 };

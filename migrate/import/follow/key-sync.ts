@@ -50,7 +50,10 @@ export class KeySync {
     this.#deps = deps;
   }
 
-  /** Syncs a key that the backlog has marked as in flight, and then releases it. Rejects only if the import cannot continue. */
+  /**
+   * Copies or deletes one key, so that the target matches the source. The caller must have marked the key as in flight in the
+   * backlog, and this method removes that mark. It rejects only if the whole import must stop.
+   */
   async run(flying: FlyingKey): Promise<void> {
     const { backlog } = this.#deps;
     let failure = await this.#try(flying);

@@ -20,8 +20,8 @@ export class SharedPatience {
   }
 
   /**
-   * Retries a failed call. Only an answer to a retry resets the backoff, because other calls may keep succeeding on healthy
-   * servers.
+   * Retries a failed call after the shared backoff. The backoff is reset only when a retried call gets an answer.
+   * Other successful calls do not reset it, because they may have gone to a different, healthy server.
    */
   async #retry<Result>(work: () => Promise<Result>, firstError: unknown): Promise<Result> {
     for (let error = firstError; ; ) {

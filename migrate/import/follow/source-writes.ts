@@ -50,7 +50,7 @@ export class SourceWrites {
     this.#vanished.clear();
   }
 
-  /** Records the baseline of the source's write counters. Call it after a barrier. */
+  /** Records the source's write counters, against which `findCounted` later compares. Call `feed.barrier()` first, to update them. */
   async beginCounting(): Promise<void> {
     this.#firstChangeCount = this.#deps.feed.changeCount;
     this.#firstLogs = await this.#readLogs();
@@ -107,9 +107,10 @@ export class SourceWrites {
   }
 
   /**
-   * Returns some of the held keys that a client has written. Moves all held keys to the backlog, which must be empty before the
-   * call.
-   * @param earlier the keys' previous shapes. They must have been read before the barrier that preceded these announcements.
+   * Checks whether clients have written any of the changed keys that `hold` has collected, and returns some of the written keys.
+   * Afterwards, all collected keys are queued for copying. Call it only when no copy is pending, because it compares with the
+   * target.
+   * @param earlier the result of `readRepeated`. A feed barrier must lie between that reading and the collected notifications.
    */
   async examine(earlier: Shapes = new Map()): Promise<KeyName[]> {
     const names = this.#takeHeld();

@@ -41,7 +41,7 @@ export interface Start {
 }
 
 interface Sample {
-  /** The target's keys in the sample, and how many of them the source has. */
+  /** `targetCount` is the number of keys sampled from the target. `sharedCount` is how many of those also exist in the source. */
   readonly targetCount: number;
   readonly sharedCount: number;
   readonly isSourceEmpty: boolean;
@@ -194,8 +194,8 @@ function describeStartOver(stateFile: string): string {
 }
 
 /**
- * Returns the identities of the source's master processes. Returns "" for a table, whose identity stays the same even if it loses
- * data.
+ * Returns a string that changes when one of the source's masters restarts or fails over, and so may have lost data.
+ * Returns "" for a table, because a table keeps its identity even if it loses data.
  */
 async function identifySource({ ends, plan }: ServerKeyspace): Promise<string> {
   if (plan.source.product === "Pika cluster" || !plan.source.info.has("run_id")) return "";

@@ -100,7 +100,8 @@ class ServerFinalSteps implements OwnedFinalSteps {
     this.#observer = new Server(addresses.target, clock);
     this.#recent = new RecentNames(maxNameBytes);
     this.#streams = new StreamSettler({ ends: this.#ends, plan, maxNameBytes }, clock);
-    // All databases share the function libraries, so an import into a single database must not delete unknown libraries.
+    // `--delete-extra` deletes the target's extra function libraries only if the import covers all of its databases.
+    // Libraries are shared by all databases, so the clients of another database may need them.
     const ownsAll = deletesExtra && addresses.target.database === undefined;
     this.#functions = options.skipsFunctions
       ? undefined

@@ -107,7 +107,7 @@ async function* scanStreams(source: Server, facts: ServerFacts): AsyncGenerator<
     do {
       const scan = ["SCAN", cursor, "COUNT", SCAN_COUNT, "TYPE", "stream"];
       const [next, keys] = itemsOf(await source.callAt(node, scan, PAGE_BYTES));
-      // After an interruption the cursor may be invalid, because a restarted server orders its keys differently.
+      // Abort the scan after a broken connection. The server may have restarted, and the cursor would then be invalid.
       if (source.interruptionCount !== interruptionCount) throw interrupted("the connection to the source was broken");
       yield* stringsOf(keys).filter((key) => !isWorkKey(key.toString("latin1")));
       cursor = String(next);

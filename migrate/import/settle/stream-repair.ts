@@ -140,8 +140,9 @@ class StreamRepair {
   }
 
   /**
-   * Makes the target's pending entries equal to the source's, by walking both lists in id order.
-   * It changes only ids that the target's cursor has reached, so later pages are not affected.
+   * Makes a group's pending entries in the target equal to the source's, by merging both lists in id order.
+   * The target's list is modified while it is read page by page. That is safe, because only ids up to the read position are
+   * changed.
    */
   async #repairPending(wantedGroup: Group, foundGroup: Group | undefined): Promise<void> {
     const { name } = wantedGroup;

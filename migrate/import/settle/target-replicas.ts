@@ -1,4 +1,4 @@
-/** Asks the target whether its replicas have what it has acknowledged, and whether it may have lost writes. */
+/** Checks whether the import's writes have reached the target's replicas, and whether the target has failed over or restarted. */
 
 import { hash } from "node:crypto";
 import { delay } from "../../../node/base/clock.ts";
@@ -20,7 +20,10 @@ type Copies = (typeof COPIES)[number];
 
 export interface ReplicaState {
   readonly copies: Copies;
-  /** The replication id or epoch, which changes when a failover or a restart may have lost writes. It is read after `copies`. */
+  /**
+   * Redis's replication id, or a table's epoch. A change means that a failover or a restart may have lost writes.
+   * It is read after waiting for the replicas, so it also reveals a failover during that wait.
+   */
   readonly history: string;
   /** A digest of a table's slot leaders. When it changes, writes that were only on an old leader's disk may be lost. */
   readonly leaders: string;

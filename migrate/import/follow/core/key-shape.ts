@@ -1,4 +1,4 @@
-/** Distinguishes a client's write from an expiry, which a server announces in the same way. Pure. */
+/** Distinguishes a client's write from an expiry. A server's change notification looks the same for both. Pure. */
 
 /** A summary of a key that is cheap to read, whatever the key's size. */
 export interface KeyShape {
