@@ -370,7 +370,10 @@ export interface SplitRequest {
 }
 
 export interface SplitProposal {
-  /** The shares are estimates, from 0 to 1. Empty if the data allow no split key; `notes` then says why. */
+  /**
+   * The proposed ranges, each with its estimated share of the table's keys and bytes, from 0 to 1.
+   * Empty if no split key could be proposed. `notes` then says why.
+   */
   readonly ranges: readonly { readonly firstKey: string; readonly keyShare: number; readonly byteShare: number }[];
   /** A fragment of a PikaTable with the split keys. Null if `ranges` is empty. */
   readonly yaml: string | null;

@@ -65,7 +65,10 @@ export class Actions {
     this.#offers = new Tickets({ limit: MAX_PREVIEWS, lifeMs: PREVIEW_LIFE_MS }, deps.clock);
   }
 
-  /** @throws OperatingError if a request to the managers fails. */
+  /**
+   * Plans an action without running it. If the action can run, the preview includes the token for `confirm`.
+   * @throws OperatingError if a request to the managers fails.
+   */
   async preview(action: Action, session: string): Promise<Preview> {
     const { plan } = await this.#prepare(action);
     const adapt = (text: string) => renderCommands(text, this.#target);
@@ -82,7 +85,10 @@ export class Actions {
     };
   }
 
-  /** @throws OperatingError `ReadOnly`, `PreviewExpired`, `PreviewOutdated`, or an error from the managers. */
+  /**
+   * Runs the action whose preview returned the token `confirmation`.
+   * @throws OperatingError `ReadOnly`, `PreviewExpired`, `PreviewOutdated`, or an error from the managers.
+   */
   async confirm(confirmation: string, session: string): Promise<Outcome> {
     if (this.#isReadOnly) {
       const remedy = this.#managers.isReadOnly ? "with the cluster secret" : "without --read-only";

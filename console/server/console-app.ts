@@ -27,7 +27,7 @@ import {
 } from "./core/requests.ts";
 import type { Target } from "./core/snapshot.ts";
 
-/** Enough for a backup that names every table. */
+/** The size limit of a request body. It fits the largest request, which is a backup that lists every table. */
 export const MAX_BODY_BYTES = 320 * 1024;
 
 export interface AppDeps {

@@ -33,7 +33,10 @@ export interface ConsoleDeps {
   readonly output: Output;
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** The terminal's input. Each line prints a new link. After the input ends, using a link prints the next one. */
+  /**
+   * The terminal's input. Pressing Enter prints a new login link. If the input is closed, a new link is printed whenever one is
+   * used.
+   */
   readonly input: NodeJS.ReadableStream;
   /** Overrides the page's files, by file name. By default, `loadPage` loads them. */
   readonly page?: ReadonlyMap<string, string>;

@@ -16,7 +16,7 @@ import { type Both, contrast, type Difference, differ, mapBoth, SIDES } from "./
 type Values = Both<Buffer | undefined>;
 
 interface Mismatch {
-  /** Steps such as `["name"][3]`, from the compared values down to those that differ. */
+  /** The JSON path to the difference, such as `.name[3]`, relative to the values that were compared. */
   readonly path: string;
   readonly values: Values;
   readonly isOfOrder?: boolean;

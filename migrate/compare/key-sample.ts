@@ -1,7 +1,7 @@
 /** A uniform sample of keys whose number is not known beforehand (reservoir sampling). */
 
 export class KeySample {
-  /** Each key that was offered is here with the same probability. */
+  /** The sample. Every key that was passed to `offer` is equally likely to be in it. */
   readonly keys: Buffer[] = [];
   readonly #size: number;
   readonly #random: () => number;

@@ -1,6 +1,6 @@
 /**
- * Compares sets, hashes and sorted sets. Each piece of one side is looked up in the other, so neither the order of a scan
- * nor a repeated element matters.
+ * Compares sets, hashes and sorted sets. The elements of one side are read in batches, and looked up by name on the other side.
+ * So it does not matter in which order a scan returns them, or whether it repeats some.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -72,7 +72,8 @@ export class MemberLookup {
     try {
       return matchMembers(members, await this.#read(key, rules.type, names), rules);
     } catch (error) {
-      // After `TooLarge`, read the members one by one. This server's values may be much larger than the other side's.
+      // If the reply was too large, read the members one by one. The batch was sized for the other server, whose values may be
+      // smaller.
       if (codeOf(error) !== "TooLarge" || members.length === 1) throw error;
     }
     for (const member of members) {

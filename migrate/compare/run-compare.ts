@@ -133,8 +133,8 @@ async function chooseDatabases(ends: Both<CompareEnd>, findings: Findings): Prom
 }
 
 /**
- * Compares the function libraries, and returns how many are equal. After a difference it compares once more, because a library
- * may have been loading.
+ * Compares the function libraries, and returns how many are equal.
+ * If any differ, it waits and compares once more before it reports them, because a client may have been loading one just then.
  */
 async function settleFunctions(
   ends: Both<CompareEnd>,

@@ -1,9 +1,14 @@
 /**
- * Copies keys by DUMP, in batches. A batch takes three round trips: MEMORY USAGE, so that no large value is dumped; DUMP and
- * the expiry; and the writes. Batches overlap, so the source, the target and this process work at the same time.
+ * Copies keys with DUMP and RESTORE, in batches. A batch takes three round trips:
+ * 1. MEMORY USAGE, so that no large value is dumped.
+ * 2. DUMP, and reading the expiry.
+ * 3. Writing to the target.
  *
- * The expiry is read directly after DUMP, but not atomically. A write between the two pairs the old value with the new expiry. The source
- * announces that write like any other, so an import that follows it copies the key again.
+ * Batches overlap, so the source, the target and this process work at the same time.
+ *
+ * The value and its expiry are not read atomically. If a client writes in between, the copy has the old value with the new
+ * expiry.
+ * With `--follow`, that is corrected, because the write causes the key to be copied again.
  */
 
 import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";

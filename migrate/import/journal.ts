@@ -129,7 +129,7 @@ export class Journal {
     writeStateFile(this.path, { version: 1, job: this.#job, position, losses: this.losses });
   }
 
-  /** @throws OperatingError `StateFile` */
+  /** Saves a message about a partly copied value in the state file. @throws OperatingError `StateFile` */
   noteLoss(text: string): void {
     const named = this.losses.length < NAMED_LOSSES ? text : MORE_LOSSES;
     if (this.losses.includes(text) || this.losses.includes(named)) return;

@@ -21,7 +21,7 @@ export interface Group {
   readonly entriesRead: number;
   readonly consumerCount: number;
   readonly pendingCount: number;
-  /** The number of entries after `lastId` that this reader has seen so far. Counted only for Kvrocks. */
+  /** The number of entries that the group has not read yet. It is counted while the entries are copied, and only for Kvrocks. */
   unreadCount: number;
 }
 

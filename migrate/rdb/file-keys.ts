@@ -1,9 +1,10 @@
 /**
- * Supplies an import's passes with the keys of one database of an RDB file. It lists the keys page by page, and copies each by
- * the first method that works. A scan cursor is the file offset after a key.
+ * Lists and copies the keys of one database of an RDB file, so that the file can be imported like a server.
+ * The file offset after the last listed key serves as the scan cursor.
  *
- * A table gets a small value's raw bytes by RESTORE, and validates them itself. Other targets get only decoded values.
- * By default, Redis does not validate packed encodings such as listpacks, and its versions read some of them differently.
+ * If the target is a table, a small value's raw bytes are sent with RESTORE, because a table validates them.
+ * For any other target, values are decoded here first. Raw bytes would be unsafe: by default, Redis does not validate encodings
+ * such as listpacks, and its versions read some of them differently.
  */
 
 import { present } from "../../node/base/assert.ts";

@@ -160,7 +160,10 @@ export class RecordReader {
     return record;
   }
 
-  /** Consumes an attribute of the next key, a database selector or a hint. Returns false for any other opcode. */
+  /**
+   * Handles an opcode that yields no record of its own: an attribute of the next key (such as its expiry), a change of database,
+   * or a size hint. Returns false for any other opcode.
+   */
   #passAttribute(opcode: number): boolean {
     const { cursor } = this;
     if (opcode === OPCODE.expiryMs) {

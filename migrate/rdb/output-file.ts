@@ -86,7 +86,7 @@ export class OutputFile {
     };
   }
 
-  /** Skips bytes that `overwrite` has to fill. Returns their offset. */
+  /** Reserves `sizeBytes` in the file, and returns their offset. The caller must fill them later, with `overwrite`. */
   leaveRoom(sizeBytes: number): number {
     this.#flush();
     this.#flushedBytes += sizeBytes;

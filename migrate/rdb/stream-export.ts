@@ -50,7 +50,7 @@ const SORTED_OWNERS = 16_384;
 
 export async function exportStream(stream: StreamExport): Promise<StreamOutcome> {
   const { source, key, file } = stream;
-  // Read the groups first, so that no group is ahead of the exported entries.
+  // Read the groups before the stream's last id. Otherwise a group's position could lie beyond the last exported entry.
   const groups = await readGroups(stream);
   const info = fieldsOf(await source.call(["XINFO", "STREAM", key], LARGEST_REPLY_BYTES));
   const lastId = toId(info.get("last-generated-id"));

@@ -101,8 +101,9 @@ function* readPendingIds(cursor: FileCursor): Generator<StreamId> {
 }
 
 /**
- * Looks up a group's pending entries in the file by id. The file lists only ids under each consumer. Delivery times and counts
- * are in an earlier list, sorted by id. This index keeps the offset of every n-th entry of that list.
+ * Finds a pending entry's delivery time and count in the RDB file, by the entry's id.
+ * The file stores these in one list for the whole group, sorted by id. Under each consumer, it repeats only the ids.
+ * To save memory, this index keeps the offset of every n-th entry of the group's list, and scans from there.
  */
 class PendingIndex {
   readonly #cursor: FileCursor;

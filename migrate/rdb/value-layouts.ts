@@ -57,7 +57,10 @@ export type Layout =
   | { readonly kind: "foreign"; readonly skip: (cursor: FileCursor) => Steps<string> };
 
 export const TIME_BYTES = 8;
-/** In a score's length byte, 253 to 255 stand for NaN and the infinities. No text follows them. */
+/**
+ * A sorted set's score can be stored as a length byte and a text. The lengths 253 to 255 mean NaN or an infinity, and have no
+ * text.
+ */
 const SCORE_WITHOUT_TEXT = 253;
 const MODULE_STRING_TAG = 5;
 /** The module type name that Valkey uses for Bloom filters. */

@@ -21,7 +21,7 @@ import { type CollectionLayout, type TemplateLayout, type Templates, TIME_BYTES 
 
 const PIECE_PARTS = 2000;
 const PIECE_BYTES = 1024 * 1024;
-/** The size in the file of the items that are decoded together. */
+/** A collection is decoded in batches, each from about this many bytes of the file. */
 const BATCH_BYTES = 128 * 1024;
 const SMALL_TEMPLATE_BYTES = 512;
 

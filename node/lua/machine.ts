@@ -29,7 +29,10 @@ const FUEL = 50_000;
 /** Just under V8's maximum string length. */
 const MAX_TEXT_LENGTH = 2 ** 29 - 32;
 const SCRATCH_BYTES = 16 * 1024;
-/** The minimum growth factor of the machine's memory. Each growth requires new buffer views. */
+/**
+ * The WebAssembly heap grows by at least this factor. Growing should be rare, because all views of the memory must then be
+ * recreated.
+ */
 const GROWTH = 1.25;
 /** The memory must stay below 2 GiB, because this code handles addresses as signed 32-bit integers. */
 const MAX_BYTES = 2 ** 31 - PAGE_BYTES;
@@ -56,7 +59,10 @@ export class LuaError {
 export interface Supervisor {
   /** Polled while Lua runs. Returns true to pause the script, which is allowed only under `callPausable`. */
   wantsPause(): boolean;
-  /** Called when a requested pause must wait for a running host function to return. */
+  /**
+   * Called if `wantsPause` has returned true while Lua is inside a JavaScript function.
+   * The pause is delayed until that function returns.
+   */
   notePauseIsLate?(): void;
   /** Resolves when a paused script is to go on. */
   pause(): Promise<void>;
@@ -290,7 +296,10 @@ export class LuaMachine {
     this.api.fuel.value = 0;
   }
 
-  /** Runs `work` as if it were a host function, so that the script is not paused while `work` uses the Lua stack. */
+  /**
+   * Runs `work` with pausing disabled, as it is inside a host function.
+   * Lua cannot be suspended while JavaScript is calling its API.
+   */
   asHost<Result>(work: () => Result): Result {
     this.#isInHost = true;
     const result = work();

@@ -154,7 +154,10 @@ export const EVAL_FIELDS: Readonly<Record<string, HostFunction>> = {
   replicate_commands: (lua) => answer(lua, true),
 };
 
-/** Pushes an error reply, and returns RAISE. A host function returns that code to raise the error. */
+/**
+ * Raises a Lua error, when used as `return raise(lua, message)` in a host function.
+ * It pushes the error, and returns the code RAISE.
+ */
 export function raise(lua: LuaMachine, message: string): number {
   pushErrorTable(lua, `ERR ${message}`);
   return RAISE;

@@ -18,7 +18,10 @@ export interface ScriptSharing {
   readonly hasPeers: boolean;
   /** Sends a script to all live nodes. Resolves once they have it, or after a short timeout. */
   share(table: number, script: Script): Promise<unknown>;
-  /** Resolves when the script is in this node's cache, if any living node has it. */
+  /**
+   * Asks the other live nodes for a script, and caches it here if one has it.
+   * Resolves when the search ends, even without a result.
+   */
   search(table: number, sha: string): Promise<void>;
 }
 

@@ -1,4 +1,7 @@
-/** FCALL, and the subcommands of FUNCTION that read or change a table's libraries. Those have no keys, so they run in slot 0. */
+/**
+ * Implements FCALL, and the FUNCTION subcommands that read or change a table's libraries.
+ * FUNCTION has no keys, so it runs in slot 0, where the libraries are stored.
+ */
 
 import type { Argv } from "../base/argv.ts";
 import type { CommandRunner } from "../commands/table/command.ts";

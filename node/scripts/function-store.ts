@@ -16,8 +16,8 @@ import { refusal } from "./limits.ts";
 import { type ReplyValue, readReplyValue } from "./reply-values.ts";
 
 /**
- * The hash tag `{06S}` maps to Redis slot 0, and thus to slot 0 of any hashed table.
- * A Range table keeps its whole internal database in slot 0.
+ * The two keys that store a table's functions. They must be in slot 0, so they have the hash tag `{06S}`, which hashes to 0.
+ * A Range table does not hash keys, but keeps all its internal keys in slot 0 anyway.
  */
 export const LIBRARIES = "{06S}libraries";
 const VERSION = "{06S}libraries:version";

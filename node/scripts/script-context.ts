@@ -244,7 +244,10 @@ export class ScriptContext implements ScriptWorld, CallingScript {
   }
 }
 
-/** Whether the only reply in the writer begins with `-OOM` or `-READONLY`: the command was not executed. */
+/**
+ * Returns whether the command was refused with an `OOM` or `READONLY` error, and so wrote nothing.
+ * The writer must hold only its reply.
+ */
 function isRefusedWrite({ buf }: ReplyWriter): boolean {
   return buf[0] === 45 && /^(OOM|READONLY) /.test(buf.toString("latin1", 1, 10));
 }

@@ -33,7 +33,10 @@ export function parseOrder(text = ""): TableOrder {
 
 const NAMES = new Intl.Collator("en", { numeric: true });
 
-/** Unknown figures come last in both directions. Ties go by name, so rows stay in place from one poll to the next. */
+/**
+ * Sorts the tables. Rows without a value come last in both directions.
+ * Ties are sorted by name, so rows do not jump between polls.
+ */
 export function sortTables(rows: readonly TableRow[], { key, isReversed }: TableOrder): TableRow[] {
   const sign = isReversed ? -1 : 1;
   return rows.toSorted((a, b) => {

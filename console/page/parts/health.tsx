@@ -16,7 +16,7 @@ export function HealthPanel(props: {
   health: Health;
   problems: readonly Problem[];
   facts: readonly string[];
-  /** Shown after the facts. */
+  /** An extra label, such as "no password", at the end of the line that shows `facts`. */
   mark?: ComponentChildren;
   tools: ComponentChildren;
 }) {

@@ -50,8 +50,8 @@ export function describeEvents(events: readonly ClusterEvent[], target: Target):
 }
 
 /**
- * Converts incidents to events, for managers before 0.3.0, which keep only the incidents of the last hour.
- * Strips the timestamp at the start of each text.
+ * Builds the time line for managers before 0.3.0. They have no events, and report only the incidents of the last hour.
+ * The timestamp at the start of each incident's text is removed.
  */
 export function describeIncidents(incidents: readonly Incident[], target: Target): EventView[] {
   return incidents

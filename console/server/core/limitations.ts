@@ -11,7 +11,10 @@ interface Failure {
   readonly message: string;
 }
 
-/** The outcome of the request for one part of a view: its failure, if any, and the nodes that the reply lacks. */
+/**
+ * Why one part of a view, named by `what`, may be incomplete: its request has failed, or some nodes did not contribute to the
+ * reply.
+ */
 export interface Gap {
   readonly what: string;
   readonly failure: Failure | undefined;

@@ -31,7 +31,7 @@ export type TableChange = Exclude<ManifestChange, { kind: "nodes" }>;
  */
 const PART_WARNING = "# Merge this into the existing manifest. Do not apply it by itself.\n";
 
-/** @throws OperatingError `BadRequest`. */
+/** Returns the YAML that scales the cluster to `count` nodes. @throws OperatingError `BadRequest` if the count is invalid. */
 export function writeNodeCount(count: number, target: Target): Manifest {
   const spec = { nodes: { replicas: count } };
   check(clusterSpec, spec);

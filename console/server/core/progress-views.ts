@@ -17,7 +17,8 @@ export function viewMoves(
 ): MovesView | null {
   if (summary === undefined) return null;
   const { running, pending, percent, isBalanced } = summary;
-  // Hide planned moves when none is pending. The managers also list the moves that only a rebalance would start.
+  // Show moves in the stage `planned` only if some are really pending.
+  // Otherwise they are hypothetical: the managers also list the moves that a rebalance would start.
   const due = moves.filter(({ stage }) => stage !== "planned" || pending > 0);
   const sentence = renderCommands(`Moves: ${describeMoves(summary)}.`, target);
   return { sentence, running, pending, percent, isBalanced, moves: due.slice(0, MAX_MOVES) };

@@ -37,8 +37,8 @@ export interface Loss {
 
 const FLUSHES = ["flushall", "flushdb", "sflush", "trimslots", "cluster|flushslot"];
 /**
- * Commands that can change keys without announcing them. Any DEBUG counts, because subcommands such as RELOAD have no counters of
- * their own.
+ * Commands that can change keys without a notification for each key.
+ * All of DEBUG is included, because INFO commandstats does not count subcommands such as DEBUG RELOAD separately.
  */
 const UNANNOUNCED = [...FLUSHES, "swapdb", "debug", "pfdebug"];
 /**

@@ -43,7 +43,10 @@ const REPLY_BYTES = 16 * 1024 * 1024;
  * Redis puts all keys of one event-loop iteration in one message.
  */
 const MESSAGE_BYTES = 64 * 1024 * 1024;
-/** The most connections to open in search of two that reach the same process. Behind a load balancer with N nodes, N + 1 suffice. */
+/**
+ * The watch needs two connections to the same server process, and opens at most this many to get them.
+ * Behind a load balancer with N servers, N + 1 connections always suffice.
+ */
 const MAX_CONNECTIONS = 256;
 const MAX_COUNT_ATTEMPTS = 10;
 const TRACKING_CHANNEL = "__redis__:invalidate";

@@ -1,11 +1,13 @@
 /**
- * The change feed of a live Redis, Valkey, Redis Cluster or table. It watches every master, and polls them all once a second and
- * for each barrier. A poll is the heartbeat of the connections, and finds the changes that no master announces.
- * After a missed change, the feed reports a reset (`onReset`), which starts a full pass.
+ * Reports the changed keys of a live Redis, Valkey, Redis Cluster or table. It subscribes to the notifications of every master.
+ * It also polls all masters, once a second and for each call of `barrier`. A poll checks the connections, and detects changes
+ * that cause no notification, such as SWAPDB. If changes were missed, the feed calls `onReset`, and the import copies all keys
+ * again.
  *
  * Invariants
- * 1. From the first sign of a missed change until the reset is reported, the feed is not intact and no barrier resolves.
- * 2. A reset is reported only after a poll has found the source's data still there. That poll began after the last such sign.
+ * 1. From the first sign of a missed change until `onReset` is called, `isIntact` is false and `barrier` does not resolve.
+ * 2. `onReset` is called only after a poll has confirmed that the source still has its data.
+ *    That poll must have begun after the last sign of a missed change.
  */
 
 import { backoffMs } from "../../../node/base/backoff.ts";
@@ -250,8 +252,8 @@ class ServerFeed implements ChangeFeed {
       refuseLoss(findLoss(this.#states, states));
       return findChange(this.#states, states);
     }
-    // A table announces every change, so only data loss is checked. A drop in keys counts as a loss only after an outage, and
-    // otherwise as a flush.
+    // A table reports all its changes, so the only thing left to detect is data loss.
+    // A sharp drop in its key count is treated as a loss only if it follows an outage. Otherwise clients have deleted the keys.
     const [before, now] = [sumOf(this.#states), sumOf(states)];
     if (this.#wasUnseen && hasShrunk(before, now)) refuseLoss({ who: "the source", before, now });
     return undefined;

@@ -26,7 +26,7 @@ export type ControlReply = z.infer<typeof replySchema>;
 
 /** One run of `pika import finish`. */
 export interface FinishRequest {
-  /** `finished` and `failed` end the connection. */
+  /** Sends a message to the `finish` command. After a message of the kind `finished` or `failed`, the connection is closed. */
   reply(message: ControlReply): void;
   /** Aborts when the connection ends. */
   readonly signal: AbortSignal;

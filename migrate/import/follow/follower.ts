@@ -1,12 +1,13 @@
 /**
- * Keeps the target following the source. It copies the keys that the feed announces, and runs a full pass whenever changes were
- * missed. Both run concurrently, and share one backlog.
+ * Keeps the target in sync with the source during `pika import --follow`. It copies each key that the change feed reports.
+ * Whenever changes were missed, it also copies all keys again (a full pass). Both run concurrently, and share one Backlog.
  *
- * Invariant: every key that differs is in one of these states:
- * - waiting or in flight in the backlog;
- * - held back by `finish`, or recorded as failed;
+ * Invariant: no difference is forgotten. Every key that differs is in one of these states:
+ * - queued or being copied;
+ * - held back for examination by `pika import finish`;
+ * - recorded as failed;
  * - not yet reached by a full pass;
- * - still to be reported by the feed or the final steps.
+ * - still to be reported by the change feed or by FinalSteps.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -253,8 +254,9 @@ export class Follower implements FeedListener {
   }
 
   /**
-   * Checks that a key is really missing in the source. A source that restarted empty can answer before the feed notices the
-   * restart. So the result is `doubtful` unless the feed confirms afterwards that it missed nothing.
+   * Checks that a key is really missing in the source, before it is deleted in the target.
+   * If the source has just restarted empty, every key seems missing, and the change feed may not have noticed the restart yet.
+   * So this waits for the feed after the lookup, and returns `doubtful` if the feed has found any problem.
    */
   async #checkAbsence(isMissing: () => Promise<boolean>): Promise<"missing" | "present" | "doubtful"> {
     const { feed } = this.#deps;

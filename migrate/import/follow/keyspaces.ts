@@ -24,7 +24,10 @@ export interface CopyResult {
  * A method rejects if a command to either server fails, and is then safe to retry.
  */
 export interface Keyspace {
-  /** Whether an announced key may belong to another database of the source. Tracking does not name the database. */
+  /**
+   * Whether several databases are in use. CLIENT TRACKING does not name the database, so a reported key may then be in another
+   * one.
+   */
   readonly isAmbiguous: boolean;
   /** Returns the next page of keys, or undefined after the last page. */
   readPage(side: Side, position: ScanPosition): Promise<KeyPage | undefined>;
@@ -59,8 +62,8 @@ export interface Keyspaces {
   /** Returns the imported databases that a change in `sourceDatabase` affects. With undefined, it returns all of them. */
   affectedBy(sourceDatabase: number | undefined): readonly number[];
   /**
-   * Returns the target's databases that other clients have begun to use. The import leaves them alone.
-   * Empty unless it imports all databases.
+   * Returns the target's databases that have keys but are not part of the import, so other clients must have written them.
+   * The import leaves them alone. The result is always empty if either URL names a database.
    */
   findForeignDatabases(): Promise<readonly number[]>;
   /** Adds the source's newly used databases to the import, and returns them. Calls must not overlap. */

@@ -1,6 +1,6 @@
 /**
- * Cleans up when a following import stops before it has finished. It reads the target's log positions, so that the next run can
- * detect other clients' writes.
+ * Cleans up the target when `pika import --follow` stops before it has finished.
+ * It also reads the target's log positions, so that the next run can detect whether other clients have written in between.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";

@@ -9,8 +9,8 @@ import type { OperatingError } from "../../../node/base/errors.ts";
 
 export interface FeedListener {
   /**
-   * These keys may have changed. The buffers belong to the listener.
-   * @param database undefined if the feed does not know it, so that the keys count as changed in every database.
+   * Called with keys that may have changed. The listener may keep the buffers.
+   * @param database undefined if it is not known. The listener must then assume a change in every database.
    */
   onKeys(keys: readonly Buffer[], database: number | undefined): void;
   /**
@@ -78,13 +78,13 @@ export interface CopyObserver {
 }
 
 export interface FinalOutcome {
-  /** Keys that differ and must be copied again, after which the final steps are repeated. */
+  /** The keys that differ, or may differ, in the target. The caller must copy them again, and then repeat the checks. */
   readonly differing: readonly { readonly key: Buffer; readonly database: number }[];
   /** Sampled keys that differ between source and target, with no failover of the target to explain it. They must be copied again. */
   readonly unequal?: FinalOutcome["differing"];
   /** A message, set if the target has evicted keys. It is printed like an entry of `losses`. */
   readonly eviction?: string | undefined;
-  /** A message for the user, set if the target may have lost writes to unknown keys. A full pass is then needed. */
+  /** A message for the user, set if the target may have lost writes and it is not known which. All keys must then be copied again. */
   readonly resetReason: string | undefined;
   /** Messages about data that cannot be copied. Each is printed after "not copied: ", and causes exit code 3. */
   readonly losses: readonly string[];

@@ -47,8 +47,8 @@ const MAX_BACKLOG_BYTES = 64 * 1024 * 1024;
 const STATUS_MS = 1000;
 
 /**
- * Follows until a `finish` succeeds, and returns whether the target has all that the source has.
- * @throws OperatingError if the import could not begin or go on, or the signal's reason.
+ * Runs `pika import --follow` until a `pika import finish` succeeds. Returns whether the target has all of the source's data.
+ * @throws OperatingError if the import could not begin or continue, or the signal's reason.
  */
 export function runFollow(options: FollowOptions, deps: FollowDeps): Promise<boolean> {
   return new FollowingImport(options, deps).run();
@@ -176,7 +176,8 @@ class FollowingImport {
     this.#atEnd(() => feed.stop());
     const parts = { clock, output, keyspaces, feed, steps, patience, signal, fail: this.#end };
     const follower = new Follower({ maxBacklogBytes: MAX_BACKLOG_BYTES }, parts);
-    // The feed starts first, so that it notices a source that loses its data after the checks.
+    // Start the change feed before `checkStart`. Otherwise the source could lose its data between the two, and neither would
+    // notice.
     await patience.insist(() => feed.start(follower));
     const job = `${addresses.source.label} to ${addresses.target.label}`;
     const request = { job, stateFile, saved, runId, markerSalt, deletesExtra, overwritten };

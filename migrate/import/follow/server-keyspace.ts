@@ -53,7 +53,10 @@ export class ServerKeyspace implements Keyspace {
   readonly #pages: Readonly<Record<Side, KeyPages>>;
   readonly #copier: KeyCopier;
   readonly #comparer: KeyComparer;
-  /** The copier's reports about the copies in flight. Both maps are keyed by the identity of the `task.key` buffer. */
+  /**
+   * For each copy in flight, the value's size and any part that could not be copied.
+   * KeyCopier's callbacks fill these maps, and `copy` reads them. A lookup needs the same Buffer object as `task.key`.
+   */
   readonly #sizes = new Map<Buffer, number>();
   readonly #lostParts = new Map<Buffer, string>();
 

@@ -60,7 +60,10 @@ export class ServerKeyspaces implements Keyspaces {
     this.#deps = deps;
   }
 
-  /** Checks both ends, and opens database 0. @throws OperatingError `Unfit` */
+  /**
+   * Connects to the databases that the two URLs select, and checks that an import between them can work.
+   * @throws OperatingError `Unfit` if it cannot.
+   */
   async start(): Promise<void> {
     const ends = { source: this.#connect("source", 0), target: this.#connect("target", 0) };
     this.#add(0, new ServerKeyspace(ends, await preflight(ends), this.#depsOf(0)));

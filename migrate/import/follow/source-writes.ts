@@ -41,8 +41,8 @@ export class SourceWrites {
   }
 
   /**
-   * Records the source's key count. Call it before a round's first barrier, so that the count includes every key whose expiry is
-   * announced later.
+   * Begins an attempt to finish, by recording the source's key count. Call it before `feed.barrier()`.
+   * Every expiry that is reported after that barrier then shows as a drop from this count.
    */
   async beginRound(): Promise<void> {
     await this.#deps.follower.discoverDatabases();

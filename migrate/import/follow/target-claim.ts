@@ -21,7 +21,10 @@ export interface ClaimDeps {
 
 const RENEW_MS = 1000;
 const CLAIM_SECONDS = 60;
-/** An import counts as dead if its claim is unchanged for this many polls. This does not depend on the target's clock. */
+/**
+ * Another import counts as dead if its claim key has not been renewed for this many polls.
+ * Counting polls, instead of using the key's TTL, avoids relying on the target's clock.
+ */
 const DEAD_POLLS = 50;
 const POLL_MS = 100;
 

@@ -20,8 +20,8 @@ interface Chunk {
 const CHUNK_BYTES = 64 * 1024;
 const HEADER_BYTES = 12;
 /**
- * This many bytes of the newest names are kept even after their writes are confirmed.
- * They are needed for the final comparison, and if the target restarts.
+ * This many bytes of the newest key names are kept even after the target's replicas have their writes.
+ * `pika import finish` compares those keys as a sample. They are also copied again if a restart of the target rolls them back.
  */
 const KEPT_BYTES = 1024 * 1024;
 

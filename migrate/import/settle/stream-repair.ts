@@ -87,8 +87,8 @@ class StreamRepair {
    * the stream's ENTRIESADDED.
    */
   async #repairIds({ lastId, counters }: Summary, found: Summary): Promise<void> {
-    // XSETID refuses a MAXDELETEDID above the last id, so cap it. XSETID also cannot reset it to 0-0, so accept any value in that
-    // case.
+    // Work around two limits of XSETID. It refuses a MAXDELETEDID above the stream's last id, so cap the value.
+    // It cannot set MAXDELETEDID back to 0-0. So if the source has 0-0, accept whatever the target has.
     const deletedId = counters?.maxDeletedId ?? 0n;
     const maxDeletedId = deletedId < lastId ? deletedId : lastId;
     const hasDeletedId =

@@ -82,9 +82,10 @@ async function awaitOffsets(readInfo: () => Promise<string>, wanted: number, { c
 }
 
 /**
- * TargetReplicas for a table. It detects a failover by the epoch, which every failover raises.
- * Connections can survive a failover, because nodes forward commands.
- * A marker key covers only its own slot, because each slot has its own log.
+ * Checks the replication of a target that is a table. It detects a failover by the cluster's epoch, which every failover raises.
+ * Other signs are not reliable for a table:
+ * - Connections can survive a failover, because nodes forward commands.
+ * - A marker key reveals lost writes only in its own slot, because each slot has its own log.
  */
 export class TableReplicas implements TargetReplicas {
   readonly #server: Server;

@@ -24,7 +24,10 @@ export interface Doubts {
 interface TargetWatchOptions {
   /** One connection for each database. The caller may append more between checks. */
   readonly servers: readonly Server[];
-  /** A dedicated connection to the target, for a table's WAIT. Nothing else may use it. */
+  /**
+   * A separate connection for sending WAIT if the target is a table.
+   * It must never write, or WAIT would cover only its own writes.
+   */
   readonly observer: Server;
   readonly facts: ServerFacts;
   readonly salt: string;
