@@ -148,7 +148,7 @@ export interface TableRow {
   readonly state: string;
   /** The replication mode: `asynchronous` or `consistent`. It has the prefix `becoming` while the mode changes. */
   readonly mode: string;
-  /** False: anybody who reaches a node can log in as the table. */
+  /** If false, anybody who can reach a node can log in to this table. */
   readonly hasPassword: boolean;
   readonly slots: number;
   readonly replicas: number;

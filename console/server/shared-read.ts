@@ -1,7 +1,10 @@
 /**
  * A cached request to the managers, shared by all browser tabs.
- * Invariants: the request is sent only on a read, and at most one is in flight.
- * A reader waits at most WAIT_MS from the start of the request. A stale answer always comes with a `failure`.
+ *
+ * Invariants:
+ * - The request is sent only when `read` is called, and at most one is in flight.
+ * - `read` waits at most WAIT_MS from the start of the request.
+ * - A stale answer always comes with a `failure`.
  */
 
 import type { Clock } from "../../node/base/clock.ts";

@@ -176,7 +176,7 @@ export class KeyComparer {
   }
 
   async #compareDocuments(values: Both<SourceValue>): Promise<Difference | undefined> {
-    // Kvrocks sorts the members of an object.
+    // Ignore the order of an object's members if either side is Kvrocks, because it sorts them.
     const keepsOrder = SIDES.every((side) => this.#ends[side].facts.product !== "Kvrocks");
     const compare = ({ source, target }: Both<Buffer | undefined>) => {
       if (source === undefined || target === undefined) throw gone();

@@ -20,7 +20,7 @@ type MemberType = "set" | "hash" | "zset";
 
 interface MatchRules {
   readonly type: MemberType;
-  /** The side whose elements are looked for in the other. */
+  /** The side from which the elements were read. They are looked up on the other side. */
   readonly side: Side;
   /** How far the two expiries of a hash field may be apart. */
   readonly toleranceMs: number;

@@ -48,8 +48,8 @@ interface Dumped {
 }
 
 /**
- * The largest value that is copied whole. Larger values go in pieces, because DUMP and RESTORE block their server, and the
- * smallest node accepts no larger payload.
+ * The largest value that is copied with one DUMP and RESTORE. Larger values are copied in pieces, because those commands block
+ * the server. Also, a node with the minimum memory accepts no larger payload.
  */
 export const WHOLE_BYTES = 4 * 1024 * 1024;
 const BATCH_KEYS = 125;
@@ -214,8 +214,8 @@ export class DumpCopier {
 }
 
 /**
- * Swallows `Refused` and `TooLarge`, so that the caller falls back to another way of reading the value.
- * If that fails too, it reports the error.
+ * A `catch` handler that turns the errors `Refused` and `TooLarge` into undefined, and rethrows all others.
+ * The caller then reads the value with other commands, which report the problem if it persists.
  */
 export function toOtherWay(error: unknown): undefined {
   if (hasOtherWay(error)) return undefined;

@@ -93,7 +93,7 @@ export function report(verdict: ImportVerdict, output: Printer): boolean {
   return isComplete(verdict);
 }
 
-/** Makes the callback that saves which part of a key's value was not copied. */
+/** Returns a callback that records in the state file that a part of a key's value could not be copied. */
 export function noteLossesIn(journal: Journal, database: number): (key: Buffer, part: string) => void {
   const where = database === 0 ? "" : ` in database ${database}`;
   return (key, part) => journal.noteLoss(`part of ${quote(key)}${where}: ${part}`);

@@ -74,8 +74,8 @@ export function findStart(resumed: Position | undefined, database: number, isInc
 }
 
 /**
- * Returns the position at the start of the check pass. It keeps only the failures of stale keys, because the check counts missing
- * keys again.
+ * Returns the position at the start of the check pass. Failures of missing keys are cleared, because the check finds those again.
+ * Failed overwrites (`stale`) are kept, because it cannot detect them.
  */
 export function restartCheck(position: Position): Position {
   const counts = { present: 0, missing: 0, failures: position.failures.slice(0, position.stale) };
@@ -84,7 +84,10 @@ export function restartCheck(position: Position): Position {
 
 export class Journal {
   readonly path: string;
-  /** Parts of copied values that the target lacks. They are saved at once, because a resumed import skips those keys. */
+  /**
+   * Messages about values that were copied only in part. Each is saved at once, because a resumed import skips those keys and
+   * would not find the problem again.
+   */
   losses: readonly string[] = [];
   readonly #job: string;
   #position = START;

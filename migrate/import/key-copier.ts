@@ -78,7 +78,10 @@ export class KeyCopier {
     return this.#clocks.isExact;
   }
 
-  /** Copies one key. Rejects with the errors of a Server's commands or of a ValueReader. */
+  /**
+   * Copies one key. Rejects if a command fails, if the value cannot be copied (`Refused`), or if it changes while it is read
+   * (`Changed`).
+   */
   copy(task: KeyTask): Promise<CopyOutcome> {
     return this.#plan.whyByType === undefined ? this.#dumps.copy(task) : this.#copyByType(task);
   }

@@ -1,4 +1,4 @@
-/** Lists the keys of the source page by page, one master after another, from a position that a journal can keep. */
+/** Scans a server's keys page by page, one master after another. The scan's position can be saved in the state file, and resumed. */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { scanKvrocks } from "../../operator/redis/kvrocks.ts";

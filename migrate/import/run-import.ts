@@ -157,7 +157,7 @@ async function describeNamespaces(source: Server): Promise<readonly string[]> {
   return names.length === 0 ? [] : [`not copied: the source's namespace ${names.join(", ")}; ${remedy}`];
 }
 
-/** Returns what was not copied. */
+/** Copies the function libraries. Returns a message for each library that was not copied. */
 async function importFunctions(job: Job, output: Printer): Promise<readonly string[]> {
   const { plan, options, patience } = job;
   return reportFunctions(await patience.insist(() => copyFunctions(job, plan, options.isReplacing)), output);

@@ -1,4 +1,4 @@
-/** Reads a stream from a server in pages. Entries and deliveries that come after the stream was opened are left out. */
+/** Reads a stream from a server in pages. It leaves out entries that are added, or delivered to a group, after reading has begun. */
 
 import { formatId, MAX_ID, makeId, type StreamId } from "../../node/datatypes/stream/id.ts";
 import type { Command } from "../../operator/redis/command-socket.ts";
@@ -17,7 +17,7 @@ export interface StreamKey {
 export interface Group {
   readonly name: Buffer;
   readonly lastId: StreamId;
-  /** -1 if it is unknown. */
+  /** The group's `entries-read` counter, or -1 if the server does not know it. */
   readonly entriesRead: number;
   readonly consumerCount: number;
   readonly pendingCount: number;

@@ -103,7 +103,7 @@ function unquote(text: string): string {
 /** Returns the first bytes of a regular file as latin1, and the file's size. Returns undefined if it cannot be read. */
 function readHead(path: string, maxBytes: number): { readonly text: string; readonly sizeBytes: number } | undefined {
   return unlessDiskFails(() => {
-    // Opening a named pipe would disturb its writer.
+    // Check the file's type before opening it. Opening and closing a named pipe would disturb the process that writes to it.
     if (!statSync(path).isFile()) return undefined;
     const fd = openSync(path, constants.O_RDONLY);
     try {

@@ -219,7 +219,10 @@ export class RecordReader {
     return { kind: "loss", what: `function library ${name}: it has the format of a release candidate of Redis 7.0` };
   }
 
-  /** Skips Valkey's record of an unfinished slot migration, and returns a loss. It has the migration's name and slot ranges. */
+  /**
+   * Skips Valkey's record of an unfinished slot migration, which has the migration's name and its slot ranges.
+   * Returns a `loss`, because the file may lack some keys of those slots.
+   */
   *#readSlotImport(): Steps<FileRecord> {
     const { cursor } = this;
     cursor.skipString();

@@ -55,7 +55,10 @@ export class KeyExporter {
   readonly #reader: ValueReader;
   readonly #budget = new ByteBudget(BUDGET_BYTES);
   readonly #hasExpireTime: boolean;
-  /** Whether to try DUMP. It becomes false when a source other than a table returns a format newer than Redis 7.0's. */
+  /**
+   * Whether to try DUMP. It is turned off once a Redis or Valkey source returns a payload in a format newer than Redis 7.0's,
+   * because none of its payloads then fit the file.
+   */
   #canDump: boolean;
   /**
    * Whether the source is a table. If so, one payload in a newer RDB format does not turn `#canDump` off, because a table uses

@@ -1,8 +1,10 @@
 /**
  * Writes a large stream to an RDB file in pieces, in the encoding of Redis 7.0 (docs/formats/dump.md).
- * Memory holds one piece and the consumers of one group.
- * Redis can load the result even if the stream changes meanwhile. The counts are taken from the written data.
- * Each pending entry is read once, so it has exactly one consumer.
+ * Only one piece, and the consumers of one group, are in memory at a time.
+ *
+ * Redis can load the result even if the stream changes during the export, for two reasons:
+ * - The stored counts are computed from the data that was actually written.
+ * - Each pending entry is read only once, so it ends up with exactly one consumer.
  */
 
 import { RdbWriter } from "../../node/base/bytes/rdb-payload.ts";

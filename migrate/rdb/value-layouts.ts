@@ -273,7 +273,10 @@ export function readModuleName(cursor: FileCursor): string {
   return decodeModuleId(cursor.exact()).name;
 }
 
-/** The skip functions for the module field tags 1 to 5: signed integer, unsigned integer, float, double and string. */
+/**
+ * A module saves its data as tagged fields. These functions skip a field with tag 1 to 5: signed integer, unsigned integer,
+ * float, double and string.
+ */
 const MODULE_FIELDS = [skipper("length"), skipper("length"), skipper(4), skipper(8), skipString];
 
 /** Skips a module's data, which is a sequence of tagged fields that ends with the tag 0. */

@@ -55,7 +55,7 @@ export class LuaError {
   }
 }
 
-/** Limits a machine's running time and memory. It stops a script by throwing. */
+/** Enforces a running script's limits on time and memory. Its methods abort the script by throwing. */
 export interface Supervisor {
   /** Polled while Lua runs. Returns true to pause the script, which is allowed only under `callPausable`. */
   wantsPause(): boolean;
@@ -142,7 +142,10 @@ export class LuaMachine {
     this.api.stackRestore(this.#stackPointer);
   }
 
-  /** Adds an exported function to the function table, and returns its C function pointer. */
+  /**
+   * Returns a C function pointer for a function that the WebAssembly module exports, by adding it to the table for indirect
+   * calls.
+   */
   addressOf(exported: unknown): number {
     return this.api.__indirect_function_table.grow(1, exported);
   }
@@ -260,7 +263,7 @@ export class LuaMachine {
     this.api.lua_createtable(this.state, arrayCount, fieldCount);
   }
 
-  /** Pushes a range of `buf` as a string. `buf` must not be the machine's own memory. */
+  /** Pushes a range of `buf` as a Lua string. `buf` must not be a view of `heap`, which this call can invalidate. */
   pushBytes(buf: Buffer, start: number, end: number): void {
     const at = this.#reserve(end - start);
     copyRange(buf, start, end, this.heap, at);
@@ -278,8 +281,8 @@ export class LuaMachine {
   }
 
   /**
-   * Charges fuel for work in JavaScript, and polls the supervisor when enough has added up.
-   * The cost is given as an equivalent number of copied bytes.
+   * Accounts for work that JavaScript does for a script, so that the script's time limit is checked during that work too.
+   * @param sizeBytes the cost, as the number of bytes that could be copied in the same time.
    */
   spend(sizeBytes: number): void {
     this.#spentBytes += sizeBytes;

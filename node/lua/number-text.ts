@@ -2,7 +2,10 @@
 
 import { toInt64, toUint64 } from "./arguments.ts";
 
-/** The number of fraction digits that are examined to distinguish an exact rounding tie from a near tie. */
+/**
+ * A number is printed with this many fraction digits to see whether it lies exactly halfway between two roundings, or only
+ * nearly.
+ */
 const MANY_DIGITS = 60;
 
 /** Formats a number like `%.{precision}g`. The precision must be at most 15. */

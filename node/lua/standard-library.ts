@@ -1,7 +1,7 @@
 /**
- * Lua's standard libraries, adapted to match Redis. They have no file access, and load no bytecode.
- * They handle 64-bit integers where this 32-bit interpreter would truncate them.
- * Most changes only inspect the arguments and then call the original function, which keeps its results and errors.
+ * Lua's standard libraries, adapted to match Redis. They cannot access files or load bytecode.
+ * They also handle 64-bit integers, which this 32-bit interpreter would truncate.
+ * Most adaptations are wrappers that check the arguments and then call Lua's own function, so results and errors stay the same.
  */
 
 import { isAbsent, untilZero } from "./arguments.ts";
@@ -52,8 +52,8 @@ end
 `;
 
 /**
- * Runs before one of Lua's own functions. Returns a host function's result code to handle the call, or undefined to run the
- * original.
+ * A hook that runs before a built-in Lua function. It returns undefined to let the built-in function run.
+ * To handle the call itself, it returns the number of results that it has pushed, or a code such as RAISE.
  */
 type Interceptor = (lua: LuaMachine) => number | undefined;
 

@@ -56,8 +56,8 @@ export class FunctionCopies {
   }
 
   /**
-   * Drops the copies of tables that fail `isKept`. Their fetches in flight are discarded too, because they may return an outdated
-   * catalog.
+   * Drops the cached catalog of each table for which `isKept` returns false.
+   * The result of a fetch in flight for such a table is discarded too, because it may be outdated.
    */
   keepTables(isKept: (table: number) => boolean): void {
     for (const table of this.#copies.keys()) if (!isKept(table)) this.#copies.delete(table);

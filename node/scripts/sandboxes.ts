@@ -76,7 +76,10 @@ export class Workplace {
 }
 
 export class Sandboxes {
-  /** Whether a table's scripts see Redis 7.4. The component that knows the tables replaces this default. */
+  /**
+   * Returns whether a table's scripts get the behaviour of Redis 7.4.
+   * At startup, this default is replaced by a lookup of the table's setting.
+   */
   isRedis74: (table: number) => boolean = () => false;
   readonly #places = { eval: new Map<number, Workplace>(), function: new Map<number, Workplace>() };
   readonly #clock: Clock;

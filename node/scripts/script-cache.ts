@@ -15,11 +15,11 @@ export interface Script {
   readonly sha: string;
   /** The source, as a latin1 string. */
   readonly body: string;
-  /** Undefined without a shebang. */
+  /** The flags in the script's `#!lua` line. Undefined if it has no such line. */
   readonly flags: readonly ScriptFlag[] | undefined;
   /** Whether the script was added by SCRIPT LOAD. */
   isLoaded: boolean;
-  /** Whether the script has run since eviction last considered it. If so, eviction skips it once. */
+  /** The flag for second-chance eviction. It is set when the script runs. Eviction skips a flagged script, and clears the flag. */
   isUsed: boolean;
   /** Pending while the script is being sent to the other nodes. Undefined afterwards. */
   sharing: Promise<void> | undefined;

@@ -30,7 +30,7 @@ export interface CallingScript {
   readonly caller: ScriptCaller | undefined;
   /** Calls `effect` if the script's transaction commits. `sizeBytes` is the memory that the effect holds until then. */
   afterCommit(effect: () => void, sizeBytes: number): void;
-  /** Runs a data command in the script's transaction. Callers must rethrow anything that it throws. */
+  /** Runs a data command in the script's transaction. Do not swallow its exceptions, because they pause or restart the script. */
   callData(argv: Argv, reply: ReplyWriter): void;
 }
 

@@ -1,6 +1,8 @@
 /**
- * Loads new libraries in time slices while tables compete for the thread. An uninterrupted load could block other tables for 500
- * ms. The FUNCTION command interrupts itself to start the load, and finds the results when it is retried.
+ * Runs the code of new function libraries in time slices when other tables are waiting for the thread.
+ * In one go, it could block them for 500 ms.
+ * FUNCTION LOAD or RESTORE starts the sliced load, and aborts its own transaction.
+ * When the command is retried, it uses the load's results.
  * Each table runs one such load at a time.
  */
 

@@ -1,4 +1,7 @@
-/** An action's preview, its confirmation and its outcome. Only the preview that is on the screen can be confirmed. */
+/**
+ * The dialog that previews an action, asks for confirmation, and shows the outcome.
+ * Only the preview on the screen can be confirmed.
+ */
 
 import { useState } from "preact/hooks";
 import type { Action, Outcome, Preview } from "../../api/views.ts";

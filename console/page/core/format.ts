@@ -19,7 +19,7 @@ export function formatWhole(value: number | null): string {
   return value === null ? UNKNOWN : WHOLE.format(value);
 }
 
-/** Such as `0.4`, `950` or `12.3K`. */
+/** Formats a count compactly, such as `0.4`, `950` or `12.3K`. */
 export function formatCount(value: number | null): string {
   if (value === null) return UNKNOWN;
   if (value > 0 && value < 0.1) return "<0.1";

@@ -1,6 +1,6 @@
 /**
- * A table's slots as a grid of bounded size: a lane for each node, and a column for each range of slots.
- * A cell shows the highest figure and a column the worst state in its range, so that no average hides one bad slot.
+ * Lays out a table's slots as a grid of bounded size. Each node has a horizontal lane, and each column covers a range of slots.
+ * A cell shows the highest figure of its slots, and a column shows their worst state. Averages would hide a single bad slot.
  */
 
 import type { SlotMap, SlotState } from "../../api/views.ts";

@@ -1,4 +1,4 @@
-/** The buttons for what can be done with a node in its present state. */
+/** A node's action buttons: hand over and drain, or the buttons that undo them. */
 
 import type { NodeView } from "../../api/views.ts";
 import { ActionButton } from "../actions/buttons.tsx";

@@ -71,7 +71,8 @@ export function UsageCharts({ view: { history, lookupsPerSecond } }: { view: Tab
         timesMs={timesMs}
         format={formatCount}
         scale="whole"
-        // A rate needs a previous sample. Every sample has `diskBytes`, so that field shows whether there was one.
+        // Show "Measuring…" if there is no previous sample, because a rate needs two.
+        // `diskBytes` is tested only because every sample has that field.
         whenNull={(index) => (typeof history.diskBytes[index - 1] === "number" ? undefined : "Measuring…")}
         series={[{ label: "keys/s", values: history.evictionsPerSecond, color: "teal" }]}
       />

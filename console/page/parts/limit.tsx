@@ -1,4 +1,4 @@
-/** A figure against its limit, in words and as a bar. */
+/** Shows how much of a limit is used, as text and as a bar. */
 
 import type { Severity } from "../../api/views.ts";
 import { formatShare, NOT_REPORTED } from "../core/format.ts";

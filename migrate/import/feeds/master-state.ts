@@ -47,8 +47,10 @@ const UNANNOUNCED = [...FLUSHES, "swapdb", "debug", "pfdebug"];
  */
 const UNANNOUNCED_IN_CLUSTER = [...UNANNOUNCED, "migrate", "restore-asking"];
 /**
- * Ordinary writes that can change one key without an announcement. For example, BITFIELD with OVERFLOW FAIL creates or extends a
- * string even if it then writes nothing. Applications may call them constantly, so they trigger only one full pass, at the end.
+ * Write commands that can change a key without a notification. For example, BITFIELD with OVERFLOW FAIL creates or extends a
+ * string even if the operation then fails.
+ * Applications may call these constantly, so the import does not copy all keys again each time.
+ * It does so once, when it finishes.
  */
 const SILENT_WRITES = ["bitfield", "xcfgset", "xidmprecord"];
 /** Losing half of its keys suggests data loss only if the server had at least this many. Smaller counts often halve in normal use. */

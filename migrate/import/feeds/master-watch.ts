@@ -165,8 +165,8 @@ export class MasterWatch {
   }
 
   /**
-   * Opens connections until two have the same `run_id`. The state read on one connection applies to the other only if both reach
-   * the same process.
+   * Returns two connections to the same server process. Behind a load balancer, that can take several tries, until two have the
+   * same `run_id`. Otherwise the import could poll one server while it listens to another.
    */
   async #connectPair(): Promise<Pair> {
     const byProcess = new Map<string | undefined, Connection>();
@@ -294,10 +294,11 @@ export class MasterWatch {
   }
 
   /**
-   * Waits for the invalidations of all leaders of a table, and returns INFO keyspace.
-   * DBSIZE does the waiting: it goes to every leader, and each reply follows that leader's earlier invalidations on the same
-   * link.
-   * INFO keyspace is empty if a leader is slow. So an empty reply is accepted only on a retry, and only if DBSIZE is 0.
+   * Waits until the pending invalidations of all of a table's leaders have arrived, and then returns INFO keyspace.
+   * It waits by sending DBSIZE. That command goes to every leader, and a leader's reply cannot overtake its earlier
+   * invalidations.
+   *
+   * An empty INFO keyspace can mean that a leader was slow. So it is believed only after a retry, and only if DBSIZE is 0 too.
    */
   async #askLeaders(control: Connection): Promise<Info> {
     for (let attempt = 0; attempt < MAX_COUNT_ATTEMPTS; attempt++) {

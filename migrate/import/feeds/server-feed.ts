@@ -51,7 +51,7 @@ class ServerFeed implements ChangeFeed {
   readonly #deps: ServerFeedDeps;
   #kind: SourceKind = "server";
   #listener: FeedListener | undefined;
-  /** Nodes to try besides the given address. */
+  /** The source's other cluster nodes. The feed tries them if the address that the user gave fails. */
   #otherNodes: readonly ClusterNode[] = [];
   #watches: readonly MasterWatch[] = [];
   /** The masters at the last poll that succeeded. */
@@ -226,7 +226,10 @@ class ServerFeed implements ChangeFeed {
     return this.#watches;
   }
 
-  /** @throws OperatingError `SourceLost`, or the failure of a watch. */
+  /**
+   * Polls all masters, and compares their states with the previous poll.
+   * @throws OperatingError `SourceLost` if the source has lost its data, or the error from polling a master.
+   */
   async #poll(): Promise<void> {
     const watches = this.#watches;
     this.#pollingSinceMs = this.#deps.clock.monotonicMs();

@@ -1,8 +1,9 @@
 /**
- * The Unix socket beside the state file. `pika import finish` uses it to reach the running import.
- * A second import uses it to detect the first.
- * Unlike a lock file, a socket shows at once whether its process is alive, to any container that mounts the volume.
- * The messages are lines of JSON (docs/formats/import-state.md).
+ * The control socket of a running import, which is a Unix socket beside its state file.
+ * `pika import finish` sends its request there. The messages are lines of JSON (docs/formats/import-state.md).
+ *
+ * The socket also keeps a second import from using the same state file.
+ * Unlike a lock file, it shows at once whether its process is still alive, even to another container that mounts the volume.
  */
 
 import { hash } from "node:crypto";

@@ -72,13 +72,19 @@ export class Follower implements FeedListener {
    * It is cleared only when that copy begins, so it survives a failed or cancelled `finish`.
    */
   suspicion: string | undefined;
-  /** For the copy rate: how many changed keys were processed, and the total time in which any was in flight. */
+  /**
+   * Counters for estimating the copy rate: the number of changed keys that were synced, and the time during which at least one
+   * was in flight.
+   */
   readonly work = { keyCount: 0, busyMs: 0 };
   /** True while `pika import finish` is copying the last changes. Large keys are then copied without their usual delay. */
   skipsDelays = false;
   /** Whether any change notification has named a key but not its database, as those of CLIENT TRACKING do. */
   hasOmittedDatabase = false;
-  /** While this callback is set, announced keys go to it and not to the backlog. `finish` uses it to look for writes. */
+  /**
+   * While this callback is set, changed keys are passed to it instead of being queued for copying.
+   * `pika import finish` sets it, to examine whether clients are still writing.
+   */
   hold: ((name: KeyName) => void) | undefined;
   readonly #deps: FollowerDeps;
   #nextPass: PassRequest | undefined;

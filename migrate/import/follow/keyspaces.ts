@@ -48,7 +48,10 @@ export interface Keyspace {
 }
 
 export interface Keyspaces {
-  /** The databases that are imported. The list only grows. 0 stands for the database that the URLs name. */
+  /**
+   * The numbers of the imported databases. The list only grows. The entry 0 means the database that each URL selects, even if
+   * that has another number.
+   */
   readonly numbers: readonly number[];
   /** Messages about source databases that have keys but are not imported. Databases that the user excluded are not listed. */
   readonly losses: readonly string[];
@@ -59,7 +62,10 @@ export interface Keyspaces {
   /** Returns a table's log positions. Returns undefined if the side is not a table, or does not show them to this user. */
   readLogs(side: Side): Promise<LogReading | undefined>;
   at(database: number): Keyspace;
-  /** Returns the imported databases that a change in `sourceDatabase` affects. With undefined, it returns all of them. */
+  /**
+   * Maps the database in a change notification to the entries of `numbers` in which the key must be copied.
+   * The result is empty if that database is not imported. If the notification names no database, it has all of them.
+   */
   affectedBy(sourceDatabase: number | undefined): readonly number[];
   /**
    * Returns the target's databases that have keys but are not part of the import, so other clients must have written them.

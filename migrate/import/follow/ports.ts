@@ -14,8 +14,8 @@ export interface FeedListener {
    */
   onKeys(keys: readonly Buffer[], database: number | undefined): void;
   /**
-   * Reports that changes were missed, so a full pass is needed. The feed calls this only once it works again, so a pass that
-   * begins afterwards misses nothing.
+   * Called when changes were missed, so that all keys must be copied again.
+   * The feed delays this call until it has recovered. So a copy that starts now misses no further change.
    * @param reason a phrase for the user, such as "the connection to 10.0.0.7:6379 was lost".
    */
   onReset(reason: string): void;
@@ -38,7 +38,7 @@ export interface ChangeFeed {
    * The value explains the reason to the user.
    */
   readonly finalPassReason?: string | undefined;
-  /** Set if ordinary writes may go unannounced. A phrase for the user. */
+  /** A message for the user, set if some client writes may cause no change notification, as can happen with BITFIELD. */
   readonly silentWriteReason?: string | undefined;
   /**
    * The number of client writes to the source, in all databases, as of the last call of `barrier`.

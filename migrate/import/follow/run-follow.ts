@@ -221,7 +221,8 @@ class FollowingImport {
     };
     const left = leaveTarget(leaving, this.#deps.clock);
     const isTakenOver = codeOf(leaving.reason) === "TakenOver";
-    // Record the takeover. Otherwise a restarted Kubernetes Job would delete the other import's keys.
+    // Record that another import has taken over the target, so that the next run refuses to start.
+    // Otherwise a Kubernetes Job would restart this import, which would delete the other import's keys.
     if (isTakenOver) save({ isTakenOver });
     const targetLogs = await left;
     if (targetLogs !== undefined && !isTakenOver) save({ targetLogs });

@@ -124,7 +124,7 @@ async function findWritesSinceStop(
 ): Promise<string | false | undefined> {
   const change = targetLogs && compareLogs(targetLogs, await keyspaces.readLogs("target"));
   if (!change?.writeCount) return change?.isComplete ? false : undefined;
-  // The writes may have gone to a database that is not imported.
+  // The logs count writes to all databases. If the target also uses a database that is not imported, they prove nothing.
   if (!(await keyspaces.surveyTarget()).isWhole) return undefined;
   const writes = change.writeCount === 1 ? "1 write" : `${formatNumber(change.writeCount)} writes`;
   return `it has logged ${writes} since the import stopped`;

@@ -23,7 +23,10 @@ export interface TargetWritesDeps {
   readonly signal: AbortSignal;
 }
 
-/** Whether other clients write to the target. No field is set if the target cannot be watched. */
+/**
+ * Whether other clients write to the target. `writes` describes a proven write, or is false if there was none.
+ * `doubt` describes inconclusive signs of one. Neither is set if the target's writes cannot be observed.
+ */
 export interface TargetUse extends Pick<Victim, "writes" | "doubt"> {
   /** True if the only suspicious changes are to hashes whose fields may have expired. */
   readonly mayBeExpiry?: boolean;

@@ -138,7 +138,7 @@ class ServerFinalSteps implements OwnedFinalSteps {
 
   async start(): Promise<void> {
     this.#openDatabases();
-    // As a side effect of `identify`, each Server learns the other nodes of its cluster.
+    // Call `identify` only for its side effect: each connection learns the addresses of the other nodes in its cluster.
     await settleAll(this.#listServers().map(identify));
     await this.#room.begin(this.#options.isResumed);
     await this.#functions?.begin();
@@ -229,8 +229,8 @@ class ServerFinalSteps implements OwnedFinalSteps {
     await this.#watch.check(isFinal);
     if (!this.#watch.isEmptied) return;
     await this.#findEvictions();
-    // A full target also evicts the marker keys, which looks like a flush.
-    // Request no full pass then, because it would only evict more. `run` reports the evictions.
+    // If the target evicts keys, a missing marker key may have been evicted, so do not treat it as a flush.
+    // Copying all keys again would only cause more evictions. `run` reports the evictions to the user.
     if (this.#eviction !== undefined) this.#watch.isEmptied = false;
   }
 

@@ -65,7 +65,7 @@ async function drawKeys(source: Server, facts: ServerFacts): Promise<readonly Bu
   const masters = await findMasters(source, facts);
   const length = Math.ceil(RANDOM_KEYS / masters.length);
   const asked = masters.flatMap(({ node }) => Array.from({ length }, () => source.callAt(node, ["RANDOMKEY"])));
-  // Failures can be ignored here. If the source is down, the next commands fail too.
+  // Ignore failed RANDOMKEY calls. That hides no outage, because the commands that follow would fail too.
   const replies = (await Promise.allSettled(asked)).flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
   if (replies.length > 0)
     return replies.filter((key) => Buffer.isBuffer(key)).filter((key) => !isWorkKey(key.toString("latin1")));

@@ -1,4 +1,7 @@
-/** The names of the source's streams. If they outgrow their limit, they are dropped, and SCAN finds the streams instead. */
+/**
+ * Remembers which of the source's keys are streams, so that their consumer groups can be copied at the end of the import.
+ * If the names exceed the memory limit, they are all dropped, and the streams are found with SCAN instead.
+ */
 
 import { interrupted } from "../../../operator/redis/link.ts";
 import { itemsOf, type Server, stringsOf } from "../../../operator/redis/server.ts";

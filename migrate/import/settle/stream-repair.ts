@@ -1,6 +1,6 @@
 /**
- * Gives a stream in the target the source's last id, counters, groups, consumers and pending entries. It reads no entries
- * except the first and the last, and writes only what differs. Idle times are not compared.
+ * "Repairs" an already copied stream: makes its last id, counters, groups, consumers and pending entries equal to the source's.
+ * It writes only what differs, and ignores idle times. Of the stream's entries, it reads only the first and the last.
  */
 
 import { createHash, type Hash } from "node:crypto";
@@ -22,8 +22,8 @@ export interface Repair {
   /** True if the stream's entries differ. A repair cannot fix that, so the whole stream must be copied again. */
   readonly hasOtherEntries: boolean;
   /**
-   * A digest of the changes that the target needed, or "" if it needed none.
-   * All were sent, except for pending entries that XNACK has released.
+   * A hash of the changes that the target needed, or "" if it already matched the source.
+   * The repair has sent all those changes, with one exception: it cannot recreate pending entries that XNACK has released.
    */
   readonly changes: string;
   /**
@@ -121,10 +121,11 @@ class StreamRepair {
       if (!extra.delete(consumer.toString("latin1"))) await this.#add(commands.createConsumer(name, consumer));
     }
     await this.#repairPending(wanted, found);
-    // Keep the consumer with the empty name. A full copy of the stream gives it the entries that XNACK has released.
+    // Do not delete the target's consumer with the empty name. When the stream was copied, that consumer was made the owner of
+    // the pending entries that XNACK had released in the source.
     if (this.#hasReleased) extra.delete("");
-    // Send the queued claims first. Deleting a consumer deletes its pending entries, including any that should move to another
-    // consumer.
+    // Send the queued XCLAIMs before deleting consumers. Deleting a consumer also deletes its pending entries, including those
+    // that an XCLAIM was going to move to another consumer.
     if (extra.size > 0) await this.#flush();
     for (const row of extra.values()) await this.#add(commands.deleteConsumer(name, row.get("name") as Buffer));
   }

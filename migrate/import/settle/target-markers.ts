@@ -39,7 +39,10 @@ export const SLOTS_BYTES = 64 * 1024 * 1024;
 
 /** The TTL of a marker. A stopped import can be resumed for this long. */
 const MARKER_SECONDS = 30 * 24 * 60 * 60;
-/** A seed is a key name that determines a marker's hash slot. Every database has a marker with this seed. */
+/**
+ * Each marker key is placed in the hash slot of a short string, its seed.
+ * This seed is always used, so every database has this marker.
+ */
 const FIRST_SEED = "0";
 
 /**

@@ -121,7 +121,8 @@ export class TableReplicas implements TargetReplicas {
     if (this.#followerCount > 0) return toCopies(count, this.#followerCount);
     const [leaderCount] = itemsOf((await unlessRefused(server.call(["WAITAOF", 1, 0, WAIT_MS]))) ?? []);
     if (leaderCount === 1) return "disk";
-    // Check that all leaders are up: DBSIZE fails while one is down. The epoch rises when that leader returns.
+    // Make sure that all leaders are up, by sending DBSIZE, which fails otherwise.
+    // A crashed leader may have lost writes, and the epoch shows that only once the leader is back.
     await server.call(["DBSIZE"]);
     return "memory";
   }

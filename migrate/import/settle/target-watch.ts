@@ -1,9 +1,11 @@
 /**
  * Finds acknowledged writes that the target may have lost in a failover, a restart or a flush.
  *
- * Each check begins a numbered round. It confirms the writes of all earlier rounds if the replicas have them, and
- * `ReplicaState.history` is unchanged. If the history has changed, the writes since the last confirmed round are in doubt.
- * Invariant: a doubt is kept until `takeDoubts` returns it, even if calls fail in between.
+ * The import's writes are grouped into numbered rounds, and each call of `check` starts a new one.
+ * A check confirms the earlier rounds if the target's replicas have their writes, and its replication id or epoch is unchanged.
+ * If that id or epoch has changed, all writes since the last confirmed round are in doubt, and must be copied again.
+ *
+ * Invariant: such a doubt is remembered until `takeDoubts` returns it, even if calls fail in between.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
