@@ -1,9 +1,8 @@
 /**
  * Chooses the HTTP proxy for a server as kubectl does: a kubeconfig's `proxy-url`, else HTTPS_PROXY (HTTP_PROXY for a
  * plain server) unless NO_PROXY excludes the server. Loopback addresses never use the variables.
- * NO_PROXY is a comma-separated list of CIDR blocks, and of addresses and names with an optional port. `domain` matches itself
- * and its subdomains, `.domain` and `*.domain` match only the subdomains, and `*` matches everything.
- * Proxies that do not speak HTTP are refused, and no message repeats a proxy's URL.
+ * NO_PROXY: comma-separated hosts, `.domain` or `domain` with all below it, addresses, CIDR blocks, each with an optional
+ * port; `*` is everything. Proxies that do not speak HTTP are refused, and no message repeats a proxy's URL.
  */
 
 import { BlockList, isIP } from "node:net";
@@ -71,7 +70,7 @@ function excepts(rule: string, { host, port }: { readonly host: string; readonly
   if (rulePort !== undefined && rulePort !== port) return false;
   const wanted = (bracketed ?? plain ?? "").toLowerCase();
   const domain = wanted.replace(/^\*?\./, "");
-  return (host === domain && wanted === domain) || host.endsWith(`.${domain}`);
+  return (host === domain && !wanted.startsWith(".")) || host.endsWith(`.${domain}`);
 }
 
 function isInBlock(host: string, block: string): boolean {

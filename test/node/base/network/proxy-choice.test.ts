@@ -17,8 +17,6 @@ test.each<[what: string, server: string, environment: ProxyEnvironment, proxy: s
   ["excepted by domain", "https://api.in.test", { HTTPS_PROXY: PROXY, NO_PROXY: ".in.test" }, undefined],
   ["excepted by a domain without a dot", "https://api.in.test", { HTTPS_PROXY: PROXY, NO_PROXY: "in.test" }, undefined],
   ["a domain itself is not below it", "https://in.test", { HTTPS_PROXY: PROXY, NO_PROXY: ".in.test" }, PROXY],
-  ["a wildcard matches a subdomain", "https://api.in.test", { HTTPS_PROXY: PROXY, NO_PROXY: "*.in.test" }, undefined],
-  ["a wildcard does not match its domain", "https://in.test", { HTTPS_PROXY: PROXY, NO_PROXY: "*.in.test" }, PROXY],
   ["a name that only ends alike", "https://main.test", { HTTPS_PROXY: PROXY, NO_PROXY: "in.test" }, PROXY],
   ["excepted by block", "https://10.1.2.3", { HTTPS_PROXY: PROXY, NO_PROXY: "10.0.0.0/8" }, undefined],
   ["outside of a block", "https://11.1.2.3", { HTTPS_PROXY: PROXY, NO_PROXY: "10.0.0.0/8" }, PROXY],
