@@ -1,14 +1,22 @@
 /**
  * Decides when an inner page gets a write buffer, and attaches and detaches buffers.
  * The thresholds here are fixed for WRITE_BUFFER_LEVEL, because every replica must build the same pages.
+ *
+ * Invariants
+ * 1. A buffer stands directly above an inner page, and never above another buffer.
+ * 2. A buffer takes over its inner page's number and gives it back when it is detached, so the parent's reference stays valid.
+ *    That number is not among those that the buffer has reserved.
  */
 
+import { assert } from "../../base/assert.ts";
 import { MISS, type PageNumber, View } from "../transaction.ts";
 import {
   addToFilter,
+  BUFFER_NUMBERS,
   hashAt,
   innerPageOf,
   isAddedAt,
+  isBuffer,
   makeBuffer,
   makeFilter,
   offsetAt,
@@ -65,6 +73,8 @@ export interface NewBuffer {
 
 export function attachBuffer(tree: TreePages, inner: View, { number, firstPage, hasFilter, scale }: NewBuffer): void {
   const { tx, id } = tree;
+  assert(!isBuffer(inner), "an inner page has at most one write buffer");
+  assert(number < firstPage || number >= firstPage + BUFFER_NUMBERS, "a write buffer does not reserve its own number");
   const leafCount = slotCount(inner);
   const count = countBefore(inner, leafCount);
   const share = Math.min(LIMIT.share, (LIMIT.elementsPerLeaf * leafCount) / count);
@@ -96,6 +106,7 @@ export class DetachedBuffer {
   /** Copies the buffer's elements and deletes its pages. The inner page moves back to the buffer's page number. */
   constructor(tree: TreePages, number: PageNumber, page: View) {
     const { tx, id } = tree;
+    assert(isBuffer(page), "only a write buffer is detached");
     const buffer = copyOf(page);
     this.#buffer = buffer;
     this.firstPage = innerPageOf(buffer);

@@ -7,9 +7,15 @@
  *   spill   = 0x20, zeros, and an earlier heap of the buffer at the same offsets
  *   filter  = 0x40, seven zeros, and the blocks (two u32) of a Bloom filter of the leaves' hashes
  *
- * Slots lie from the page's end downwards, and ascend by hash. A heap has elements as a keyed leaf's does.
+ * Slots lie from the page's end downwards. A heap has elements as a keyed leaf's does.
+ *
+ * Invariants
+ * 1. The slots ascend strictly by hash.
+ * 2. Every element starts at an offset that fits into a slot's 16 bits.
+ * 3. A buffer has at most MAX_SPILLS spills, so its pages stay within the page numbers that it has reserved.
  */
 
+import { assert } from "../../base/assert.ts";
 import { readU16, readU32, writeU16, writeU32 } from "../../base/bytes/bytes.ts";
 import { type PageNumber, View } from "../transaction.ts";
 import { capacityFor, heapEnd, INNER_FLAG, KEYED, openSlot, setHeapEnd, setSlotCount, slotCount } from "./page.ts";
@@ -134,12 +140,15 @@ export function findSlot(buffer: View, hash: number, guess = 0): number {
 }
 
 export function insertSlot(buffer: View, index: number, hash: number): void {
+  assert(index === 0 || hashAt(buffer, index - 1) < hash, "a new slot follows a lower hash");
+  assert(index === slotCount(buffer) || hash < hashAt(buffer, index), "a new slot precedes a higher hash");
   openSlot(buffer, index, BUFFER_SLOT_BYTES);
   writeU32(buffer.buf, slotAt(buffer, index), hash);
 }
 
 /** Points a slot at the end of the heap, where its element is written next. */
 export function pointAtHeapEnd(buffer: View, index: number, isAdded: boolean): void {
+  assert(heapEnd(buffer) <= 0xffff, "the offset of a buffered element fits into its slot");
   const at = slotAt(buffer, index);
   buffer.buf[at + 4] = isAdded ? IS_ADDED : 0;
   writeU16(buffer.buf, at + 5, heapEnd(buffer));
@@ -164,6 +173,7 @@ export function splitOffHeap(buffer: View): { readonly spill: Buffer; readonly r
   buf.copy(rest.buf, 0, start, start + BUFFER_HEAP_START);
   buf.copy(rest.buf, rest.end - slotsBytes, end - slotsBytes, end);
   const number = spillCount(buffer) + 1;
+  assert(number <= MAX_SPILLS, "a spill has one of its buffer's page numbers");
   rest.buf[1] = number;
   setHeapEnd(rest, BUFFER_HEAP_START);
   for (let at = rest.end - slotsBytes + 4; at < rest.end; at += BUFFER_SLOT_BYTES) {

@@ -3,12 +3,14 @@
  * In a large tree, each inner page of level 1 therefore gets a write buffer (buffer-page.ts). The buffer collects the writes to
  * that page's leaves, and is merged into them when it is full. buffered-cursor.ts walks such a tree.
  *
- * Invariants (checked by test/support/storage/tree-invariants.ts)
+ * Invariants (test/support/storage/tree-invariants.ts checks whole trees)
  * 1. The elements, their order and their ranks are the same as in a tree without buffers.
  * 2. Within a buffer and its leaves, no other key has the hash of a buffered element. A colliding write first merges the buffer.
  * 3. The leaves below a buffer get no new keys, so the buffer's filter stays valid. Deletions change the leaves directly.
  * 4. The totals in the pages above a buffer include its new keys and its written bytes.
  *    The buffer's inner page counts only the leaves.
+ * 5. At most one buffer is detached at a time, and the write or deletion that has detached it merges it.
+ * 6. A merge adds exactly as many keys to the leaves as the buffer had marked as new.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -235,6 +237,7 @@ export class BufferedTree extends KeyedTree {
 
   /** Removes the open buffer from the tree. Its elements are reinserted after the pages above have updated their totals. */
   #detach(): void {
+    assert(this.#detached === undefined, "a detached write buffer is merged before the next is detached");
     this.#detached = new DetachedBuffer(this, this.#buffer.number, this.#buffer.page);
     this.deltaCount -= this.#detached.addedCount;
     this.deltaSize -= this.#detached.writtenBytes;
@@ -243,10 +246,12 @@ export class BufferedTree extends KeyedTree {
   #merge(detached: DetachedBuffer): void {
     const { isInRun } = this;
     this.beginRun();
+    let addedCount = 0;
     for (let i = 0; i < detached.count; i++) {
       detached.show(i, this.element);
-      super.write(true);
+      if (super.write(true)) addedCount++;
     }
+    assert(addedCount === detached.addedCount, "a merge adds the keys that its write buffer had counted as new");
     this.leaveLeaf();
     this.isInRun = isInRun;
   }

@@ -1,5 +1,13 @@
-/** WriteBuffer: a handle on one write buffer (buffer-page.ts), read and changed through its tree's transaction. */
+/**
+ * WriteBuffer: a handle on one write buffer (buffer-page.ts), read and changed through its tree's transaction.
+ *
+ * Invariants
+ * 1. The heap ends before the slots begin.
+ * 2. The written bytes never exceed the buffer's limit. Callers check `hasRoom` before `append`.
+ * 3. Only an element that `find` has found is overwritten or removed, and an overwrite keeps the value's length.
+ */
 
+import { assert } from "../../base/assert.ts";
 import { compareRanges, copyRange } from "../../base/bytes/bytes.ts";
 import { PageChange, type PageNumber, View } from "../transaction.ts";
 import {
@@ -95,6 +103,7 @@ export class WriteBuffer {
     change.capacity = 0;
     change.from = this.value.start - this.#other.start;
     change.to = this.value.end - this.#other.start;
+    assert(this.hasHash && change.to - change.from === valueEnd - valueStart, "an overwrite fits the found value");
     const page = this.#tree.tx.editPage(this.#tree.id, this.foundPage, change);
     copyRange(valueBuf, valueStart, valueEnd, page.buf, page.start + change.from);
   }
@@ -115,6 +124,9 @@ export class WriteBuffer {
     pointAtHeapEnd(page, index, isAdded);
     setHeapEnd(page, element.write(KEYED, page.buf, page.start + heapEnd(page)) - page.start);
     addWrittenBytes(page, elementContentBytes(KEYED, heapBytes));
+    const slotsStart = page.end - BUFFER_SLOT_BYTES * slotCount(page);
+    assert(page.start + heapEnd(page) <= slotsStart, "a write buffer's heap ends before its slots");
+    assert(writtenBytes(page) <= limitBytes(page), "a write buffer stays within its limit");
     if (heapEnd(page) < SPILL_BYTES) return;
     const { tx, id } = this.#tree;
     const { spill, rest } = splitOffHeap(page);
@@ -124,6 +136,7 @@ export class WriteBuffer {
 
   /** Removes the slot of the element that `find` has found. The element's bytes stay until the next merge. */
   remove(): void {
+    assert(this.hasHash, "only a found element is removed from a write buffer");
     this.#edit(0);
     removeSlot(this.page, this.index);
   }
