@@ -31,6 +31,7 @@ import { engineOptions } from "./engine/engine-options.ts";
 import type { Store } from "./engine/store/store.ts";
 import type { ClusterId, NodeId, TableId } from "./meta/ids.ts";
 import { nodeOptions } from "./options/node-options.ts";
+import type { WorkingMemory } from "./resp/working-memory.ts";
 import { EngineSlotCopies } from "./shard/copies/slot-copies.ts";
 import { DiskRoom } from "./shard/disk/room.ts";
 import { FieldReaper } from "./shard/field-reaper.ts";
@@ -85,6 +86,7 @@ export interface DataPlaneOptions {
 }
 
 export interface DataPlaneDeps {
+  readonly memory: WorkingMemory;
   readonly clock: Clock;
   readonly store: Store;
   readonly files: FileSystem;
@@ -161,6 +163,7 @@ export class DataPlane implements Service {
       store,
       clock,
       account: new TimeAccount(clock, deps.coreWaitMs),
+      memory: deps.memory,
       log: this.#gate,
       level: options.level,
       raiseVersion: deps.raiseVersion,
@@ -169,7 +172,7 @@ export class DataPlane implements Service {
       ...(deps.onDamage && { onUnwritable: () => this.#room.refuseAll(UNWRITABLE) }),
       ceilingOf: (space) => this.executors.find(space.table as TableId, space.slot)?.followersAcknowledged ?? Infinity,
       commitIndexOf: (space) => this.executors.find(space.table as TableId, space.slot)?.commitIndex ?? Infinity,
-      hasRoom: () => this.#room.makeRoom(),
+      makeDiskRoom: () => this.#room.makeRoom(),
       isDiskLow: () => !this.#room.hasRoom,
     });
   }
@@ -361,6 +364,7 @@ export class DataPlane implements Service {
         clock,
         fatal,
         account: this.engine.account,
+        memory: this.#deps.memory,
         onDamage: this.#deps.onDamage,
         unstoredPositions: () => this.replicas.unstoredPositions(),
       },
@@ -379,6 +383,7 @@ export class DataPlane implements Service {
       time: this.time,
       seeds,
       account: this.engine.account,
+      memory: this.#deps.memory,
       activity: this.#deps.activity,
       resolve,
       level,

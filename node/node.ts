@@ -295,7 +295,10 @@ class PikaNode implements RunningNode {
     const prepared = storage.prepare();
     this.#parts.push({ start: async () => {}, stop: () => prepared.catch(() => undefined) });
     await this.#wait.until(() => storage.progress, prepared);
-    const plane = new DataPlane(
+    const sockets = new SocketMemory(this.#limits.memoryLimit, this.#clock);
+    const cache = () => plane.engine.elasticCache;
+    const memory = new MemoryGuard(this.#limits.memory, { clock: this.#clock, cache, sockets, sweeper });
+    const plane: DataPlane = new DataPlane(
       {
         paths: { root: directory.path, binlog: directory.binlogPath, lostWrites: directory.lostWritesPath },
         identity: { cluster, node },
@@ -319,6 +322,7 @@ class PikaNode implements RunningNode {
       {
         clock: this.#clock,
         store: storage.store,
+        memory,
         onDamage: storage.damage.report,
         raiseVersion: () => directory.noteLongRecords(),
         files: new NodeFileSystem((isWriting) => this.#http?.set("isWritingLog", isWriting)),
@@ -331,9 +335,8 @@ class PikaNode implements RunningNode {
       },
     );
     plane.room.dataBytes = () => storage.diskBytes;
-    const sockets = new SocketMemory(this.#limits.memoryLimit, this.#clock);
     // Start the memory guard before recovery, because replaying large entries may also need the cache to shrink.
-    await this.#run(new MemoryGuard(this.#limits.memory, { clock: this.#clock, plane, sockets, sweeper }));
+    await this.#run(memory);
     this.#wait.showReplay(() => plane.countUnreplayed());
     await this.#wait.until("its data to be recovered", this.#run(plane));
     directory.noteData();

@@ -19,6 +19,7 @@ import { RocksStore } from "../../node/engine/rocksdb/rocksdb-store.ts";
 import type { Store } from "../../node/engine/store/store.ts";
 import { type ClusterId, type NodeId, replicaId, type TableId } from "../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
+import { UNMEASURED_MEMORY } from "../../node/resp/working-memory.ts";
 import type { StoredSlot } from "../../node/shard/hash/stored-slot.ts";
 import type { SnapshotEntry, SnapshotSource, SnapshotState } from "../../node/shard/replica/replica-log.ts";
 import { commandRegistry } from "./core/touched-keys.ts";
@@ -82,6 +83,7 @@ export class ScratchPlane {
         clock,
         store: this.store,
         files: createFiles(fatal),
+        memory: UNMEASURED_MEMORY,
         seeds: new Prng(0),
         resolve: (argv) => commandRegistry.resolve(argv),
         logger: silentLogger,

@@ -5,6 +5,7 @@
 
 import { Pace } from "../base/time/pace.ts";
 import { TimeAccount } from "../base/time/time-account.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { FileSystem } from "./file-system.ts";
 import { LargeBodies } from "./large-bodies.ts";
 import type { LogPlace, SlotPositionRecord } from "./local-record.ts";
@@ -31,6 +32,7 @@ export interface BinlogOptions extends RecoveryOptions {
 }
 
 export interface BinlogDeps extends SyncerDeps {
+  readonly memory: WorkingMemory;
   readonly files: FileSystem;
   /** The node's time account. If it is absent, the binlog creates its own. */
   readonly account?: TimeAccount;
@@ -63,7 +65,7 @@ export class Binlog {
     prepareLogDirectory(files, options.directory);
     const recovered = recoverLog(options, files);
     const tail = new LogTail(options.tailBytes ?? DEFAULT_TAIL_BYTES);
-    const largeBodies = new LargeBodies(files, new Pace(account, "replay"));
+    const largeBodies = new LargeBodies(files, new Pace(account, "replay"), deps.memory);
     this.#staging = new Staging(options.directory, files, deps.clock);
     this.#files = files;
     this.#directory = options.directory;

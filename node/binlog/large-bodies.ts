@@ -5,7 +5,7 @@
 
 import { crc32 } from "../base/bytes/crc32.ts";
 import type { Pace } from "../base/time/pace.ts";
-import { makeRoom } from "../resp/memory-shortage.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { FileSystem } from "./file-system.ts";
 import type { Segment } from "./log-index.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
@@ -35,8 +35,10 @@ export class LargeBodies {
   readonly #written: { readonly place: RecordPlace; readonly pieces: readonly Buffer[] }[] = [];
   #loading: Promise<void> | undefined;
   #failed: RecordPlace | undefined;
+  readonly #memory: WorkingMemory;
 
-  constructor(files: FileSystem, pace: Pace) {
+  constructor(files: FileSystem, pace: Pace, memory: WorkingMemory) {
+    this.#memory = memory;
     this.#pace = pace;
     this.#files = files;
   }
@@ -98,7 +100,7 @@ export class LargeBodies {
   *#read({ segment, offset, sizeBytes, crc }: LargeRecord): Generator<void, Buffer | undefined> {
     const start = offset + RECORD_HEADER_BYTES;
     if (start + sizeBytes > segment.sizeBytes) return undefined;
-    makeRoom(sizeBytes);
+    this.#memory.makeRoom(sizeBytes);
     const body = Buffer.allocUnsafeSlow(sizeBytes);
     const file = this.#files.open(segment.path, "read");
     try {

@@ -4,8 +4,8 @@
  */
 
 import { countKeyObjectBytes, MAX_KEY_OBJECT_BYTES } from "../commands/steps/work-memory.ts";
-import { replyLimit } from "../resp/limits.ts";
 import { lackOfMemory, type RefusalReply, toRefusalReply } from "../resp/memory-shortage.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { SlotCall } from "./slot-call.ts";
 
 /** A call of at most this weight skips the memory check, because every node has enough memory for it. */
@@ -17,7 +17,11 @@ const COPIES = 2;
  * Returns a refusal if the node lacks the memory for the call, or undefined. The refusal may be marked as a temporary shortage.
  * @param isPrepared the call has run in slices, and only its commit is left.
  */
-export function requireCallMemory(call: SlotCall, isPrepared: boolean): RefusalReply | undefined {
+export function requireCallMemory(
+  memory: WorkingMemory,
+  call: SlotCall,
+  isPrepared: boolean,
+): RefusalReply | undefined {
   if (call.kind !== "command" && call.kind !== "batch") return undefined;
   let argumentBytes = 0;
   let objectBytes = 0;
@@ -31,5 +35,5 @@ export function requireCallMemory(call: SlotCall, isPrepared: boolean): RefusalR
     return { error };
   }
   const sizeBytes = COPIES * argumentBytes + objectBytes;
-  return replyLimit.hasRoom(sizeBytes) ? undefined : toRefusalReply(lackOfMemory(subject, sizeBytes));
+  return memory.tryMakeRoom(sizeBytes) ? undefined : toRefusalReply(lackOfMemory(memory, subject, sizeBytes));
 }

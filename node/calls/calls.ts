@@ -12,6 +12,7 @@ import { ScanCursors } from "../commands/keys/scan-cursors.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import { DEFAULT_WEIGHT } from "../meta/tables/table-priority.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { Announcer } from "../shard/changes/announcer.ts";
 import type { KeyChanges } from "../shard/changes/key-changes.ts";
 import type { Executors } from "../shard/executor.ts";
@@ -88,9 +89,11 @@ export class Calls implements Service {
 
   constructor(deps: CallsDeps) {
     const { self, clock, log, executors, writeDelayMs } = deps;
+    const { memory } = executors;
     const routes = new Routes(self, clock);
     const held = new HeldReplies(clock, routes, executors.lease);
-    const turn = new Turn(() => this.#append(), deps.fatal, new ReplyGate(held, executors, this.tables));
+    const gate = new ReplyGate(held, executors, this.tables);
+    const turn = new Turn(() => this.#append(), deps.fatal, { memory, gate });
     executors.endTurnsBy?.(() => turn.schedule());
     const { account = new TimeAccount(clock) } = executors;
     account.useForeground(turn);
@@ -110,19 +113,9 @@ export class Calls implements Service {
     const blocked = new BlockedCalls(clock, executors, scripting.holds);
     executors.serveBlockedBy?.(() => blocked.serve());
     const ofScripts = { holds: scripting.holds, scripts: scripting.runner };
-    const local: LocalSlots = new LocalSlots({
-      self,
-      clock,
-      log,
-      executors,
-      turn,
-      backlog,
-      blocked,
-      held,
-      writeDelayMs,
-      ...ofScripts,
-    });
-    const longRuns = new LongRuns({ clock, backlog, blocked, holds: scripting.holds, rests: account.rests });
+    const localDeps = { self, clock, log, executors, turn, backlog, blocked, held, writeDelayMs, ...ofScripts };
+    const local: LocalSlots = new LocalSlots(localDeps);
+    const longRuns = new LongRuns({ clock, memory, backlog, blocked, holds: scripting.holds, rests: account.rests });
     const forwardingClient = new ForwardingClient(clock, turn, () => routes.brokenLinkCount++);
     const world = {
       clock,
@@ -136,7 +129,8 @@ export class Calls implements Service {
       scripting,
       forwardingClient,
       held,
-      watchLimit: new WatchLimit(this.tables),
+      watchLimit: new WatchLimit(this.tables, memory),
+      memory,
       abandoned: new AbandonedCalls<OpenCall>(),
       abandonedReads: new AbandonedReads(clock),
       sockets: this.sockets,
@@ -160,6 +154,10 @@ export class Calls implements Service {
     this.split = new SplitCalls(world, new Prng(deps.seed), this.#openCursors());
     this.waits = new ReplicaWaits(world, deps.waitFollowers);
     this.forwardingServer = new ForwardingServer({ world, tables: this.tables, requests: new PeerRequests(this) });
+  }
+
+  get memory(): WorkingMemory {
+    return this.#world.memory;
   }
 
   async start(): Promise<void> {

@@ -8,6 +8,7 @@ import type { TableId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { isErrorReply, isNilReply } from "../resp/reply-scan.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { BatchStep } from "../shard/executor.ts";
 import type { Lane } from "./lane.ts";
 import { errorReply } from "./replies/refusals.ts";
@@ -80,7 +81,7 @@ export class ExecCalls {
 
   /** Like `execute`, for a caller that processes the reply further. Resolves with the reply once the transaction is in the log. */
   async executeLogged(target: CallTarget, steps: readonly BatchStep[]): Promise<Buffer> {
-    const bytes = replyOf(target, (reply) => this.execute(target, steps, reply));
+    const bytes = replyOf(this.#lane.world.memory, target, (reply) => this.execute(target, steps, reply));
     const error = bytes instanceof Promise ? undefined : await this.#lane.world.turn.ended(this.#lane.dependency);
     return error === undefined ? bytes : errorReply(error);
   }
@@ -148,17 +149,18 @@ export class ExecCalls {
   }
 
   #ask(call: SlotCall): Buffer | Promise<Buffer> {
-    return replyOf(call, (reply) => this.#lane.call(call, reply)?.whole());
+    return replyOf(this.#lane.world.memory, call, (reply) => this.#lane.call(call, reply)?.whole());
   }
 }
 
 /** Returns the reply that `run` writes, or the promise that it returns instead. */
 function replyOf(
+  memory: WorkingMemory,
   target: CallTarget,
   run: (reply: ReplyWriter) => Promise<Buffer> | undefined,
 ): Buffer | Promise<Buffer> {
   let later: Promise<Buffer> | undefined;
-  const bytes = render(target.protocol, (reply) => {
+  const bytes = render(memory, target.protocol, (reply) => {
     later = run(reply);
   });
   return later ?? bytes;

@@ -90,7 +90,8 @@ export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop 
     // The table has had its share of the thread.
     (pace.mayForward === false && isLight(call) && deps.backlog.mustWait(table.id) && "overShare") ||
     // The node lacks the memory for a large call.
-    (call.weightBytes > UNMEASURED_CALL_BYTES && requireCallMemory(call, holds.find(table.id) !== undefined)) ||
+    (call.weightBytes > UNMEASURED_CALL_BYTES &&
+      requireCallMemory(deps.executors.memory, call, holds.find(table.id) !== undefined)) ||
     undefined
   );
 }

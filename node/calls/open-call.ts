@@ -20,8 +20,8 @@
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import type { NodeId } from "../meta/ids.ts";
-import { replyLimit } from "../resp/limits.ts";
 import { OUTPUT_LIMIT_TEXT } from "../resp/reply.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import { type AbandonedCalls, REPEATED } from "./abandoned-calls.ts";
 import { type AbandonedReads, isShareable, type SharedRead, type StoppedRead } from "./abandoned-reads.ts";
@@ -72,6 +72,7 @@ export type CallState = "waiting" | "working" | "parked" | "sent" | "done";
 
 /** The services that all calls of a node share. */
 export interface CallWorld {
+  readonly memory: WorkingMemory;
   readonly clock: Clock;
   readonly log: Logger;
   readonly turn: Turn;
@@ -261,7 +262,7 @@ export class OpenCall implements AskedCall, SharedRead {
     if (this.hasComeBack && this.#awaitPoll()) return;
     if (this.hasComeBack) this.#blocking?.shorten(this.#lane.world.clock.monotonicMs());
     let attempt = "done" as Attempt;
-    const bytes = render(this.call.protocol, (reply) => {
+    const bytes = render(this.#lane.world.memory, this.call.protocol, (reply) => {
       attempt = this.#lane.world.local.attempt(this.call, this.#lane, reply);
     });
     if (attempt === "done") this.onExecuted([bytes]);
@@ -419,7 +420,12 @@ export class OpenCall implements AskedCall, SharedRead {
     if (this.state !== "sent" || (this.#blocking !== undefined && this.#takeStart(reply))) return;
     // If memory is short, drop a read's reply and send the read again later.
     // There is no other way to wait for memory, because this node never stops reading the link.
-    if (this.call.kind === "command" && !this.call.isWrite && !replyLimit.hasRoom(LARGE_BYTES) && !this.isOvertaken) {
+    if (
+      this.call.kind === "command" &&
+      !this.call.isWrite &&
+      !this.#lane.world.memory.tryMakeRoom(LARGE_BYTES) &&
+      !this.isOvertaken
+    ) {
       this.#lane.window.noteReply(sizeOfPieces(reply));
       this.#comeBack();
       this.#awaitRoute(NO_MEMORY);

@@ -4,7 +4,8 @@ import { getHeapStatistics } from "node:v8";
 import { SharedLimit } from "../base/shared-limit.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
-import { commandLimit, replyLimit } from "../resp/limits.ts";
+import { commandLimit } from "../resp/limits.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { Tables } from "./tables.ts";
 
 /** The overhead that is counted for each watched key, in addition to its length. */
@@ -32,8 +33,10 @@ function watchLimitBytes(): number {
 export class WatchLimit {
   readonly #tables: Tables;
   readonly #bytes = new SharedLimit(watchLimitBytes);
+  readonly #memory: WorkingMemory;
 
-  constructor(tables: Tables) {
+  constructor(tables: Tables, memory: WorkingMemory) {
+    this.#memory = memory;
     this.#tables = tables;
   }
 
@@ -48,7 +51,7 @@ export class WatchLimit {
       return `ERR too many keys are watched: UNWATCH first (they count as ${wantedBytes} bytes, and the limit is ${limitBytes})`;
     const isAssured = !this.#tables.hasSeveral && wantedBytes <= ASSURED_BYTES;
     if (!isAssured && !this.#bytes.hasRoom(table, sizeBytes)) return TOO_MANY_IN_TABLE;
-    if (sizeBytes > ASSURED_BYTES && !replyLimit.hasRoom(MEMORY_FACTOR * sizeBytes))
+    if (sizeBytes > ASSURED_BYTES && !this.#memory.tryMakeRoom(MEMORY_FACTOR * sizeBytes))
       return `OOM this node has no memory for ${sizeBytes} bytes of watched keys now: watch fewer keys`;
     this.#bytes.add(table, sizeBytes);
     return undefined;

@@ -172,11 +172,7 @@ export class ClientServer implements Service {
     this.#switches = new MasterSwitches({ clock, calls, clients: this.clients, interests: this.pubsub.interests });
     const settings = settingsOf(options, statistics, this.slowLog);
     this.tableConnections = new TableConnections({ clock, statistics });
-    const memory = new ClientMemory(clientBytes, {
-      atTurnEnd: turn.atEnd,
-      hasSeveralTables: () => calls.tables.hasSeveral,
-      isContended: () => this.tableConnections.tableCount > 1,
-    });
+    const memory = this.#createMemory(clientBytes, calls);
     this.memory = memory;
     // Limit a turn's replies to a fraction of the client memory, because they are briefly held in memory twice.
     turn.limitTo(memory.limitBytes / 8);
@@ -214,6 +210,15 @@ export class ClientServer implements Service {
       sockets: this.#sockets,
       externalPort: () => calls.routes.table && calls.routes.topology.external?.port,
       connection,
+    });
+  }
+
+  #createMemory(clientBytes: number, calls: Calls): ClientMemory {
+    return new ClientMemory(clientBytes, {
+      working: calls.memory,
+      atTurnEnd: calls.turn.atEnd,
+      hasSeveralTables: () => calls.tables.hasSeveral,
+      isContended: () => this.tableConnections.tableCount > 1,
     });
   }
 
@@ -355,7 +360,7 @@ function outputLimitsOf(session: ClientSession, settings: ServerSettings, memory
   // MONITOR and tracking clients are limited like subscribers, because no backpressure reaches the clients that cause their
   // output.
   if (!memory.isFull || !(isSubscribed || isMonitor || lane.origin !== undefined)) return limits;
-  return limitSubscribers(limits, memory.isThrottled(memory.shareOf(memoryOwnerOf(access))));
+  return limitSubscribers(limits, memory.isThrottled(memory.shareOf(memoryOwnerOf(access))), memory.working);
 }
 
 function settingsOf(options: ClientServerOptions, statistics: Statistics, slowLog: SlowLog): ServerSettings {

@@ -20,6 +20,7 @@ import { codeOf } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";
 import { TimeAccount } from "../base/time/time-account.ts";
 import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { BackgroundDeps } from "./background-rounds.ts";
 import type { DirtyList } from "./cache/dirty-list.ts";
 import { DirtyTracker } from "./cache/dirty-tracker.ts";
@@ -71,6 +72,7 @@ const NOTHING = Buffer.alloc(0);
 const OPEN_SLICE = 1024;
 
 export interface EngineDeps extends Partial<RecordWriterDeps> {
+  readonly memory: WorkingMemory;
   readonly store: Store;
   readonly clock: Clock;
   /** The node's time account. If absent, the engine creates its own. */
@@ -85,7 +87,7 @@ export interface EngineDeps extends Partial<RecordWriterDeps> {
   readonly ceilingOf?: FlusherDeps["ceilingOf"];
   readonly commitIndexOf?: FlusherDeps["commitIndexOf"];
   /** See FlusherDeps. If absent, the disk is assumed to have room. */
-  readonly hasRoom?: FlusherDeps["hasRoom"];
+  readonly makeDiskRoom?: FlusherDeps["makeDiskRoom"];
   /** Whether the disk is too full to build an ordered index. If absent, the disk is assumed to have room. */
   readonly isDiskLow?: () => boolean;
 }
@@ -115,6 +117,7 @@ export interface StoredSlot {
 
 export class Engine {
   readonly account: TimeAccount;
+  readonly memory: WorkingMemory;
   readonly flusher: Flusher;
   readonly writer: RecordWriter;
   readonly elasticCache: ElasticCache;
@@ -155,6 +158,7 @@ export class Engine {
     const reads = new ReadPath(options, { store, cache, clock, account, fatal: readFailed, onDamage: this.#onDamage });
     this.#store = store;
     this.account = account;
+    this.memory = deps.memory;
     this.sampler = new RecordSampler(store, cache);
     this.#cache = cache;
     this.#reads = reads;
@@ -170,6 +174,7 @@ export class Engine {
     this.#sides = new SideTransactions({ cache, reads, changes });
     this.#lastingDeps = { cache, reads, changes, isLasting: true };
     this.flusher = new Flusher(options, {
+      memory: deps.memory,
       store,
       cache,
       reads,
@@ -180,7 +185,7 @@ export class Engine {
       counters: () => this.#encodeCounters(),
       commitIndexOf: deps.commitIndexOf,
       ceilingOf: deps.ceilingOf ?? (() => Number.POSITIVE_INFINITY),
-      hasRoom: deps.hasRoom ?? (() => true),
+      makeDiskRoom: deps.makeDiskRoom ?? (() => true),
       onDroppedMarked: () => this.garbage.noteMarked(),
       onIndexRefused: (space) => this.indexes.distrust(space),
       onUnwritable: deps.onUnwritable ?? deps.fatal,

@@ -79,7 +79,7 @@ export class MemoryAccount {
    * Returns whether `sizeBytes` more may be allocated now. If needed, it collects garbage and shrinks the cache, even during a
    * command.
    */
-  hasRoom(sizeBytes: number): boolean {
+  tryMakeRoom(sizeBytes: number): boolean {
     if (sizeBytes > this.#limits.bufferBytes) return false;
     let freeBytes = this.#measureFree();
     const mayHelp = this.#mayFree(sizeBytes) && sizeBytes <= Math.min(this.#reachableBytes, this.capacityBytes);

@@ -8,8 +8,9 @@ import type { Service } from "../base/lifecycle.ts";
 import { returnFreePages } from "../base/process/allocator.ts";
 import { heapCollector } from "../base/process/heap-collector.ts";
 import { measureAnonymousBytes, measureMemory } from "../base/process/process-memory.ts";
-import type { DataPlane } from "../data-plane.ts";
-import { commandLimit, replyLimit } from "../resp/limits.ts";
+import type { ElasticCache } from "../engine/cache/elastic-cache.ts";
+import { commandLimit } from "../resp/limits.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { BufferSweeper } from "./buffer-sweeper.ts";
 import { collectInSteps, GarbageWatch } from "./garbage-watch.ts";
 import type { MemoryBudget } from "./memory.ts";
@@ -21,32 +22,52 @@ const BALANCE_EVERY_MS = 100;
 
 export interface MemoryGuardDeps {
   readonly clock: Clock;
-  readonly plane: DataPlane;
+  /** Returns the record cache. `start` calls it, because the cache's engine is created with this guard as its memory. */
+  readonly cache: () => ElasticCache;
   readonly sockets: SocketMemory;
   readonly sweeper: Pick<BufferSweeper, "onLargeReads">;
 }
 
-export class MemoryGuard implements Service {
+export class MemoryGuard implements Service, WorkingMemory {
+  readonly maxReplyBytes: number;
+  capacityBytes = Number.POSITIVE_INFINITY;
   readonly #budget: MemoryBudget;
   readonly #deps: MemoryGuardDeps;
-  readonly #account: MemoryAccount;
-  readonly #watch: GarbageWatch;
-  readonly #before = { reply: { ...replyLimit }, command: { ...commandLimit } };
+  readonly #formerCommandBytes = commandLimit.bytes;
+  /** Set while the guard runs. At other times, every request is granted. */
+  #account: MemoryAccount | undefined;
+  #watch: GarbageWatch | undefined;
   #timer: Timer | undefined;
 
   constructor(budget: MemoryBudget, deps: MemoryGuardDeps) {
-    const { clock, plane, sockets } = deps;
-    const cache = plane.engine.elasticCache;
+    this.maxReplyBytes = budget.replyBytes;
+    this.#budget = budget;
+    this.#deps = deps;
+  }
+
+  tryMakeRoom(sizeBytes: number): boolean {
+    if (this.#account === undefined) return true;
+    const hasRoom = this.#account.tryMakeRoom(sizeBytes);
+    this.capacityBytes = this.#account.capacityBytes;
+    return hasRoom;
+  }
+
+  makeRoom(sizeBytes: number): void {
+    this.#account?.makeRoom(sizeBytes);
+  }
+
+  async start(): Promise<void> {
+    const { clock, sockets, sweeper } = this.#deps;
+    const budget = this.#budget;
+    const cache = this.#deps.cache();
     const bufferBytes = () => measureMemory().arrayBuffers;
     const processBytes = () => measureAnonymousBytes() + sockets.measureBytes();
-    this.#budget = budget;
     const collectHeap = heapCollector();
     const collect = () => {
       collectHeap();
       returnFreePages();
     };
-    this.#deps = deps;
-    this.#account = new MemoryAccount(
+    const account = new MemoryAccount(
       { bufferBytes: budget.bufferBytes + budget.cacheBytes, processBytes: budget.processBytes },
       { clock, cache, bufferBytes, processBytes, collect },
     );
@@ -57,29 +78,20 @@ export class MemoryGuard implements Service {
       collect: () => void collectInSteps().then(returnFreePages),
       garbageBytes: budget.bufferBytes / 2,
     });
-  }
-
-  async start(): Promise<void> {
-    commandLimit.bytes = this.#budget.commandBytes;
-    replyLimit.bytes = this.#budget.replyBytes;
-    replyLimit.workBytes = this.#account.capacityBytes;
-    replyLimit.hasRoom = (sizeBytes) => {
-      const hasRoom = this.#account.hasRoom(sizeBytes);
-      replyLimit.workBytes = this.#account.capacityBytes;
-      return hasRoom;
-    };
-    replyLimit.makeRoom = (sizeBytes) => this.#account.makeRoom(sizeBytes);
-    const balance = () => this.#account.balance();
-    this.#timer = every(this.#deps.clock, BALANCE_EVERY_MS, balance);
-    this.#deps.sweeper.onLargeReads = balance;
+    this.#account = account;
+    this.capacityBytes = account.capacityBytes;
+    commandLimit.bytes = budget.commandBytes;
+    const balance = () => account.balance();
+    this.#timer = every(clock, BALANCE_EVERY_MS, balance);
+    sweeper.onLargeReads = balance;
     await this.#watch.start();
   }
 
   async stop(): Promise<void> {
     this.#timer?.cancel();
     this.#deps.sweeper.onLargeReads = undefined;
-    await this.#watch.stop();
-    Object.assign(commandLimit, this.#before.command);
-    Object.assign(replyLimit, this.#before.reply);
+    await this.#watch?.stop();
+    commandLimit.bytes = this.#formerCommandBytes;
+    this.#account = undefined;
   }
 }

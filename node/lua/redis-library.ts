@@ -5,6 +5,7 @@ import { Argv } from "../base/argv.ts";
 import { copyRange } from "../base/bytes/bytes.ts";
 import { formatDouble, type Protocol, ReplyWriter } from "../resp/reply.ts";
 import { formatShortestDouble } from "../resp/shortest-double.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import { untilZero } from "./arguments.ts";
 import { PAUSE_AND_REPEAT, RAISE } from "./interpreter-module.ts";
 import { TYPE } from "./lua-api.ts";
@@ -16,6 +17,7 @@ export type ScriptLogLevel = (typeof LOG_LEVELS)[number];
 
 /** A running script's interface to the node. An exception from any method ends the script, and Lua cannot catch it. */
 export interface ScriptWorld extends Supervisor {
+  readonly memory: WorkingMemory;
   /**
    * Runs a command and writes one reply. The implementation may keep and modify `argv`.
    * Returns false, and writes no reply, if the script must pause and then repeat the call.
@@ -92,8 +94,9 @@ export class RedisLibrary {
     // A script that exceeds the limit is restarted in time slices.
     // That would be wasted work if the slow command was its last.
     if (lua.supervisor.wantsPause()) lua.askSoon();
-    scratch.reply ??= new ReplyWriter();
+    scratch.reply ??= new ReplyWriter(this.world.memory);
     const { reply } = scratch;
+    reply.memory = this.world.memory;
     reply.protocol = this.protocol;
     reply.isRedis74 = this.isRedis74;
     reply.rewind(0);

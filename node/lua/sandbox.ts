@@ -9,6 +9,7 @@
 
 import type { Argv } from "../base/argv.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import { UNMEASURED_MEMORY } from "../resp/working-memory.ts";
 import { lineAt, MAX_LINE_BYTES, typeNameAt } from "./arguments.ts";
 import { BIT_LIBRARY } from "./bit.ts";
 import { pushCjson } from "./cjson.ts";
@@ -52,6 +53,7 @@ const [WORKER, FUNCTION_GLOBALS, FUNCTION_METATABLE, LOAD_GLOBALS] = [1, 2, 3, 4
 
 /** The placeholder ScriptWorld while no script runs. It lets the last script's world be garbage-collected. */
 const NO_WORLD: ScriptWorld = {
+  memory: UNMEASURED_MEMORY,
   wantsPause: () => false,
   pause: () => Promise.resolve(),
   requireMemory: () => {},

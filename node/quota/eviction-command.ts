@@ -10,6 +10,7 @@ import { hasRecordExpiry } from "../engine/format/record-format.ts";
 import { View } from "../engine/transaction.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import { headerNumber } from "../resp/reply-scan.ts";
+import { UNMEASURED_MEMORY } from "../resp/working-memory.ts";
 import type { Outcome, SlotExecutor } from "../shard/executor.ts";
 
 const DEL = commandNamed("del");
@@ -24,7 +25,7 @@ export interface Deletion {
 
 export class EvictionCommand {
   readonly #command: DataCommand;
-  readonly #reply = new ReplyWriter({ isLimited: false });
+  readonly #reply = new ReplyWriter(UNMEASURED_MEMORY, { isLimited: false });
   readonly #value = new View();
   #spared: string[] = [];
 

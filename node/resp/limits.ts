@@ -1,29 +1,7 @@
 /**
- * The size limits for commands and replies. The protocol limits equal Redis's, for compatibility.
+ * The size limits for commands. The protocol limits equal Redis's, for compatibility.
  * They are much lower before authentication, so that anonymous clients cannot make a node hold much memory.
  */
-
-export interface ReplyLimit {
-  /** The maximum size of one command's reply. */
-  bytes: number;
-  /** The largest size for which `hasRoom` could ever return true. Each call of `hasRoom` updates it. */
-  workBytes: number;
-  /**
-   * Returns whether `sizeBytes` more may be allocated now. It shrinks the cache if needed, even during a command
-   * (limits/memory-account.ts). Each call measures the process's memory, which takes some tens of microseconds.
-   */
-  hasRoom: (sizeBytes: number) => boolean;
-  /** For an allocation that cannot be refused. Unlike `hasRoom`, it shrinks the cache even if that does not suffice. */
-  makeRoom: (sizeBytes: number) => void;
-}
-
-/** The process-wide reply limit. The node sets it from its memory limit before it serves clients. */
-export const replyLimit: ReplyLimit = {
-  bytes: 1024 * 1024 * 1024,
-  workBytes: Number.POSITIVE_INFINITY,
-  hasRoom: () => true,
-  makeRoom: () => {},
-};
 
 /**
  * The process-wide limit that the node's memory puts on the size of one command. Redis's protocol limits apply in addition.

@@ -4,7 +4,7 @@
  */
 
 import { OperatingError } from "../base/errors.ts";
-import { replyLimit } from "./limits.ts";
+import type { WorkingMemory } from "./working-memory.ts";
 
 export class MemoryShortage extends OperatingError {
   /** @param text the error reply, in case the shortage lasts. */
@@ -20,19 +20,14 @@ export interface RefusalReply {
   readonly isShortage?: true;
 }
 
-/** The refusal for `subject`, after `replyLimit.hasRoom(sizeBytes)` has returned false. */
-export function lackOfMemory(subject: string, sizeBytes: number): OperatingError {
+/** The refusal for `subject`, after `memory.tryMakeRoom(sizeBytes)` has returned false. */
+export function lackOfMemory(memory: WorkingMemory, subject: string, sizeBytes: number): OperatingError {
   const need = `OOM ${subject} needs ${sizeBytes} more bytes of memory`;
-  if (sizeBytes <= replyLimit.workBytes) return new MemoryShortage(`${need}, which this node does not have now`);
-  const text = `${need}, but this node has at most ${replyLimit.workBytes}: do less at once, or raise its memory limit`;
+  if (sizeBytes <= memory.capacityBytes) return new MemoryShortage(`${need}, which this node does not have now`);
+  const text = `${need}, but this node has at most ${memory.capacityBytes}: do less at once, or raise its memory limit`;
   return new OperatingError("CommandRefused", text);
 }
 
 export function toRefusalReply(refusal: OperatingError): RefusalReply {
   return refusal instanceof MemoryShortage ? { error: refusal.message, isShortage: true } : { error: refusal.message };
-}
-
-/** Makes as much room as it can for work that must not be refused, such as a replay. */
-export function makeRoom(sizeBytes: number): void {
-  replyLimit.makeRoom(sizeBytes);
 }

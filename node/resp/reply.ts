@@ -4,14 +4,14 @@
  * With `protocol` 2, RESP3 types fall back to their RESP2 form (maps and sets to arrays, doubles to bulk strings, …).
  * Source: the RESP specification, redis.io/docs/latest/develop/reference/protocol-spec.
  *
- * Any command is aborted as soon as its reply exceeds `replyLimit` or its client's output limit.
+ * Any command is aborted as soon as its reply exceeds `maxReplyBytes` or its client's output limit.
  * This is needed because a short command can request more than fits in memory (SRANDMEMBER, MGET with a repeated key, EXEC).
  */
 
 import { OperatingError } from "../base/errors.ts";
-import { replyLimit } from "./limits.ts";
 import { lackOfMemory } from "./memory-shortage.ts";
 import { formatShortestDouble } from "./shortest-double.ts";
+import type { WorkingMemory } from "./working-memory.ts";
 
 const INITIAL_BYTES = 64 * 1024;
 /** The largest buffer that `clear` keeps for reuse. It is enough for one turn of a thousand connections. */
@@ -41,6 +41,8 @@ export class ReplyWriter {
   outputLimitBytes = Number.POSITIVE_INFINITY;
   /** The offset at which the current size-limited reply began. Infinity between replies. */
   #start = 0;
+  /** The memory that the reply and its command draw on. The borrower of a shared writer sets it before each use. */
+  memory: WorkingMemory;
   /** False in a replay, where nothing may be refused for want of memory. */
   readonly isLimited: boolean;
   /** Commands call this to check for memory. It is `checkReplyRoom` if `isLimited`, and otherwise does nothing. */
@@ -50,9 +52,10 @@ export class ReplyWriter {
    * @param options.isLimited Pass false for a log replay. Its replies are discarded, and a limit must not change a command's
    * original outcome.
    */
-  constructor(options: { readonly isLimited: boolean } = { isLimited: true }) {
+  constructor(memory: WorkingMemory, options: { readonly isLimited: boolean } = { isLimited: true }) {
+    this.memory = memory;
     this.isLimited = options.isLimited;
-    this.checkRoom = options.isLimited ? checkReplyRoom : () => {};
+    this.checkRoom = options.isLimited ? (sizeBytes) => checkReplyRoom(this.memory, sizeBytes) : () => {};
   }
 
   /** Starts a command's reply. The size limits apply until `end` is called. Returns the position for `rewind`. */
@@ -306,7 +309,7 @@ export class ReplyWriter {
   /** @throws OperatingError `CommandRefused`; what was written before this reply is kept. */
   #grow(sizeBytes: number): void {
     const needed = this.length + sizeBytes;
-    const refusal = this.#findRefusal(needed - this.#start);
+    const refusal = this.#requestGrowth(needed - this.#start);
     const isTooLong = refusal !== undefined;
     if (isTooLong) this.length = this.#start;
     const old = this.buf;
@@ -319,23 +322,26 @@ export class ReplyWriter {
     if (isTooLong) throw refusal;
   }
 
-  #findRefusal(replyBytes: number): OperatingError | undefined {
+  #requestGrowth(replyBytes: number): OperatingError | undefined {
     if (replyBytes > this.outputLimitBytes) return outputLimitPassed();
-    return this.isLimited ? findLackOfRoom(replyBytes) : undefined;
+    return this.isLimited ? requestRoom(this.memory, replyBytes) : undefined;
   }
 }
 
-function findLackOfRoom(sizeBytes: number): OperatingError | undefined {
-  if (sizeBytes > replyLimit.bytes) return replyTooLong();
-  return sizeBytes <= KEPT_BYTES || replyLimit.hasRoom(sizeBytes) ? undefined : lackOfMemory("the reply", sizeBytes);
+/** Tries to make room for a reply of `sizeBytes`. Returns the refusal if that fails. */
+function requestRoom(memory: WorkingMemory, sizeBytes: number): OperatingError | undefined {
+  if (sizeBytes > memory.maxReplyBytes) return replyTooLong(memory);
+  return sizeBytes <= KEPT_BYTES || memory.tryMakeRoom(sizeBytes)
+    ? undefined
+    : lackOfMemory(memory, "the reply", sizeBytes);
 }
 
 /**
  * Checks that a command may use `sizeBytes` to prepare its result. The limits for replies apply.
  * @throws OperatingError `CommandRefused`
  */
-export function checkReplyRoom(sizeBytes: number): void {
-  const refusal = findLackOfRoom(sizeBytes);
+export function checkReplyRoom(memory: WorkingMemory, sizeBytes: number): void {
+  const refusal = requestRoom(memory, sizeBytes);
   if (refusal !== undefined) throw refusal;
 }
 
@@ -343,8 +349,8 @@ export function outputLimitPassed(): OperatingError {
   return new OperatingError("CommandRefused", OUTPUT_LIMIT_TEXT);
 }
 
-export function replyTooLong(): OperatingError {
-  const text = `ERR the reply is too large for this node's memory (at most ${replyLimit.bytes} bytes): ask for less at once`;
+export function replyTooLong(memory: WorkingMemory): OperatingError {
+  const text = `ERR the reply is too large for this node's memory (at most ${memory.maxReplyBytes} bytes): ask for less at once`;
   return new OperatingError("CommandRefused", text);
 }
 

@@ -82,7 +82,7 @@ export class FunctionStore {
   #call(run: CommandRunner, argv: Argv): ReplyValue | typeof OUT_OF_REACH {
     const command = this.#registry.resolve(argv);
     assert(typeof command !== "string", "libraries are kept by commands that exist");
-    this.#reply ??= new ReplyWriter({ isLimited: false });
+    this.#reply ??= new ReplyWriter(run.memory, { isLimited: false });
     const reply = this.#reply;
     reply.clear();
     if (!run.call(command as DataCommand, argv, reply)) return OUT_OF_REACH;

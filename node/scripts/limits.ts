@@ -2,9 +2,10 @@
 
 import { getHeapStatistics } from "node:v8";
 import { OperatingError } from "../base/errors.ts";
-import { commandLimit, replyLimit } from "../resp/limits.ts";
+import { commandLimit } from "../resp/limits.ts";
 import { lackOfMemory } from "../resp/memory-shortage.ts";
 import { transactionLimitBytes } from "../resp/transaction-limit.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 
 const MIB = 1024 * 1024;
 
@@ -40,13 +41,13 @@ export function cacheLimitBytes(): number {
  * Returns the memory limit for one running script's Lua values, including garbage.
  * It is about half of the memory that the node sets aside for commands, and at most 512 MiB.
  */
-function scriptLimitBytes(): number {
-  return Math.min(512 * MIB, 2 * replyLimit.bytes);
+function scriptLimitBytes(memory: WorkingMemory): number {
+  return Math.min(512 * MIB, 2 * memory.maxReplyBytes);
 }
 
 /** Returns the limit on the memory that all sandboxes together retain between script runs. */
-export function keptLimitBytes(): number {
-  return Math.min(512 * MIB, replyLimit.bytes) / 4;
+export function keptLimitBytes(memory: WorkingMemory): number {
+  return Math.min(512 * MIB, memory.maxReplyBytes) / 4;
 }
 
 /** Tracks and limits the memory of a script's writes and published messages, which are buffered until the script commits. */
@@ -59,7 +60,7 @@ export class KeptWrites {
    * Accounts for the memory of one write command or published message of the script.
    * @throws OperatingError `CommandRefused` if the node has no memory for it.
    */
-  add(argumentBytes: number): void {
+  add(memory: WorkingMemory, argumentBytes: number): void {
     this.#argumentBytes += argumentBytes;
     const objectBytes = ++this.#count * WRITE_OBJECT_BYTES;
     if (objectBytes + this.#argumentBytes < this.#measuredAtBytes) return;
@@ -74,7 +75,8 @@ export class KeptWrites {
         `OOM Script has made ${this.#count} writes, this node has no memory for more, and it was rolled back: let each call write less`,
       );
     }
-    if (!replyLimit.hasRoom(commitBytes)) throw lackOfMemory(`Script has made ${this.#count} writes, and`, commitBytes);
+    if (!memory.tryMakeRoom(commitBytes))
+      throw lackOfMemory(memory, `Script has made ${this.#count} writes, and`, commitBytes);
   }
 }
 
@@ -83,10 +85,11 @@ export function refusal(text: string): OperatingError {
   return new OperatingError("CommandRefused", text);
 }
 
-export function requireScriptMemory(totalBytes: number, moreBytes: number): void {
+export function requireScriptMemory(memory: WorkingMemory, totalBytes: number, moreBytes: number): void {
   if (totalBytes <= UNMEASURED_BYTES) return;
-  const limitBytes = scriptLimitBytes();
+  const limitBytes = scriptLimitBytes(memory);
   if (totalBytes > limitBytes)
     throw refusal(`OOM Script needs more than ${limitBytes} bytes of memory, and was rolled back`);
-  if (moreBytes > UNMEASURED_STEP_BYTES && !replyLimit.hasRoom(moreBytes)) throw lackOfMemory("Script", moreBytes);
+  if (moreBytes > UNMEASURED_STEP_BYTES && !memory.tryMakeRoom(moreBytes))
+    throw lackOfMemory(memory, "Script", moreBytes);
 }

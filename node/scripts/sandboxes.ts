@@ -8,6 +8,7 @@ import { webAssembly } from "../base/wasm/web-assembly.ts";
 import type { ScriptWorld } from "../lua/redis-library.ts";
 import type { RegisteredFunctions } from "../lua/registration.ts";
 import { Sandbox, type ScriptKind } from "../lua/sandbox.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { Catalog, Library } from "./catalog.ts";
 import { keptLimitBytes, MAX_SANDBOXES, refusal, requireScriptMemory } from "./limits.ts";
 import type { Script } from "./script-cache.ts";
@@ -83,8 +84,10 @@ export class Sandboxes {
   isRedis74: (table: number) => boolean = () => false;
   readonly #places = { eval: new Map<number, Workplace>(), function: new Map<number, Workplace>() };
   readonly #clock: Clock;
+  readonly #memory: WorkingMemory;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, memory: WorkingMemory) {
+    this.#memory = memory;
     this.#clock = clock;
   }
 
@@ -151,7 +154,7 @@ export class Sandboxes {
     for (const { places, table } of all.splice(MAX_SANDBOXES)) places.delete(table);
     const isIdle = ({ lastUsedMs }: Workplace) => Number(grown.lastUsedMs - lastUsedMs >= IDLE_MS);
     all.sort((a, b) => isIdle(a.place) - isIdle(b.place) || a.place.countedBytes - b.place.countedBytes);
-    let roomBytes = keptLimitBytes();
+    let roomBytes = keptLimitBytes(this.#memory);
     for (const { places, table, place } of all) {
       if (place.countedBytes > roomBytes) places.delete(table);
       else roomBytes -= place.countedBytes;
@@ -160,7 +163,11 @@ export class Sandboxes {
 }
 
 /** Returns the environment for compiling a script or loading a library. The code cannot call commands, and is never paused. */
-export function loadingWorld(clock: Clock, log: ScriptWorld["log"], limit: { ms: number; text: string }): ScriptWorld {
+export function loadingWorld(
+  { clock, memory }: { readonly clock: Clock; readonly memory: WorkingMemory },
+  log: ScriptWorld["log"],
+  limit: { ms: number; text: string },
+): ScriptWorld {
   // The CPU time limit starts at the first call of `wantsPause`, so that creating the sandbox does not count.
   let deadlineMs: number | undefined;
   return {
@@ -171,7 +178,8 @@ export function loadingWorld(clock: Clock, log: ScriptWorld["log"], limit: { ms:
       return false;
     },
     pause: () => Promise.resolve(),
-    requireMemory: requireScriptMemory,
+    memory,
+    requireMemory: (totalBytes, moreBytes) => requireScriptMemory(memory, totalBytes, moreBytes),
     call: (_, reply) => reply.error("ERR redis.call/pcall can only be called inside a script invocation"),
     mayCall: () => false,
     log,

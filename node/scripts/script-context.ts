@@ -16,6 +16,7 @@ import type { PermissionsCache } from "../meta/acl/permissions.ts";
 import { DATABASE_COUNT } from "../meta/tables/databases.ts";
 import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import { KeptWrites, requireScriptMemory } from "./limits.ts";
 
 export const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
@@ -96,7 +97,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
   hasWritten = false;
   pauseCount = 0;
   readonly log: ScriptWorld["log"];
-  readonly requireMemory = requireScriptMemory;
+  readonly memory: WorkingMemory;
   readonly #parts: ContextParts;
   readonly #isReadOnly: boolean;
   readonly #user: Caller | undefined;
@@ -111,6 +112,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
 
   constructor(run: CommandRunner, script: { readonly argv: Argv; readonly isReadOnly: boolean }, parts: ContextParts) {
     this.run = run;
+    this.memory = run.memory;
     this.log = parts.log;
     this.#parts = parts;
     this.#isReadOnly = script.isReadOnly;
@@ -122,6 +124,10 @@ export class ScriptContext implements ScriptWorld, CallingScript {
 
   get table(): number {
     return this.run.table;
+  }
+
+  requireMemory(totalBytes: number, moreBytes: number): void {
+    requireScriptMemory(this.memory, totalBytes, moreBytes);
   }
 
   wantsPause(): boolean {
@@ -197,7 +203,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
   }
 
   afterCommit(effect: () => void, sizeBytes: number): void {
-    this.#kept.add(sizeBytes);
+    this.#kept.add(this.memory, sizeBytes);
     this.run.afterCommit(() => this.#hasEffects && effect());
   }
 
@@ -215,7 +221,7 @@ export class ScriptContext implements ScriptWorld, CallingScript {
     if (isWrite && this.#isReadOnly) return READ_ONLY;
     if (!reply.isRedis74 && reading?.asksToWait(argv))
       return `ERR ${argv.text(0)} command is not allowed with BLOCK option from scripts`;
-    if (isWrite) this.#kept.add(argv.sizeBytes());
+    if (isWrite) this.#kept.add(this.memory, argv.sizeBytes());
     if (!this.run.call(command, argv, reply)) return ERRORS.nonLocalKey;
     if (isWrite && !isRefusedWrite(reply)) this.hasWritten = true;
     return undefined;

@@ -10,6 +10,7 @@ import type { ScriptLogLevel, ScriptWorld } from "../lua/redis-library.ts";
 import type { Invocation } from "../lua/sandbox.ts";
 import { PermissionsCache } from "../meta/acl/permissions.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { Attendance, PreparedScript, ScriptNeed } from "./attendance.ts";
 import { LOAD_MS, SHORT_RUN_MS } from "./limits.ts";
 import { loadingWorld, Sandboxes } from "./sandboxes.ts";
@@ -55,10 +56,12 @@ export class ScriptRunner {
   #scriptCount = 0;
   #logSecond = 0;
   readonly #logLines = new SharedLimit(MAX_LOG_LINES_A_SECOND);
+  readonly #memory: WorkingMemory;
 
-  constructor(clock: Clock, log: Logger) {
+  constructor(clock: Clock, log: Logger, memory: WorkingMemory) {
+    this.#memory = memory;
     const registry = new CommandRegistry<never>(dataCommands);
-    this.sandboxes = new Sandboxes(clock);
+    this.sandboxes = new Sandboxes(clock, memory);
     this.#clock = clock;
     this.#log = log;
     this.directory = { resolve: (argv) => registry.resolve(argv), nodeCommands: new Map() };
@@ -79,7 +82,8 @@ export class ScriptRunner {
 
   /** Returns the environment for compiling a script or loading a library. */
   loadingWorld(table: number, timeoutText: string, limitMs = LOAD_MS): ScriptWorld {
-    return loadingWorld(this.#clock, (level, text) => this.#writeLog(table, level, text), {
+    const deps = { clock: this.#clock, memory: this.#memory };
+    return loadingWorld(deps, (level, text) => this.#writeLog(table, level, text), {
       ms: limitMs,
       text: timeoutText,
     });

@@ -17,6 +17,7 @@ import type { StandbyState } from "../meta/tables/standby.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { RefusalReply } from "../resp/memory-shortage.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { Announcer } from "./changes/announcer.ts";
 import type { KeyChanges } from "./changes/key-changes.ts";
 import type { FollowerOutcome, FollowerRead } from "./follower-read.ts";
@@ -141,6 +142,7 @@ export interface SlotExecutor {
 }
 
 export interface Executors {
+  readonly memory: WorkingMemory;
   /** Absent where no scripts run. */
   readonly scriptRuns?: ScriptRuns;
   /** The node's lease. Commands run if it was held when their turn began. Their replies may be sent only while it is held. */

@@ -37,11 +37,12 @@ export class FieldReaper implements ExpiredFields {
   readonly #node: ShardNode;
   readonly #shards: Shards;
   readonly #hash = new Hash();
-  readonly #reply = new ReplyWriter({ isLimited: false });
+  readonly #reply: ReplyWriter;
 
   constructor(node: ShardNode, shards: Shards) {
     this.#node = node;
     this.#shards = shards;
+    this.#reply = new ReplyWriter(node.deps.memory, { isLimited: false });
   }
 
   async removeSome({ table, slot }: SlotSpace, key: DatabaseKey): Promise<number | undefined> {

@@ -20,6 +20,8 @@ import type { Transaction } from "../engine/transaction.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { StandbyState } from "../meta/tables/standby.ts";
 import { ReplyWriter } from "../resp/reply.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
+import { UNMEASURED_MEMORY } from "../resp/working-memory.ts";
 import type { Announcer } from "./changes/announcer.ts";
 import { KeyChanges } from "./changes/key-changes.ts";
 import { KeyspaceEvents } from "./changes/keyspace-events.ts";
@@ -58,6 +60,7 @@ export interface FinishedRun {
 }
 
 export interface ShardNodeDeps {
+  readonly memory: WorkingMemory;
   readonly log: Binlog;
   readonly clock: Clock;
   /** The node's time source. The default is a NodeTime that no other machine corrects. */
@@ -100,10 +103,10 @@ export class ShardNode {
   readonly sampler = new KeySampler((table, slot) => this.findSlot(table, slot)?.data);
   readonly stamp: MutableStamp = { nowMs: 0, seed: 0, level: 1, mayMiss: true };
   readonly emptyPolls = new EmptyPolls();
-  /** The reusable context for commands. `tx` is set before each use. */
+  /** The reusable context for commands. `reply` and `tx` are set before each use. */
   readonly context: MutableContext = {
     argv: new Argv(),
-    reply: new ReplyWriter(),
+    reply: new ReplyWriter(UNMEASURED_MEMORY),
     tx: undefined as never,
     table: 0 as TableId,
     emptyPolls: this.emptyPolls,
@@ -149,11 +152,11 @@ export class ShardNode {
   readonly draftQueues = new NamedQueues();
   /** Replays that read ahead now (replay/read-ahead.ts). */
   readingAheadCount = 0;
-  readonly stages: Stages = new Stages(this);
+  readonly stages: Stages;
   /** Scratch objects for replays: the entry header, the arguments, and a reply that is discarded. */
   readonly header = new EntryHeader();
   readonly replayArgv = new Argv();
-  readonly replayReply = new ReplyWriter({ isLimited: false });
+  readonly replayReply: ReplyWriter;
   /** Keys that reading commands found, and did not find, on this node. */
   readonly keyspace = { hits: 0, misses: 0 };
   readonly #tableKeyspaces = new Map<TableId, KeyspaceCounts>();
@@ -169,6 +172,8 @@ export class ShardNode {
   constructor(deps: ShardNodeDeps) {
     this.deps = deps;
     this.log = deps.log;
+    this.stages = new Stages(this);
+    this.replayReply = new ReplyWriter(deps.memory, { isLimited: false });
     this.activity = deps.activity ?? new Activity();
     this.#nodeTime = deps.time ?? new NodeTime();
     this.lease = new Lease(deps.clock);

@@ -7,6 +7,7 @@ import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { StandbyState } from "../meta/tables/standby.ts";
+import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { Announcer } from "./changes/announcer.ts";
 import type { Executors } from "./executor.ts";
 import { type FollowerOutcome, type FollowerRead, readOnFollower } from "./follower-read.ts";
@@ -48,6 +49,10 @@ export class Shards implements Executors {
 
   get leaderships(): ShardNode["leaderships"] {
     return this.#node.leaderships;
+  }
+
+  get memory(): WorkingMemory {
+    return this.#node.deps.memory;
   }
 
   get account(): ShardNode["account"] {

@@ -178,8 +178,8 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "converting one value": ["MAX_UNPAUSED_MS", "RISKY_STALL_MS"],
   "| compiling": ["scripts/limits: LOAD_MS", "RELOAD_MS"],
   "memory of a script": [
-    "scripts/limits: {, # * replyLimit.bytes}",
-    "scripts/limits: {Math.min(# * MIB, 2 * replyLimit} * MIB",
+    "scripts/limits: {, # * memory.maxReplyBytes}",
+    "scripts/limits: {Math.min(# * MIB, 2 * memory} * MIB",
     "scripts/limits: UNMEASURED_BYTES",
   ],
   "writes and messages of a script": ["WRITE_OBJECT_BYTES", "1 / {objectBytes > HEAP_LIMIT_BYTES / #}"],
@@ -189,8 +189,8 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "have not confirmed": ["sharing-queue: WINDOW_BYTES"],
   "cached Lua states": [
     "MAX_SANDBOXES",
-    "scripts/limits: 1 / {replyLimit.bytes) / #}",
-    "scripts/limits: {Math.min(# * MIB, replyLimit.bytes)} * MIB / {replyLimit.bytes) / #}",
+    "scripts/limits: 1 / {memory.maxReplyBytes) / #}",
+    "scripts/limits: {Math.min(# * MIB, memory.maxReplyBytes)} * MIB / {memory.maxReplyBytes) / #}",
     "sandboxes: IDLE_MS",
   ],
   "`redis.log`": ["MAX_LOG_LINES_A_SECOND", "redis-library: MAX_LOG_BYTES"],

@@ -13,6 +13,7 @@ import { Decoder } from "../../node/resp/decoder.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
 import { replyEnd } from "../../node/resp/reply-scan.ts";
 import { PLAIN_REPLIES, type ReplyFormat, ReplyParser } from "../../operator/redis/reply-parser.ts";
+import { testMemory } from "../support/limits/test-memory.ts";
 import { budget } from "../support/random-budget.ts";
 
 /** A decoded value. `redis-parser` does not distinguish simple from bulk strings, or the two kinds of null. */
@@ -230,7 +231,7 @@ test("the command decoder finds the same commands as redis-parser, however the i
 
 test("redis-parser reads the values that the reply writer was given, wherever the writer's buffer grows", () => {
   const property = fc.property(replies, fc.nat(200), (samples, freeBytes) => {
-    const writer = new ReplyWriter();
+    const writer = new ReplyWriter(testMemory);
     writer.raw(Buffer.alloc(writer.buf.length - freeBytes));
     const start = writer.begin();
     for (const sample of samples) sample.write(writer);

@@ -9,6 +9,7 @@ import { Engine } from "../../node/engine/engine.ts";
 import { engineOptions } from "../../node/engine/engine-options.ts";
 import { generationRange, KIND_PAGE, recordKeyOffset } from "../../node/engine/format/key-codec.ts";
 import type { StoreEntry } from "../../node/engine/store/store.ts";
+import { testMemory } from "../support/limits/test-memory.ts";
 import { createDiskStore, putAll } from "../support/storage/disk-stores.ts";
 import { unpackSet } from "./release-set.ts";
 import { releasePath } from "./releases.ts";
@@ -37,6 +38,7 @@ test.each([
   await released.close();
   const store = createDiskStore(engineName, join(directory, "copy"));
   const engine = new Engine(engineOptions(1024 * 1024), {
+    memory: testMemory,
     store,
     clock: new SystemClock(),
     log: { syncExecuted: async () => {} },

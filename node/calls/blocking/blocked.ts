@@ -27,7 +27,7 @@ import { type DatabaseKey, nameOf } from "../../meta/tables/databases.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
 import type { Executors, Outcome, SlotExecutor } from "../../shard/executor.ts";
 import { RESTORING } from "../replies/refusals.ts";
-import { type Reply, render } from "../replies/replies.ts";
+import { type Reply, render, renderShort } from "../replies/replies.ts";
 import type { TableHolds } from "../scripts/table-holds.ts";
 import type { CommandCall } from "../slot-call.ts";
 import { OFFER_MS, Offer, type PopClient } from "./offer.ts";
@@ -126,7 +126,7 @@ export class BlockedCalls {
   readonly reserved = new ReservedKeys();
   readonly #clock: Clock;
   readonly #holds: Pick<TableHolds, "find" | "wait">;
-  readonly #executors: Pick<Executors, "find">;
+  readonly #executors: Pick<Executors, "find" | "memory">;
   /** The TYPE command that checks a touched key. Its flags are removed, so that it counts as no keyspace hit or miss. */
   readonly #typeCommand: DataCommand = { ...commandNamed("type"), flags: [], countsLookups: false };
   readonly #ttlCommand: DataCommand = { ...commandNamed("pttl"), flags: [], countsLookups: false };
@@ -138,7 +138,7 @@ export class BlockedCalls {
   /** The keys that a microtask will serve. */
   readonly #due = new Set<WatchedKey>();
 
-  constructor(clock: Clock, executors: Pick<Executors, "find">, holds: Pick<TableHolds, "find" | "wait">) {
+  constructor(clock: Clock, executors: Pick<Executors, "find" | "memory">, holds: Pick<TableHolds, "find" | "wait">) {
     this.#holds = holds;
     this.#executors = executors;
     this.#clock = clock;
@@ -345,7 +345,7 @@ export class BlockedCalls {
     // Only a move such as BLMOVE keeps all its keys in the retry, so only a move can still span slots.
     const isAcross = call.isAcross && retry.argv === call.argv;
     let outcome = "block" as Outcome;
-    const bytes = render(call.protocol, (reply) => {
+    const bytes = render(this.#executors.memory, call.protocol, (reply) => {
       reply.isRedis74 = call.table.isRedis74;
       outcome = isAcross
         ? executor.executeAcross(retry, reply, call.table)
@@ -379,7 +379,7 @@ export class BlockedCalls {
 
   /** Sets a timer that serves the key's waiters when the key expires. No command touches the key at that moment. */
   #awaitExpiry(watched: WatchedKey): void {
-    const ttl = render(2, (reply) => watched.executor.execute(this.#ttlCommand, askOf("PTTL", watched), reply));
+    const ttl = renderShort(2, (reply) => watched.executor.execute(this.#ttlCommand, askOf("PTTL", watched), reply));
     const ttlMs = ttl.length === 0 ? EXPIRY_RETRY_MS : Number(ttl.toString("latin1", 1));
     if (ttlMs !== -1) watched.expiry = this.#clock.after(Math.max(1, ttlMs), () => this.#serveAgain(watched));
   }
@@ -387,7 +387,7 @@ export class BlockedCalls {
   #hasType(watched: WatchedKey, group: string): boolean {
     const wanted = WANTED_TYPES[group];
     if (wanted === undefined) return true;
-    const type = render(2, (reply) => watched.executor.execute(this.#typeCommand, askOf("TYPE", watched), reply));
+    const type = renderShort(2, (reply) => watched.executor.execute(this.#typeCommand, askOf("TYPE", watched), reply));
     // If TYPE gave no reply, let the waiter's own command run. That command meets the same problem and handles it.
     return type.length === 0 || type.toString("latin1") === wanted;
   }
@@ -447,7 +447,7 @@ function countElements({ executor }: WatchedKey, { command, argv }: Retry): numb
   const position = present(findKeyPositions(command.keys, argv)?.[0], "the key of a blocked pop");
   const question = splitKeyByKey(command, argv).ask({ position }, "WAIT");
   let outcome = "block" as Outcome;
-  const answer = render(2, (reply) => {
+  const answer = renderShort(2, (reply) => {
     outcome = executor.execute(readyCommand, question, reply);
   });
   if (outcome === "block" || outcome === "miss") return outcome;
@@ -487,7 +487,7 @@ export type Release = "timeout" | "error" | "restoring" | { readonly error: stri
 
 /** Returns the reply of a blocked command that ends without being served. */
 export function releaseReply({ command, protocol }: CommandCall, how: Release): Buffer {
-  return render(protocol, (reply) => {
+  return renderShort(protocol, (reply) => {
     if (typeof how === "object") reply.error(how.error);
     else if (how === "error") reply.error(UNBLOCKED);
     else if (how === "restoring") reply.error(RESTORING);

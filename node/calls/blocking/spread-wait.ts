@@ -25,7 +25,7 @@ import { Parts } from "../multi-slot/parts.ts";
 import type { TableCommand } from "../multi-slot/split.ts";
 import type { CallWorld, OpenCall } from "../open-call.ts";
 import { errorReply, NOT_SERVED } from "../replies/refusals.ts";
-import { render } from "../replies/replies.ts";
+import { render, renderShort } from "../replies/replies.ts";
 import { type CommandCall, commandCall, LED_SLOTS, type RunningTask, type TaskCall, taskCall } from "../slot-call.ts";
 import { releaseReply } from "./blocked.ts";
 import { UNBLOCK_WAIT_MS } from "./blocking-wait.ts";
@@ -218,7 +218,7 @@ export class SpreadWait {
     const error = replies.find(isErrorReply);
     // Entries that a consumer group has delivered must reach the consumer, even if another stream returned an error.
     if (served.length === 0 || (error !== undefined && !command.isWrite)) return error;
-    return render(protocol, (reply) => {
+    return render(this.#deps.world.memory, protocol, (reply) => {
       if (protocol === 2) reply.array(served.length);
       else reply.map(served.length);
       for (const one of served) reply.raw(one, lineEnd(one, 0));
@@ -284,7 +284,7 @@ export class SpreadWait {
     const hasLeft = this.#isGone || (isWoken && this.#released === "silently");
     if (!hasLeft || split.putBack === undefined) return reply;
     await this.#putBack(key, split.putBack(reply));
-    return render(2, (nil) => nil.nilArray());
+    return renderShort(2, (nil) => nil.nilArray());
   }
 
   async #putBack({ slot }: SlotKey, write: Argv): Promise<void> {

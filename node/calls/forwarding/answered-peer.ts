@@ -140,7 +140,8 @@ export class AnsweredPeer implements OfferedNode {
   onWatch(id: number, message: WatchMessage): void {
     const call = this.#watchCallOf(message);
     const attempt = (reply: ReplyWriter) => call && this.#deps.world.local.attempt(call, AT_ONCE, reply);
-    const isMade = call !== undefined && this.#hasRoomFor(call) && render(2, attempt).length > 0;
+    const isMade =
+      call !== undefined && this.#hasRoomFor(call) && render(this.#deps.world.memory, 2, attempt).length > 0;
     this.#link.send("watchReply", id, { watchId: isMade ? this.#keep(call) : undefined });
   }
 
@@ -204,7 +205,7 @@ export class AnsweredPeer implements OfferedNode {
   ): void {
     const { turn } = this.#deps.world;
     let open: OpenCall | undefined;
-    const bytes = render(typeof requested === "object" ? requested.protocol : 2, (reply) => {
+    const bytes = render(this.#deps.world.memory, typeof requested === "object" ? requested.protocol : 2, (reply) => {
       open = this.#call(key, requested, reply);
     });
     if (open !== undefined) {

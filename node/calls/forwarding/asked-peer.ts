@@ -18,7 +18,7 @@ import {
   WATCH_MARKS_VERSION,
 } from "../../wire/protocol-version.ts";
 import { outcomeUnknownText } from "../replies/refusals.ts";
-import { render } from "../replies/replies.ts";
+import { renderShort } from "../replies/replies.ts";
 import { isBlocking, LARGE_BYTES, LED_SLOTS, type SlotCall } from "../slot-call.ts";
 import { AbandonedCall, type AskedCall, AskedRuns } from "./asked-runs.ts";
 import { ForwardRoom, isLarge } from "./forward-room.ts";
@@ -234,11 +234,11 @@ export class AskedPeer {
 }
 
 function answerWatchBroken(asked: AskedCall): void {
-  const bytes = render(asked.call.protocol, (reply) => reply.nilArray());
+  const bytes = renderShort(asked.call.protocol, (reply) => reply.nilArray());
   asked.onReply(bytes, 0, bytes.length);
 }
 
 function answerError(asked: AskedCall, text: string): void {
-  const bytes = render(asked.call.protocol, (reply) => reply.error(text));
+  const bytes = renderShort(asked.call.protocol, (reply) => reply.error(text));
   asked.onReply(bytes, 0, bytes.length);
 }

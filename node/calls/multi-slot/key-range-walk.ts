@@ -14,6 +14,7 @@ import { takeNextKey } from "../../commands/keys/scan-pages.ts";
 import { KeyPage } from "../../commands/multi-slot/key-page.ts";
 import { commandNamed } from "../../commands/registry.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { CallWorld } from "../open-call.ts";
 import { render } from "../replies/replies.ts";
 import { type CallTarget, commandCall, type RunningTask, type SlotCall } from "../slot-call.ts";
@@ -34,13 +35,15 @@ export class KeyRangeWalk {
   readonly #argv: Argv;
   readonly #range: KeyRange;
   readonly #page: KeyPage;
+  readonly #memory: WorkingMemory;
 
   constructor(world: CallWorld, { table, protocol, argv }: Omit<CallTarget, "slot"> & { argv: Argv }, range: KeyRange) {
+    this.#memory = world.memory;
     this.#calls = new WalkCalls(world, table.id);
     this.#target = { table, protocol };
     this.#argv = argv;
     this.#range = range;
-    this.#page = new KeyPage(range);
+    this.#page = new KeyPage(this.#memory, range);
   }
 
   /** Starts the walk over the whole table. The task's reply is the client's reply. */
@@ -83,11 +86,11 @@ export class KeyRangeWalk {
   }
 
   #replyKeys(): Buffer {
-    return render(this.#target.protocol, (reply) => this.#page.write(reply));
+    return render(this.#memory, this.#target.protocol, (reply) => this.#page.write(reply));
   }
 
   #replyWithValues(): Promise<Buffer> {
-    const keys = new KeyList();
+    const keys = new KeyList(this.#memory);
     for (const key of this.#page.keys()) keys.push(key.toString("latin1"));
     return this.#calls.readValues({ ...this.#target, argv: this.#argv }, keys, takeNextKey(keys, this.#range.limit));
   }

@@ -69,7 +69,9 @@ export class OrderedWalk {
       const reply = await (scan.kind === "scan" ? this.#scan(scan) : this.#list(scan));
       if (!reply.equals(NO_INDEX_REPLY)) return reply;
       const walked = await calls.follow(withoutIndex);
-      return scan.kind !== "keys" || isErrorReply(walked) ? walked : await calls.finish(sortKeysReply(walked));
+      return scan.kind !== "keys" || isErrorReply(walked)
+        ? walked
+        : await calls.finish(sortKeysReply(this.#world.memory, walked));
     });
   }
 
@@ -107,7 +109,7 @@ export class OrderedWalk {
     // Quarantined data lack the slots that their node never held.
     const slots = met.filter((slot) => assignments?.[slot]?.replicas.length !== 0);
     if (slots.every((slot) => this.#peerOf(slot) === undefined)) return this.#mergeSlots(request, slots);
-    const merge = mergeLeaders({ ...request, layout: table }, this.#groupByLeader(slots));
+    const merge = mergeLeaders({ ...request, layout: table, memory: this.#world.memory }, this.#groupByLeader(slots));
     return this.#drive(merge, (questions) => Promise.all(questions.map((one) => this.#askLeader(one))));
   }
 
@@ -177,7 +179,7 @@ export class OrderedWalk {
         keyPieceCommand,
         pieceQuestion(argv, question),
       );
-    const merge = mergeSlots({ ...request, layout: table, maxBytes }, slots);
+    const merge = mergeSlots({ ...request, layout: table, memory: this.#world.memory, maxBytes }, slots);
     return this.#drive(merge, (questions) => this.#calls.ask(questions.map(callOf)));
   }
 

@@ -3,7 +3,6 @@
  * can execute at once run with no other command between them. The size limit of one reply applies to all their replies together.
  */
 
-import { replyLimit } from "../../resp/limits.ts";
 import { outputLimitPassed, replyTooLong } from "../../resp/reply.ts";
 import type { CallOrigin } from "../call-origin.ts";
 import { Lane } from "../lane.ts";
@@ -65,7 +64,7 @@ export class Parts {
     lane.origin = this.#origin;
     lane.askedLimitBytes = this.#outputLimitBytes;
     let open: OpenCall | undefined;
-    const bytes = render(call.protocol, (reply) => {
+    const bytes = render(this.#world.memory, call.protocol, (reply) => {
       open = lane.call(call, reply);
     });
     if (open === undefined) {
@@ -100,12 +99,12 @@ export class Parts {
 
   #count(bytes: Buffer): Buffer {
     this.#repliedBytes += bytes.length;
-    if (this.#repliedBytes > Math.min(replyLimit.bytes, this.#outputLimitBytes)) this.cancel();
+    if (this.#repliedBytes > Math.min(this.#world.memory.maxReplyBytes, this.#outputLimitBytes)) this.cancel();
     return bytes;
   }
 
   #checkSize(): void {
-    if (this.#repliedBytes > replyLimit.bytes) throw replyTooLong();
+    if (this.#repliedBytes > this.#world.memory.maxReplyBytes) throw replyTooLong(this.#world.memory);
     if (this.#repliedBytes > this.#outputLimitBytes) throw outputLimitPassed();
   }
 }

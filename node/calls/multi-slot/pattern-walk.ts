@@ -32,7 +32,7 @@ import { chooseError, isErrorReply, lineEnd } from "../../resp/reply-scan.ts";
 import type { Pace } from "../local-slots.ts";
 import type { CallWorld } from "../open-call.ts";
 import { errorReply } from "../replies/refusals.ts";
-import { render } from "../replies/replies.ts";
+import { renderShort } from "../replies/replies.ts";
 import { commandCall, type RunningTask, type SlotCall } from "../slot-call.ts";
 import type { TableView } from "../tables.ts";
 import { Parts } from "./parts.ts";
@@ -116,7 +116,7 @@ export class PatternWalk {
     if (hasMore())
       this.#positions.save(table.id, this.#name, { slotIndex: this.#slotIndex, cursor: this.#cursor, found });
     else this.#positions.forget(table.id, this.#name);
-    return render(2, (reply) => reply.integer(this.#deletedCount));
+    return renderShort(2, (reply) => reply.integer(this.#deletedCount));
   }
 
   /** Finds the next keys, or returns an error reply. */

@@ -10,7 +10,7 @@ import { commandNamed } from "../../commands/registry.ts";
 import type { DataCommand } from "../../commands/table/command.ts";
 import { headerNumber, isErrorReply, isNilReply } from "../../resp/reply-scan.ts";
 import type { CallWorld } from "../open-call.ts";
-import { render } from "../replies/replies.ts";
+import { renderShort } from "../replies/replies.ts";
 import { type CallTarget, commandCall } from "../slot-call.ts";
 import { Parts } from "./parts.ts";
 
@@ -39,7 +39,7 @@ export async function askRandomKey(world: CallWorld, request: KeyRequest, random
   }
   for (;;) {
     const slot = drawByWeight(keyCounts, random.nextFloat());
-    if (slot === undefined) return render(protocol, (reply) => reply.nil());
+    if (slot === undefined) return renderShort(protocol, (reply) => reply.nil());
     const [reply] = (await parts.ask([commandCall({ table, slot, protocol }, command, argv)])) as [Buffer];
     if (!isNilReply(reply)) return reply;
     // The slot's keys have expired or were deleted since they were counted. Draw another slot.

@@ -121,7 +121,7 @@ export class SplitCalls {
     }
     if (kind === "keys") return this.#start(what, (calls) => this.#runOnLeaders(what, calls));
     let task: RunningTask | undefined;
-    const error = render(what.protocol, (reply) => {
+    const error = render(this.#world.memory, what.protocol, (reply) => {
       task = this.#walkTable(what, reply);
     });
     return task ?? { reply: Promise.resolve(error) };
@@ -168,7 +168,7 @@ export class SplitCalls {
     const replies = running.run(calls);
     if (replies instanceof Promise) {
       const later = replies.then((all: readonly Buffer[]) =>
-        all.some((one) => one.length === 0) ? STOPPED : render(protocol, (into) => join(all, into)),
+        all.some((one) => one.length === 0) ? STOPPED : render(this.#world.memory, protocol, (into) => join(all, into)),
       );
       return command.isWrite ? { reply: later } : { reply: later, finishNow: () => running.cancel() };
     }
@@ -248,7 +248,7 @@ export class SplitCalls {
       "only a command that says so is sent to all leaders",
     );
     const pick = this.#random.nextFloat();
-    return render(protocol, (reply) => joinLeaders({ join: fanOut.join, pick }, replies, reply));
+    return render(this.#world.memory, protocol, (reply) => joinLeaders({ join: fanOut.join, pick }, replies, reply));
   }
 
   /**
@@ -281,7 +281,7 @@ export class SplitCalls {
   async #scanOn(what: TableCommand, join: ScanJoin, calls: WalkCalls): Promise<Buffer> {
     const parts = new Parts(this.#world);
     while (!join.isDone) join.add((await calls.ask([questionOf(what, join)], parts))[0] as Buffer);
-    return render(what.protocol, (reply) => join.write(reply));
+    return render(this.#world.memory, what.protocol, (reply) => join.write(reply));
   }
 }
 

@@ -2,6 +2,8 @@
 
 import { copyOfRange } from "../../base/bytes/bytes.ts";
 import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
+import { UNMEASURED_MEMORY } from "../../resp/working-memory.ts";
 import type { PopClient } from "../blocking/offer.ts";
 import { errorReply, STALE_READ, UNCOMMITTED_READ } from "./refusals.ts";
 
@@ -40,8 +42,9 @@ const spareWriters: ReplyWriter[] = [];
  * Calls `write` with a temporary writer, and returns the written bytes in their own buffer.
  * @throws OperatingError `CommandRefused`
  */
-export function render(protocol: Protocol, write: (reply: ReplyWriter) => void): Buffer {
-  const reply = spareWriters.pop() ?? new ReplyWriter();
+export function render(memory: WorkingMemory, protocol: Protocol, write: (reply: ReplyWriter) => void): Buffer {
+  const reply = spareWriters.pop() ?? new ReplyWriter(memory);
+  reply.memory = memory;
   reply.protocol = protocol;
   reply.begin();
   try {
@@ -52,6 +55,11 @@ export function render(protocol: Protocol, write: (reply: ReplyWriter) => void):
     reply.outputLimitBytes = Number.POSITIVE_INFINITY;
     spareWriters.push(reply);
   }
+}
+
+/** Like `render`, for a reply that is always too short to need a memory check, such as a nil, a number or an error. */
+export function renderShort(protocol: Protocol, write: (reply: ReplyWriter) => void): Buffer {
+  return render(UNMEASURED_MEMORY, protocol, write);
 }
 
 /** Returns the reply as one buffer, for callers that must parse it. */

@@ -11,8 +11,8 @@
 
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Rests, RunPauses } from "../../base/rests.ts";
-import { replyLimit } from "../../resp/limits.ts";
 import { OUTPUT_LIMIT_TEXT, replyTooLong } from "../../resp/reply.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { LongRun, SlotExecutor } from "../../shard/executor.ts";
 import { type BlockedCalls, type LocalOwner, reportRefusal } from "../blocking/blocked.ts";
 import { NO_MEMORY } from "../replies/refusals.ts";
@@ -60,6 +60,7 @@ interface Progress {
 }
 
 interface LongRunsDeps {
+  readonly memory: WorkingMemory;
   readonly clock: Clock;
   readonly backlog: Backlog;
   readonly rests: Rests;
@@ -127,7 +128,7 @@ export class LongRuns {
   #queueStep(entry: Entry, progress: Progress): void {
     const job = () => {
       if (this.#running.get(entry) !== progress) return;
-      if ((entry.call.isWrite && progress.sizeBytes <= MEASURE_BYTES) || hasMemoryFor(progress))
+      if ((entry.call.isWrite && progress.sizeBytes <= MEASURE_BYTES) || tryGrantMemory(this.#deps.memory, progress))
         this.#step(entry, progress);
       else this.#awaitMemory(entry, progress);
     };
@@ -138,7 +139,7 @@ export class LongRuns {
     const { run, pieces } = progress;
     const fromMs = this.#deps.clock.monotonicMs();
     let outcome = "more" as ReturnType<LongRun["step"]>;
-    const piece = render(entry.call.protocol, (reply) => {
+    const piece = render(this.#deps.memory, entry.call.protocol, (reply) => {
       reply.outputLimitBytes = entry.owner.outputLimitBytes;
       reply.isRedis74 = entry.call.table.isRedis74;
       outcome = run.step(reply);
@@ -157,7 +158,8 @@ export class LongRuns {
       if (run.writtenSlots !== undefined) entry.call.writtenSlots = run.writtenSlots;
       entry.owner.onExecuted(pieces);
       this.#deps.blocked.serve();
-    } else if (progress.sizeBytes > replyLimit.bytes) this.#fail(entry, replyTooLong().message);
+    } else if (progress.sizeBytes > this.#deps.memory.maxReplyBytes)
+      this.#fail(entry, replyTooLong(this.#deps.memory).message);
     else if (progress.sizeBytes > entry.owner.outputLimitBytes) this.#fail(entry, OUTPUT_LIMIT_TEXT);
     else if (run.blocker === "lock") this.#awaitLock(entry, progress);
     else if (outcome === "miss") void run.loaded().then(() => this.#queueStep(entry, progress));
@@ -210,9 +212,9 @@ function hasMetShortage({ refusal }: SlotExecutor): boolean {
   return refusal?.reason === "limit" && refusal.isShortage === true;
 }
 
-function hasMemoryFor(progress: Progress): boolean {
+function tryGrantMemory(memory: WorkingMemory, progress: Progress): boolean {
   if (progress.sizeBytes < progress.grantedBytes) return true;
-  if (!replyLimit.hasRoom(SPARE_BYTES)) return false;
+  if (!memory.tryMakeRoom(SPARE_BYTES)) return false;
   progress.grantedBytes = progress.sizeBytes + MEASURE_BYTES;
   return true;
 }

@@ -7,6 +7,7 @@
 
 import type { TableId } from "../../meta/ids.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { type Dependency, NO_DEPENDENCY, TurnDependencies } from "../replies/dependencies.ts";
 
 /** A callback that is called once for a reply: with undefined if the reply may be sent, or with the error to send instead. */
@@ -49,7 +50,7 @@ const SHORT_TURNS = 256;
 
 export class Turn {
   /** The shared buffer to which all participants append the turn's replies. */
-  reply = new ReplyWriter();
+  reply: ReplyWriter;
   dependencies = new TurnDependencies();
   /** Counts the turns that have ended. */
   number = 0;
@@ -57,7 +58,7 @@ export class Turn {
   answeredCount = 0;
   /** Whether logs or snapshots wait for room on a link. */
   isLinkBehind: () => boolean = () => false;
-  #spare = new ReplyWriter();
+  #spare: ReplyWriter;
   #spareClaims = new TurnDependencies();
   readonly #gate: TurnGate | undefined;
   /** Run after the participants, when the turn is in the log. */
@@ -79,7 +80,13 @@ export class Turn {
    * @param append writes the turn's entries to the log.
    * @param fail receives an exception from the end of a turn. The node must then stop.
    */
-  constructor(append: () => string | undefined, fail: (error: unknown) => void, gate?: TurnGate) {
+  constructor(
+    append: () => string | undefined,
+    fail: (error: unknown) => void,
+    { memory, gate }: { readonly memory: WorkingMemory; readonly gate?: TurnGate },
+  ) {
+    this.reply = new ReplyWriter(memory);
+    this.#spare = new ReplyWriter(memory);
     this.#gate = gate;
     this.#append = append;
     this.#fail = fail;

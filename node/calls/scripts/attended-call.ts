@@ -208,7 +208,7 @@ export class AttendedCall {
     const [hold, replies] = [this.#hold, this.#replies];
     this.#checkHold();
     let outcome = "done" as Attempt;
-    const bytes = render(call.protocol, (reply) => {
+    const bytes = render(executors.memory, call.protocol, (reply) => {
       const run = () => attempt(call, { ...AT_ONCE, origin: this.#owner.origin }, reply);
       runner.attendance = this.#attendance;
       try {

@@ -63,7 +63,7 @@ export class Scripting {
   constructor(deps: ScriptingDeps) {
     const { clock, log, bus, routes, executors } = deps;
     const runs = () => present(executors.scriptRuns, "slots that run scripts");
-    const runner = new ScriptRunner(clock, log);
+    const runner = new ScriptRunner(clock, log, deps.executors.memory);
     runner.sandboxes.isRedis74 = (table) => deps.tables.get(table as TableId)?.isRedis74 === true;
     runner.stepLimitMs = () => deps.account.shares.stepLimitMs;
     const running = new RunningScripts(routes);

@@ -28,7 +28,7 @@ export interface SlicedCallDeps {
   readonly clock: Clock;
   readonly backlog: Backlog;
   readonly runner: ScriptRunner;
-  readonly executors: Pick<Executors, "activity" | "find">;
+  readonly executors: Pick<Executors, "activity" | "find" | "memory">;
   readonly limitMs: () => number;
   readonly attendance: Attendance;
   readonly origin: CallOrigin | undefined;
@@ -46,7 +46,7 @@ export class SlicedCall implements Slices {
   readonly #hold: Hold;
   readonly #deps: SlicedCallDeps;
   readonly #steps: readonly BatchStep[];
-  readonly #reply = new ReplyWriter();
+  readonly #reply: ReplyWriter;
   /** When the present slice began. Undefined between slices. */
   #sliceFromMs: number | undefined;
 
@@ -55,6 +55,7 @@ export class SlicedCall implements Slices {
     this.#hold = hold;
     this.#deps = deps;
     this.#steps = stepsOf(call);
+    this.#reply = new ReplyWriter(deps.executors.memory);
     this.#reply.protocol = call.protocol;
     this.#reply.isRedis74 = call.table.isRedis74;
     this.#reply.outputLimitBytes = deps.outputLimitBytes;

@@ -14,7 +14,6 @@ import type { Argv } from "../../base/argv.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { NO_MEMORY } from "../../calls/replies/refusals.ts";
 import type { Decoder } from "../../resp/decoder.ts";
-import { replyLimit } from "../../resp/limits.ts";
 import type { ClientMemory } from "./client-memory.ts";
 import type { MemoryShare } from "./memory-share.ts";
 import type { MemoryUse } from "./memory-use.ts";
@@ -133,9 +132,12 @@ export class Admission {
     const nowMs = this.#clock.monotonicMs();
     const share = this.#use.findShare();
     const replyBytes = Math.max(LEAST_ROOM_BYTES, READ_COPIES * share.largestReplyBytes);
-    const guessedBytes = Math.min(replyBytes * (share.countAdmitted(nowMs) + 1), GUESSED_PART * replyLimit.workBytes);
+    const guessedBytes = Math.min(
+      replyBytes * (share.countAdmitted(nowMs) + 1),
+      GUESSED_PART * this.#memory.working.capacityBytes,
+    );
     const neededBytes = this.#memory.headroomFor(share) + guessedBytes + (isLarge ? copiesOf(argv) * sizeBytes : 0);
-    const hasRoom = replyLimit.hasRoom(neededBytes);
+    const hasRoom = this.#memory.working.tryMakeRoom(neededBytes);
     if (hasRoom) {
       this.#memory.uncheckedBytes = 0;
       this.#creditBytes = LEAST_ROOM_BYTES;
@@ -144,7 +146,7 @@ export class Admission {
       if (isLarge || this.#waitingSinceMs !== undefined) share.servedMs = nowMs;
     }
     const mayRun = hasRoom || WITHOUT_ROOM.has(argv.text(0).toLowerCase());
-    if (mayRun || this.#isOverdue(share, nowMs)) {
+    if (mayRun || this.#noteWait(share, nowMs)) {
       this.release();
       return mayRun ? "run" : "refuse";
     }
@@ -185,11 +187,11 @@ export class Admission {
     const wholeBytes = (1 + copiesOf(argv)) * sizeBytes;
     const isBehind = share.first !== undefined && share.first.waiter !== this && nowMs < share.first.untilMs;
     if (share.promisedBytes > 0) share.servedMs = nowMs;
-    const isOverdue = this.#isOverdue(share, nowMs);
+    const isOverdue = this.#noteWait(share, nowMs);
     // The size may be an estimate. So if this is the table's only upload, memory for its copies is required only once it has
     // fully arrived.
     const neededBytes = share.promisedBytes === 0 || isOverdue ? sizeBytes : share.promisedBytes + wholeBytes;
-    if ((!isBehind || isOverdue) && replyLimit.hasRoom(this.#memory.headroomFor(share) + neededBytes)) {
+    if ((!isBehind || isOverdue) && this.#memory.working.tryMakeRoom(this.#memory.headroomFor(share) + neededBytes)) {
       this.release();
       this.#promise = { share, sizeBytes: wholeBytes, arrivedBytes: -1 };
       share.promisedBytes += wholeBytes;
@@ -228,7 +230,8 @@ export class Admission {
     this.#promise = undefined;
   }
 
-  #isOverdue(share: MemoryShare, nowMs: number): boolean {
+  /** Records that the command waits for memory, and returns whether it has waited too long. */
+  #noteWait(share: MemoryShare, nowMs: number): boolean {
     this.#waitingSinceMs ??= nowMs;
     const waitedMs = nowMs - this.#waitingSinceMs;
     if (waitedMs >= STARVING_MS) this.#memory.noteStarving(share);

@@ -97,7 +97,7 @@ export class Backpressure {
       this.#noRoomSinceMs = undefined;
       return false;
     }
-    const room = this.#memory.roomToGrow();
+    const room = this.#memory.requestGrowth();
     if (room === "none") this.#noRoomSinceMs ??= this.#clock.monotonicMs();
     else if (room === "free") this.#noRoomSinceMs = undefined;
     return room === "free";

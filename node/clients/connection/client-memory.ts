@@ -11,7 +11,7 @@
  */
 
 import type { TableId } from "../../meta/ids.ts";
-import { replyLimit } from "../../resp/limits.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { type MemoryHolder, MemoryShare } from "./memory-share.ts";
 import { chooseVictims, StallWatch } from "./memory-victims.ts";
 
@@ -31,6 +31,7 @@ const RESERVE_PART = 1 / 4;
 export type MemoryOwner = TableId | "admin" | "anonymous";
 
 export interface ClientMemoryDeps {
+  readonly working: WorkingMemory;
   /** Calls back when no client is being served. */
   readonly atTurnEnd: (run: () => void) => void;
   /** Whether the cluster has more than one table. */
@@ -43,6 +44,8 @@ export class ClientMemory {
   usedBytes = 0;
   /** Clients are throttled while `usedBytes` exceeds this limit. */
   readonly limitBytes: number;
+  /** The node's working memory, of which the clients' buffers are a part. */
+  readonly working: WorkingMemory;
   evictedCount = 0;
   /**
    * The total size of large replies since the last successful check for free memory.
@@ -69,6 +72,7 @@ export class ClientMemory {
 
   constructor(limitBytes: number, deps: ClientMemoryDeps) {
     this.limitBytes = limitBytes;
+    this.working = deps.working;
     this.#deps = deps;
   }
 
@@ -164,7 +168,8 @@ export class ClientMemory {
     const victims = chooseVictims(candidates, { excessBytes, shareBytes: this.#shareBytes });
     // `usedBytes` can be too high, because a pub/sub message is stored once but counted for each subscriber.
     // So check the process's real free memory too.
-    if (victims.length === 0 || replyLimit.hasRoom((starving.length > 0 ? 1 : RESERVE_PART) * this.limitBytes)) return;
+    if (victims.length === 0 || this.working.tryMakeRoom((starving.length > 0 ? 1 : RESERVE_PART) * this.limitBytes))
+      return;
     this.#close(victims, "evicted: it neither sends nor reads, and the node is short of the memory that it holds");
   }
 

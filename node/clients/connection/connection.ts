@@ -90,6 +90,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   readonly #decoder = new Decoder();
   readonly #guard = new OutputGuard();
   readonly #memory: MemoryUse;
+  readonly #maxReplyBytes: number;
   readonly #admission: Admission;
   readonly #pressure: Backpressure;
   readonly #command: CommandRun;
@@ -125,6 +126,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     this.#output = new Output(socket, { statistics: deps.statistics, time: this.#time }, () => this.#onDrain());
     session.lane.caller = this;
     session.receiver = this;
+    this.#maxReplyBytes = deps.memory.working.maxReplyBytes;
     this.#memory = new MemoryUse(this, deps.memory);
     this.#admission = new Admission(this, this.#memory, deps);
     const decoder = this.#decoder;
@@ -382,7 +384,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   }
 
   get outputLimitBytes(): number {
-    return replyCutoffBytes(this.#deps.outputLimits(this.session));
+    return replyCutoffBytes(this.#deps.outputLimits(this.session), this.#maxReplyBytes);
   }
 
   get #isOverTime(): boolean {

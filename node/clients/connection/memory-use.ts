@@ -3,7 +3,6 @@
  * connection must wait because that table holds too much.
  */
 
-import { replyLimit } from "../../resp/limits.ts";
 import type { Access } from "../auth/access.ts";
 import type { BufferUse } from "../client.ts";
 import type { ClientMemory, MemoryOwner } from "./client-memory.ts";
@@ -40,7 +39,7 @@ export class MemoryUse implements MemoryHolder {
   share: MemoryShare;
   readonly #user: MemoryUser;
   readonly #memory: ClientMemory;
-  /** The value of `heldBytes` when `roomToGrow` last found free process memory. */
+  /** The value of `heldBytes` when `requestGrowth` last found free process memory. */
   #grantedBytes = 0;
 
   constructor(user: MemoryUser, memory: ClientMemory) {
@@ -112,12 +111,12 @@ export class MemoryUse implements MemoryHolder {
    * the client memory is full, only one throttled client at a time may grow, and the others get "later".
    * Even that client must leave enough process memory free for other clients.
    */
-  roomToGrow(): "free" | "later" | "none" {
+  requestGrowth(): "free" | "later" | "none" {
     if (!this.#user.session.access.isAuthenticated) return "none";
     if (!this.isFull) return "free";
     if (this.mustWait()) return "later";
     if (Math.abs(this.#grantedBytes - this.heldBytes) < GROWTH_STEP_BYTES && this.#grantedBytes > 0) return "free";
-    if (!replyLimit.hasRoom(this.#memory.limitBytes / 2)) return "none";
+    if (!this.#memory.working.tryMakeRoom(this.#memory.limitBytes / 2)) return "none";
     this.#grantedBytes = this.heldBytes;
     return "free";
   }

@@ -4,7 +4,7 @@
  */
 
 import type { Clock } from "../../base/clock.ts";
-import { replyLimit } from "../../resp/limits.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 
 export interface OutputLimits {
   /** More than this closes the client at once; 0 for no limit. */
@@ -41,8 +41,8 @@ const PUBSUB_ROOM_BYTES = 8 * 1024 * 1024;
  * `isThrottled` alone does not prove that, because a message is stored once but counted for each subscriber.
  * @param isThrottled Whether the client memory is full and the subscriber's table holds more than its share.
  */
-export function limitSubscribers(limits: OutputLimits, isThrottled: boolean): OutputLimits {
-  return isThrottled && !replyLimit.hasRoom(PUBSUB_ROOM_BYTES) ? SHORT_PUBSUB_LIMITS : limits;
+export function limitSubscribers(limits: OutputLimits, isThrottled: boolean, memory: WorkingMemory): OutputLimits {
+  return isThrottled && !memory.tryMakeRoom(PUBSUB_ROOM_BYTES) ? SHORT_PUBSUB_LIMITS : limits;
 }
 
 /** A connection's commands wait while its unsent output exceeds this size, so that a slow reader slows only itself. */
@@ -56,8 +56,8 @@ export const OVER_HARD_LIMIT = "output buffer beyond its hard limit";
 const MIN_STOPPED_BYTES = 4 * 1024 * 1024;
 
 /** Returns the size at which the building of one reply is aborted. Returns Infinity if only the node's memory limits it. */
-export function replyCutoffBytes({ hardBytes }: OutputLimits): number {
-  return hardBytes === 0 || hardBytes >= replyLimit.bytes
+export function replyCutoffBytes({ hardBytes }: OutputLimits, maxReplyBytes: number): number {
+  return hardBytes === 0 || hardBytes >= maxReplyBytes
     ? Number.POSITIVE_INFINITY
     : Math.max(hardBytes, MIN_STOPPED_BYTES);
 }

@@ -350,7 +350,7 @@ export class Dispatcher {
     }
     const place = this.#takePlace({ client, plan, argv: argv.own(), begunMs, queued });
     void later
-      .then((write) => render(session.protocol, write))
+      .then((write) => render(this.#deps.calls.memory, session.protocol, write))
       .catch((error: unknown) => errorReply(failureText(error, this.#deps.log)))
       .then((bytes) => place.answer([bytes]));
     return "stall";

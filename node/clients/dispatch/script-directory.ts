@@ -77,7 +77,7 @@ function sessionOf(script: CallingScript, { calls, services }: NodeCommandDeps):
   const table = tableOf(script, { calls });
   // Run KEYS inside the script. A separate call would deadlock, because the script holds the table.
   const listKeys = () => {
-    const keys = render(2, (reply) => script.callData(Argv.of("keys", "*"), reply));
+    const keys = render(calls.memory, 2, (reply) => script.callData(Argv.of("keys", "*"), reply));
     if (isErrorReply(keys)) throw refusal(String(readReplyValue(keys)));
     return Promise.resolve(keys);
   };

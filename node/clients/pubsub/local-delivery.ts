@@ -4,6 +4,7 @@
  */
 
 import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
+import { UNMEASURED_MEMORY } from "../../resp/working-memory.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
 import type { Audience } from "./audience.ts";
 
@@ -16,7 +17,7 @@ const WORDS = {
 export class LocalDelivery {
   /** Messages given to connections. */
   deliveredCount = 0;
-  readonly #out = new ReplyWriter({ isLimited: false });
+  readonly #out = new ReplyWriter(UNMEASURED_MEMORY, { isLimited: false });
   #audience: Audience | undefined;
   #run: Publication[] = [];
 

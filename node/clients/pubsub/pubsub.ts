@@ -6,6 +6,7 @@ import type { TimeAccount } from "../../base/time/time-account.ts";
 import type { Calls } from "../../calls/calls.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { Announcer, Publication } from "../../shard/changes/announcer.ts";
 import { EventSettings } from "./event-settings.ts";
 import { Interests } from "./interests.ts";
@@ -28,6 +29,7 @@ export class PubSub implements Announcer {
   readonly settings: EventSettings;
   readonly limitBytes: number;
   readonly account: TimeAccount;
+  readonly memory: WorkingMemory;
   readonly #file: SettingsFile | undefined;
 
   constructor(deps: { readonly calls: Calls; readonly clock: Clock; readonly log: Logger }, options: PubSubOptions) {
@@ -35,6 +37,7 @@ export class PubSub implements Announcer {
     this.limitBytes = limitBytes;
     const { calls, clock, log } = deps;
     this.account = calls.account;
+    this.memory = calls.memory;
     const { bus, turn, backlog, tables } = calls;
     this.#file = dataDirectory === undefined ? undefined : new SettingsFile(dataDirectory, log);
     this.settings = new EventSettings({ bus, clock, file: this.#file });

@@ -15,6 +15,7 @@ import type { TableView } from "../../calls/tables.ts";
 import type { LaterReply } from "../../commands/table/command.ts";
 import { matchesGlob } from "../../datatypes/glob.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
 import { MAX_NAME_BYTES, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/bus/pubsub.ts";
 import type { SessionPubSub } from "../commands/connection/pubsub-port.ts";
@@ -46,6 +47,7 @@ export interface SubscriberSession {
 }
 
 export interface SubscriberDeps {
+  readonly memory: WorkingMemory;
   readonly interests: Interests;
   readonly publisher: Publisher;
   readonly settings: EventSettings;
@@ -291,7 +293,7 @@ export class Subscriber implements SessionPubSub, Hearer {
   }
 
   #pushConfirmations(word: string, confirmations: readonly Confirmation[]): void {
-    this.push(render(this.protocol, (out) => writeConfirmations(out, word, confirmations)));
+    this.push(render(this.#deps.memory, this.protocol, (out) => writeConfirmations(out, word, confirmations)));
   }
 }
 

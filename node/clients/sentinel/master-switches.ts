@@ -9,7 +9,7 @@
 
 import type { Clock, Timer } from "../../base/clock.ts";
 import { isSameData } from "../../base/plain-data.ts";
-import { render } from "../../calls/replies/replies.ts";
+import { renderShort } from "../../calls/replies/replies.ts";
 import { DEFAULT_TABLE, type TableView } from "../../calls/tables.ts";
 import type { TopologyNode } from "../../meta/topology/topology.ts";
 import type { ClientList } from "../admin/client-list.ts";
@@ -122,7 +122,7 @@ function hears({ session: { access }, audience }: Listener, table: TableView): b
 
 function send({ session, audience }: Listener, message: string): void {
   const isPattern = audience.kind === "pattern";
-  const bytes = render(session.protocol, (out) => {
+  const bytes = renderShort(session.protocol, (out) => {
     out.push(isPattern ? 4 : 3);
     out.bulkText(isPattern ? "pmessage" : "message");
     if (isPattern) out.bulk(Buffer.from(audience.name, "latin1"));

@@ -7,6 +7,7 @@ import type { Argv } from "../../base/argv.ts";
 import { render } from "../../calls/replies/replies.ts";
 import type { LaterReply } from "../../commands/table/command.ts";
 import { isErrorReply, isNilReply, lineEnd, replyEnd } from "../../resp/reply-scan.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { Session } from "../commands/session.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 
@@ -18,7 +19,7 @@ export interface QueuedCommand {
 
 /** @param data The array of the data commands' replies, or an error or nil if the transaction did not run. */
 export async function completeExec(
-  session: Session,
+  { session, memory }: { readonly session: Session; readonly memory: WorkingMemory },
   commands: readonly QueuedCommand[],
   data: Buffer,
 ): Promise<LaterReply> {
@@ -34,11 +35,11 @@ export async function completeExec(
       continue;
     }
     let later = undefined as void | Promise<LaterReply>;
-    const bytes = render(session.protocol, (reply) => {
+    const bytes = render(memory, session.protocol, (reply) => {
       reply.isRedis74 = session.access.table.isRedis74;
       later = command.execute(session, argv, reply);
     });
-    parts.push(later === undefined ? bytes : render(session.protocol, await later));
+    parts.push(later === undefined ? bytes : render(memory, session.protocol, await later));
   }
   return (reply) => {
     reply.array(parts.length);

@@ -172,7 +172,7 @@ export class Transaction implements SessionTransaction {
     try {
       const data = steps.length > 0 || this.isWatching ? await this.#calls.executeLogged(target, steps) : NO_REPLIES;
       this.unwatch();
-      return await completeExec(this.#session, commands, data);
+      return await completeExec({ session: this.#session, memory: this.#session.lane.world.memory }, commands, data);
     } finally {
       this.isExecuting = false;
     }

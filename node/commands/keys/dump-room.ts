@@ -4,8 +4,8 @@
  */
 
 import { type AdmitSize, RefusedPayload } from "../../datatypes/dump/rdb-reader.ts";
-import { commandLimit, replyLimit } from "../../resp/limits.ts";
-import { lackOfMemory, makeRoom } from "../../resp/memory-shortage.ts";
+import { commandLimit } from "../../resp/limits.ts";
+import { lackOfMemory } from "../../resp/memory-shortage.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { refuseWork } from "../steps/work-memory.ts";
 
@@ -26,9 +26,10 @@ export function createSizeGuard(payloadBytes: number, reply: ReplyWriter): Admit
     if (sizeBytes > MAX_RESTORED_BYTES) throw new RefusedPayload();
     if (sizeBytes <= admittedBytes) return;
     const subject = `the payload unpacks to ${sizeBytes} bytes or more,`;
-    if (!reply.isLimited) makeRoom(COPIES * sizeBytes);
+    if (!reply.isLimited) reply.memory.makeRoom(COPIES * sizeBytes);
     else if (sizeBytes > commandLimit.bytes) refuseWork(reply, `OOM ${subject} which exceeds this node's free memory`);
-    else if (!replyLimit.hasRoom(COPIES * sizeBytes)) throw lackOfMemory(`${subject} and`, COPIES * sizeBytes);
+    else if (!reply.memory.tryMakeRoom(COPIES * sizeBytes))
+      throw lackOfMemory(reply.memory, `${subject} and`, COPIES * sizeBytes);
     admittedBytes = sizeBytes + UNCHECKED_BYTES;
   };
 }

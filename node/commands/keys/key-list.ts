@@ -5,6 +5,7 @@ import { isPauseDue, type Steps } from "../../base/steps.ts";
 import { NO_BYTES, Shortlist } from "../../datatypes/zset/shortlist.ts";
 import { checkReplyRoom, type ReplyWriter } from "../../resp/reply.ts";
 import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { bytesOf, textOf } from "./key-search.ts";
 
 /** Pending keys are encoded into a chunk of RESP bytes once they reach this size. */
@@ -18,6 +19,11 @@ export class KeyList {
   readonly #chunks: Buffer[] = [];
   #newest: string[] = [];
   #chunkedBytes = 0;
+  readonly #memory: WorkingMemory;
+
+  constructor(memory: WorkingMemory) {
+    this.#memory = memory;
+  }
 
   /** @throws OperatingError `CommandRefused` */
   push(key: string): void {
@@ -59,7 +65,7 @@ export class KeyList {
   }
 
   #closeChunk(): void {
-    checkReplyRoom(this.sizeBytes);
+    checkReplyRoom(this.#memory, this.sizeBytes);
     this.#chunks.push(encodeBulks(this.#newest));
     this.#newest = [];
     this.#chunkedBytes = this.sizeBytes;
@@ -69,9 +75,15 @@ export class KeyList {
 /** Sorts keys and keeps the first `limit`. It is the fallback while the ordered index is incomplete. */
 export class KeySorter {
   readonly #list: Shortlist;
+  readonly #memory: WorkingMemory;
 
-  constructor(limit: number, isReverse: boolean) {
-    this.#list = new Shortlist({ limit, isDescending: isReverse, checkRoom: checkReplyRoom });
+  constructor(memory: WorkingMemory, limit: number, isReverse: boolean) {
+    this.#memory = memory;
+    this.#list = new Shortlist({
+      limit,
+      isDescending: isReverse,
+      checkRoom: (sizeBytes) => checkReplyRoom(memory, sizeBytes),
+    });
   }
 
   *add(names: Iterable<BufferRange>): Steps {
@@ -82,7 +94,7 @@ export class KeySorter {
   }
 
   *finish(): Steps<KeyList> {
-    const keys = new KeyList();
+    const keys = new KeyList(this.#memory);
     for (const index of yield* this.#list.orderInSteps()) {
       this.#list.stand(index);
       const key = textOf(this.#list.name);
@@ -94,8 +106,8 @@ export class KeySorter {
 }
 
 /** Returns the reply of KEYS with its keys in order. */
-export function* sortKeysReply(reply: Buffer): Steps<Buffer> {
-  const sorter = new KeySorter(Number.POSITIVE_INFINITY, false);
+export function* sortKeysReply(memory: WorkingMemory, reply: Buffer): Steps<Buffer> {
+  const sorter = new KeySorter(memory, Number.POSITIVE_INFINITY, false);
   yield* sorter.add(findBulks(reply, lineEnd(reply, 0)));
   return yield* (yield* sorter.finish()).render();
 }

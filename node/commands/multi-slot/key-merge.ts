@@ -11,6 +11,7 @@
 
 import type { SlotLayout } from "../../meta/slot.ts";
 import type { KeyRanges } from "../../meta/tables/key-ranges.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { KeyList } from "../keys/key-list.ts";
 import { type KeyPiece, LEADER_PIECE, type PieceRequest, SLOT_PIECE } from "../keys/key-piece.ts";
 import { END, type KeySearch, searchFrom } from "../keys/key-search.ts";
@@ -23,6 +24,7 @@ const FIRST_SLOT_KEYS = STEP.keys / 64;
 const READ_AHEAD_KEYS = 65_536;
 
 export interface MergeRequest extends PieceRequest {
+  readonly memory: WorkingMemory;
   readonly layout: SlotLayout;
   /** The page ends early once its keys reach this size. */
   readonly maxBytes?: number;
@@ -90,7 +92,7 @@ class Source {
 class Merge {
   readonly #request: MergeRequest;
   readonly #sizing: Sizing;
-  readonly #keys = new KeyList();
+  readonly #keys: KeyList;
   /** The source with the first `head` is on top. */
   readonly #heap: Source[];
   /** The sources to read in the next rounds. Always empty for a Range table. */
@@ -103,6 +105,7 @@ class Merge {
     const { search, layout } = request;
     this.#request = request;
     this.#sizing = sizing;
+    this.#keys = new KeyList(request.memory);
     this.#areRanges = layout.ranges !== undefined;
     this.#slotCount = shares.reduce((sum, { length }) => sum + length, 0);
     // The starts are equal or in order, so this is a heap already.

@@ -8,6 +8,7 @@ import { type BufferRange, viewOf } from "../../base/bytes/bytes.ts";
 import { NO_BYTES, type Shortlist } from "../../datatypes/zset/shortlist.ts";
 import { checkReplyRoom, type ReplyWriter } from "../../resp/reply.ts";
 import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { createPage, isInRange, replyPage } from "../elements/name-range.ts";
 import type { KeyRange } from "../keys/key-ranges.ts";
 
@@ -18,9 +19,9 @@ export class KeyPage {
   readonly #range: KeyRange;
   readonly #page: Shortlist;
 
-  constructor(range: KeyRange) {
+  constructor(memory: WorkingMemory, range: KeyRange) {
     this.#range = range;
-    this.#page = createPage(range, checkReplyRoom);
+    this.#page = createPage(range, (sizeBytes) => checkReplyRoom(memory, sizeBytes));
   }
 
   /** Builds the SCAN that continues at `cursor` in a slot, in the database of the client's command. */

@@ -11,7 +11,7 @@ import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
 import { radixSortIndexes } from "../../base/radix-sort.ts";
 import { finishSteps, isPauseDueAfterCopy, type Steps } from "../../base/steps.ts";
 import { FULL_PAGES_LEVEL } from "../../datatypes/collections/collection.ts";
-import { makeRoom } from "../../resp/memory-shortage.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { DataCommand, DataContext, ElementSlicing } from "../table/command.ts";
 import { levelOf } from "../table/levels.ts";
 import { UNMEASURED_BYTES } from "./work-memory.ts";
@@ -51,9 +51,9 @@ export function isReordered({ argv, slicing }: Elements, level: number): boolean
 }
 
 /** Returns the index of each element's first argument, in the order in which the elements are to be applied. */
-export function* orderElements(key: HashKey, elements: Elements): Steps<Uint32Array> {
+export function* orderElements(key: HashKey, elements: Elements, memory: WorkingMemory): Steps<Uint32Array> {
   const { first, count, slicing } = elements;
-  reserve(Uint32Array.BYTES_PER_ELEMENT * count + SORT_BYTES * Math.min(count, WINDOW_ELEMENTS));
+  reserve(memory, Uint32Array.BYTES_PER_ELEMENT * count + SORT_BYTES * Math.min(count, WINDOW_ELEMENTS));
   const order = new Uint32Array(count);
   for (let from = 0; from < count; from += WINDOW_ELEMENTS) {
     const window = order.subarray(from, from + WINDOW_ELEMENTS);
@@ -101,8 +101,8 @@ function reorder(context: DataContext, slicing: ElementSlicing): DataContext {
   const { argv, tx } = context;
   const elements = findElements(slicing, argv);
   if (elements === undefined || !isReordered(elements, levelOf(context))) return context;
-  const order = finishSteps(orderElements(tx.hashKey, elements));
-  reserve(ARGUMENT_BYTES * argv.count);
+  const order = finishSteps(orderElements(tx.hashKey, elements, context.reply.memory));
+  reserve(context.reply.memory, ARGUMENT_BYTES * argv.count);
   const ordered = new Argv(argv.buf, argv.count);
   ordered.database = argv.database;
   for (let i = 0; i < elements.first; i++) ordered.push(argv.start(i), argv.end(i));
@@ -115,6 +115,6 @@ function reorder(context: DataContext, slicing: ElementSlicing): DataContext {
  * Shrinks the cache to make room. It never refuses, because the need is proportional to a command that the node has already
  * accepted.
  */
-function reserve(sizeBytes: number): void {
-  if (sizeBytes > UNMEASURED_BYTES) makeRoom(sizeBytes);
+function reserve(memory: WorkingMemory, sizeBytes: number): void {
+  if (sizeBytes > UNMEASURED_BYTES) memory.makeRoom(sizeBytes);
 }

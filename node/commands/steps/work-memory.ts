@@ -8,8 +8,7 @@
 import { getHeapStatistics } from "node:v8";
 import type { Argv } from "../../base/argv.ts";
 import { OperatingError } from "../../base/errors.ts";
-import { replyLimit } from "../../resp/limits.ts";
-import { lackOfMemory, makeRoom } from "../../resp/memory-shortage.ts";
+import { lackOfMemory } from "../../resp/memory-shortage.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
 import { findKeyPositions, type KeySpec } from "../table/keys.ts";
@@ -51,8 +50,8 @@ export function refuseWork(reply: ReplyWriter, text: string): void {
  */
 export function requireMemory(reply: ReplyWriter, name: string, sizeBytes: number): void {
   if (sizeBytes <= UNMEASURED_BYTES) return;
-  if (!reply.isLimited) makeRoom(sizeBytes);
-  else if (!replyLimit.hasRoom(sizeBytes)) throw lackOfMemory(`'${name}'`, sizeBytes);
+  if (!reply.isLimited) reply.memory.makeRoom(sizeBytes);
+  else if (!reply.memory.tryMakeRoom(sizeBytes)) throw lackOfMemory(reply.memory, `'${name}'`, sizeBytes);
 }
 
 /** Returns `requireMemory` bound to the running command, as a callback for data types, which know only sizes. */

@@ -14,6 +14,8 @@ import { isRecordTree, recordKind, recordPayloadStart } from "../../engine/forma
 import type { Transaction } from "../../engine/transaction.ts";
 import { CHUNK_MAX_BYTES } from "../../engine/trees/page.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
+import { UNMEASURED_MEMORY } from "../../resp/working-memory.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
 import { type Elements, findElements, firstElement, isReordered, orderElements } from "./element-order.ts";
 import { WHOLE_REPLY } from "./reply-part.ts";
@@ -29,7 +31,7 @@ const SLICE_PAUSES = 4;
 const ERROR_MARK = "-".charCodeAt(0);
 
 const record = new LiveRecord();
-const sliceReply = new ReplyWriter();
+const sliceReply = new ReplyWriter(UNMEASURED_MEMORY);
 
 /** The key's value after all slices have run. */
 export interface SlicedValue {
@@ -48,7 +50,7 @@ export interface WriteSlices {
    * Executes the next slice, or repeats it after a MISS. Returns false on an error: the command must then run unsliced.
    * @param level the feature level of the write's entry, the same in all calls.
    */
-  executeNext(tx: Transaction, level: number): boolean;
+  executeNext(tx: Transaction, level: number, memory: WorkingMemory): boolean;
   /** Stores the value in the slot's transaction and writes the command's reply. */
   finish(context: DataContext, made: SlicedValue): void;
 }
@@ -132,9 +134,9 @@ class ElementSlices implements WriteSlices {
     return this.#next === this.#elements.count;
   }
 
-  executeNext(tx: Transaction, level: number): boolean {
+  executeNext(tx: Transaction, level: number, memory: WorkingMemory): boolean {
     if (this.#order === undefined && isReordered(this.#elements, level)) {
-      this.#ordering ??= orderElements(tx.hashKey, this.#elements);
+      this.#ordering ??= orderElements(tx.hashKey, this.#elements, memory);
       for (let i = 0; i < SLICE_PAUSES && this.#order === undefined; i++) {
         const next = this.#ordering.next();
         if (next.done) this.#order = next.value;
@@ -146,6 +148,7 @@ class ElementSlices implements WriteSlices {
     // An invalid element at the start of a slice could be mistaken for an option. Run the command unsliced in that case.
     if (firstElement(slicing, this.#slice) !== first) return false;
     sliceReply.rewind(0);
+    sliceReply.memory = memory;
     this.#command.execute({
       argv: this.#slice,
       reply: sliceReply,

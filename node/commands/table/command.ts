@@ -9,6 +9,7 @@ import type { Transaction } from "../../engine/transaction.ts";
 import type { TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
 import type { SlotLayout } from "../../meta/slot.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { EventRule, MissRule } from "../events/key-events.ts";
 import type { ReplyPart } from "../steps/reply-part.ts";
 import type { EmptyPolls } from "../stream/empty-polls.ts";
@@ -96,6 +97,7 @@ export type ScriptHost = Readonly<
  * All changes are then discarded, and the program may be run again.
  */
 export interface CommandRunner {
+  readonly memory: WorkingMemory;
   /** The id of the table. */
   readonly table: number;
   /** The time that all commands of the transaction see, in ms since 1970. */

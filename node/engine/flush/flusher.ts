@@ -22,7 +22,7 @@ import { type Clock, delay, every, nextTurn, type Timer } from "../../base/clock
 import { codeOf, OperatingError } from "../../base/errors.ts";
 import { SerialQueue } from "../../base/serial-queue.ts";
 import type { Pace } from "../../base/time/pace.ts";
-import { makeRoom } from "../../resp/memory-shortage.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { slotKey } from "../format/key-codec.ts";
 import { decodeSlotRecord } from "../format/slot-record.ts";
@@ -67,6 +67,7 @@ export interface FlusherOptions {
 }
 
 export interface FlusherDeps {
+  readonly memory: WorkingMemory;
   readonly store: Store;
   readonly cache: RecordCache;
   readonly reads: ReadPath;
@@ -84,7 +85,7 @@ export interface FlusherDeps {
    */
   readonly commitIndexOf?: ((space: SlotSpace) => number) | undefined;
   /** Returns whether the disk has room, and may free space first. Called after StoreFull, before the database is reopened. */
-  readonly hasRoom: () => boolean;
+  readonly makeDiskRoom: () => boolean;
   /** Called when a flush has stored marks of dropped generations, so that the collector searches for them. */
   readonly onDroppedMarked: () => void;
   /** Called when a batch with the slot's ordered index has failed, but may still have reached the database. */
@@ -527,7 +528,8 @@ export class Flusher {
    * The memory budget covers only normal batches, and one large command can exceed them.
    */
   #makeRoomFor({ sizeBytes }: StoreBatch): void {
-    if (sizeBytes > this.#options.slotDirtyBytes + 2 * this.#jobBytes) makeRoom(BATCH_COPIES * sizeBytes);
+    if (sizeBytes > this.#options.slotDirtyBytes + 2 * this.#jobBytes)
+      this.#deps.memory.makeRoom(BATCH_COPIES * sizeBytes);
   }
 
   /** Updates a slot after its frozen set was written. The entries that have not changed since the freeze become clean. */
@@ -576,8 +578,8 @@ export class Flusher {
    * is reopened.
    */
   async #reopen(): Promise<boolean> {
-    const { hasRoom, cache } = this.#deps;
-    if (!hasRoom() || this.#isReplaying()) return false;
+    const { makeDiskRoom, cache } = this.#deps;
+    if (!makeDiskRoom() || this.#isReplaying()) return false;
     this.#reopenAtTick = cache.dirty.tick + REOPEN_TICKS;
     return await this.#closeAndOpen();
   }

@@ -29,7 +29,7 @@ import { isStage } from "../../commands/multi-slot/staged-pages.ts";
 import { pageKey, recordKeyOffset } from "../../engine/format/key-codec.ts";
 import { isRecordExpired } from "../../engine/format/record-format.ts";
 import type { Store } from "../../engine/store/store.ts";
-import { replyLimit } from "../../resp/limits.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { StoredSlot } from "../hash/stored-slot.ts";
 import { MAX_ENTRY_BYTES } from "../slot-data.ts";
 
@@ -39,6 +39,7 @@ const READ_BYTES = 256 * 1024;
 const COPY_COUNT = 3;
 
 export interface KeySource {
+  readonly memory: WorkingMemory;
   readonly table: number;
   readonly slot: number;
   readonly generation: number;
@@ -67,7 +68,9 @@ export async function* readKeyEntries(stored: StoredSlot, source: KeySource): As
           const record = { key: key.subarray(recordKeyOffset(key)), value };
           if (isStage(database, record.key)) continue;
           const text = inlineStringOf(value);
-          const command = text ? setCommandOf(record, text) : restoreCommandOf(record, await dump(record, pages, pace));
+          const command = text
+            ? setCommandOf(record, text)
+            : restoreCommandOf(record, await dump(record, pages, source));
           yield encode(header, Object.assign(Argv.of(...command), { database }));
         }
       }
@@ -77,10 +80,10 @@ export async function* readKeyEntries(stored: StoredSlot, source: KeySource): As
   }
 }
 
-async function dump(record: StoredRecord, pages: PageSource, pace: Pace): Promise<Buffer> {
+async function dump(record: StoredRecord, pages: PageSource, { pace, memory }: KeySource): Promise<Buffer> {
   const opened = openStoredKey(record, pages);
   const sizeBytes = moduleTypeOf(opened.record)?.payloadBytes(opened.record) ?? treeBytesOf(opened.record);
-  if (sizeBytes > MAX_ENTRY_BYTES || (sizeBytes > READ_BYTES && !replyLimit.hasRoom(COPY_COUNT * sizeBytes))) {
+  if (sizeBytes > MAX_ENTRY_BYTES || (sizeBytes > READ_BYTES && !memory.tryMakeRoom(COPY_COUNT * sizeBytes))) {
     throw new OperatingError(
       "ValueTooLarge",
       `a value of ${sizeBytes} bytes cannot be saved in lost-writes: it must be below 1 GiB, and needs three times its size in memory; give the node more memory, or copy its data directory and then remove it`,

@@ -120,7 +120,14 @@ export class EngineSlotCopies implements SlotCopies {
   async *readKeys(shard: SlotShard): AsyncIterable<Buffer> {
     const { engine, store } = this.#deps;
     const { generation } = spaceOf(engine, shard);
-    const source = { table: shard.table, slot: shard.slot, generation, store, pace: this.#paceOf(shard) };
+    const source = {
+      table: shard.table,
+      slot: shard.slot,
+      generation,
+      store,
+      memory: engine.memory,
+      pace: this.#paceOf(shard),
+    };
     yield* readKeyEntries(await this.openStored(shard), source);
   }
 

@@ -12,6 +12,7 @@ import { levelOf } from "../../commands/table/levels.ts";
 import { isRecordExpired } from "../../engine/format/record-format.ts";
 import { MISS, type Transaction } from "../../engine/transaction.ts";
 import type { ValueDraft } from "../../engine/transactions/value-draft.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { copyRecord, MAX_MISSES, peekRecord, type SlotData } from "../slot-data.ts";
 
 /** A step ends after this time or this many slices, whichever comes first. */
@@ -46,8 +47,14 @@ export class DraftedWrite {
   #isChanged = false;
   #isAdopted = false;
   #missCount = 0;
+  readonly #memory: WorkingMemory;
 
-  constructor({ command, argv, slices, level }: SlicedCommand, data: SlotData, clock: Clock) {
+  constructor(
+    { command, argv, slices, level }: SlicedCommand,
+    data: SlotData,
+    { clock, memory }: { readonly clock: Clock; readonly memory: WorkingMemory },
+  ) {
+    this.#memory = memory;
     this.#command = command;
     this.#slices = slices;
     this.#level = level;
@@ -117,7 +124,7 @@ export class DraftedWrite {
     if (this.#missCount >= MAX_MISSES) tx.readSynchronously();
     let isRight = true;
     try {
-      if (isSlice) isRight = this.#slices.executeNext(tx, this.#level);
+      if (isSlice) isRight = this.#slices.executeNext(tx, this.#level, this.#memory);
       else if (this.#phase === "new") this.#putOldValue(tx);
       else this.#takeNewValue(tx);
     } catch (thrown) {

@@ -71,7 +71,7 @@ export class LongWrite extends SlotRun {
     const slices = this.#slices;
     if (slices === undefined) return undefined;
     const { deps } = this.node;
-    const drafted = new DraftedWrite({ command, argv, slices, level: deps.level() }, host.data, deps.clock);
+    const drafted = new DraftedWrite({ command, argv, slices, level: deps.level() }, host.data, deps);
     const key = { database: argv.database, key: argv.view(1) };
     if (slices.needsOldValue) this.#forgetKey = host.onTouched(key, () => drafted.close());
     return drafted;

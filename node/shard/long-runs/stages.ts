@@ -21,6 +21,7 @@ import { MISS } from "../../engine/transaction.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { NamedQueues, type QueuePlace } from "../named-queues.ts";
 import { peekRecord, type TransactionStamp } from "../slot-data.ts";
 import type { RunSlot } from "../transactions/run-slot.ts";
@@ -39,6 +40,7 @@ const COMMIT_POLL_MS = 2;
 interface StagesNode {
   readonly deps: {
     readonly clock: Clock;
+    readonly memory: WorkingMemory;
     readonly resolve: (argv: Argv) => Command<never> | string;
     readonly level: () => number;
     readonly onCommandFailed: (error: unknown) => void;
@@ -55,11 +57,12 @@ export class Stages {
   readonly #queues = new NamedQueues();
   /** The slots that may have a stage. */
   readonly #slots = new Set<RunSlot>();
-  readonly #reply = new ReplyWriter({ isLimited: false });
+  readonly #reply: ReplyWriter;
   #timer: Timer | undefined;
 
   constructor(node: StagesNode) {
     this.#node = node;
+    this.#reply = new ReplyWriter(node.deps.memory, { isLimited: false });
   }
 
   /** Joins the queue for the slot's stage. The caller must call `leave` on the result. */

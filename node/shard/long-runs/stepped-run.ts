@@ -27,7 +27,6 @@ import { slotOfKeys } from "../../commands/table/key-slots.ts";
 import { lookups } from "../../datatypes/record.ts";
 import { MISS } from "../../engine/transaction.ts";
 import { type SlotLayout, slotOf } from "../../meta/slot.ts";
-import { replyLimit } from "../../resp/limits.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
 import { REPLY_HEAD_BYTES } from "../changes/keyspace-events.ts";
@@ -84,7 +83,7 @@ export class SteppedRun extends SlotRun {
   readonly #slots = new Map<RunSlot, number>();
   readonly #commands: SteppedCommand[] = [];
   readonly #writes: PreparedWrite[] = [];
-  readonly #reply = new ReplyWriter();
+  readonly #reply = new ReplyWriter(this.node.deps.memory);
   /** The bytes of `#reply` that earlier steps have passed to the caller. */
   #passedBytes = 0;
   #replyHead: Buffer | undefined;
@@ -167,7 +166,7 @@ export class SteppedRun extends SlotRun {
       this.#history.restartCount++;
       return host.refuseForNow();
     }
-    if (node.changes.locks.lastBefore(lock, "all") !== undefined && !replyLimit.hasRoom(SPARE_BYTES)) {
+    if (node.changes.locks.lastBefore(lock, "all") !== undefined && !this.node.deps.memory.tryMakeRoom(SPARE_BYTES)) {
       this.#history.mustRunAlone = true;
       return host.refuseForNow();
     }
@@ -246,7 +245,7 @@ export class SteppedRun extends SlotRun {
       assert(typeof command !== "string" && command.scope === "data", "an effect is a command over data");
       const slot = this.#enter(slotOfKeys(command.keys, argv, this.#layout as SlotLayout));
       const stepped = this.#newCommand(oneSlot(slot.data), stamp);
-      const reply = new ReplyWriter({ isLimited: false });
+      const reply = new ReplyWriter(this.node.deps.memory, { isLimited: false });
       this.#writes.push({ slot, argv, stepped });
       yield* stepped.execute({ command, argv }, reply);
       assert(!isErrorReply(reply.buf), "an effect does what its trial did");

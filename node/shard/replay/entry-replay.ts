@@ -26,7 +26,6 @@ import { LONG_WRITE_ARGUMENTS, sliceWrite, type WriteSlices } from "../../comman
 import type { DataCommand } from "../../commands/table/command.ts";
 import { MISS } from "../../engine/transaction.ts";
 import { MAX_FEATURE_LEVEL } from "../../meta/protocol-version.ts";
-import { makeRoom } from "../../resp/memory-shortage.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { BatchStep } from "../executor.ts";
 import type { DraftedWrite } from "../long-runs/drafted-write.ts";
@@ -97,7 +96,7 @@ export interface LongBatch {
 export function replayEntry(node: ShardNode, target: ReplayTarget, entry: EntryBytes): boolean {
   const { header } = node;
   readHeader(entry.view, entry.start, header);
-  makeRoomFor(entry, COPIES.other);
+  makeRoomFor(node, entry, COPIES.other);
   node.activity.enter(header.table, REPLAY_CODE);
   try {
     begin(node, target, header);
@@ -127,7 +126,7 @@ export function tryOutEntry(node: ShardNode, data: SlotData, entry: EntryBytes):
 export function readLongEntry(node: ShardNode, entry: EntryBytes): LongEntry | undefined {
   const only = entry.end - entry.start < LEAST_LONG_BYTES ? undefined : readOnlyCommand(node, entry);
   if (only === undefined || !sliceWrite(only.command, only.argv)) return undefined;
-  makeRoomFor(entry, COPIES.sliced);
+  makeRoomFor(node, entry, COPIES.sliced);
   const kept = keep(only, entry);
   return { ...kept, slices: sliceWrite(kept.command, kept.argv) };
 }
@@ -165,7 +164,7 @@ export function* replayLongBatch(node: ShardNode, target: ReplayTarget, batch: L
       at = executeNext(node, data, { header, bytes, at, position });
       lasting.endCommand();
     }
-    makeRoomFor(bytes, COPIES.sliced);
+    makeRoomFor(node, bytes, COPIES.sliced);
     isOpen = false;
     commit(target, header, bytes.crc);
     return true;
@@ -181,8 +180,8 @@ export function* replayLongBatch(node: ShardNode, target: ReplayTarget, batch: L
   }
 }
 
-function makeRoomFor({ start, end }: EntryBytes, copies: number): void {
-  if (end - start > UNMEASURED_ENTRY_BYTES) makeRoom(copies * (end - start));
+function makeRoomFor({ deps }: ShardNode, { start, end }: EntryBytes, copies: number): void {
+  if (end - start > UNMEASURED_ENTRY_BYTES) deps.memory.makeRoom(copies * (end - start));
 }
 
 function readOnlyCommand(node: ShardNode, entry: EntryBytes): LongEntry | undefined {
@@ -303,7 +302,7 @@ function executeNext(
     throw unknownEntry(`the command '${replayArgv.text(0)}'`, header);
   }
   if (replayArgv.count > LONG_WRITE_ARGUMENTS)
-    makeRoom(countKeyObjectBytes(command, replayArgv) + COPIES.other * (next - at));
+    deps.memory.makeRoom(countKeyObjectBytes(command, replayArgv) + COPIES.other * (next - at));
   context.argv = replayArgv;
   context.reply = replayReply;
   context.tx = tx;

@@ -172,8 +172,8 @@ async function replayLong(
   const { slices } = entry;
   const { clock } = node.deps;
   const drafted = slices
-    ? new DraftedWrite({ ...entry, slices, level: entry.header.level }, data, clock)
-    : new SteppedReplay(entry, data, clock);
+    ? new DraftedWrite({ ...entry, slices, level: entry.header.level }, data, node.deps)
+    : new SteppedReplay(entry, data, node.deps);
   const pauses = node.account.rests.begin();
   try {
     for (let misses = 0; !slot.isClosed; ) {

@@ -5,6 +5,7 @@ import type { Steps } from "../../base/steps.ts";
 import type { DataContext } from "../../commands/table/command.ts";
 import { MISS } from "../../engine/transaction.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { BatchStep } from "../executor.ts";
 import { oneSlot, SteppedCommand, type StepStamp, takeStep } from "../long-runs/stepped-command.ts";
 import type { SlotData } from "../slot-data.ts";
@@ -15,14 +16,19 @@ export class SteppedReplay {
   readonly loading: Promise<void> = Promise.resolve();
   readonly #step: BatchStep;
   readonly #clock: Clock;
-  readonly #reply = new ReplyWriter({ isLimited: false });
+  readonly #reply: ReplyWriter;
   readonly #steps: Steps;
   #stepped: SteppedCommand | undefined;
 
-  constructor(entry: BatchStep & { readonly header: StepStamp }, data: SlotData, clock: Clock) {
+  constructor(
+    entry: BatchStep & { readonly header: StepStamp },
+    data: SlotData,
+    { clock, memory }: { readonly clock: Clock; readonly memory: WorkingMemory },
+  ) {
     const { nowMs, seed, level } = entry.header;
     this.#step = entry;
     this.#clock = clock;
+    this.#reply = new ReplyWriter(memory, { isLimited: false });
     this.#stepped = new SteppedCommand(oneSlot(data), { nowMs, seed, level });
     this.#steps = this.#prepare(this.#stepped);
   }

@@ -71,7 +71,7 @@ export class IndexWalk {
 
   /** Merges the slots' keys in index order. Returns undefined if a slot has no complete index. */
   *#merge(request: PieceRequest, slots: readonly number[]): TableWalk<KeyPiece<KeyList> | undefined> {
-    const merge = mergeSlots({ ...request, layout: this.#run.reach }, slots);
+    const merge = mergeSlots({ ...request, layout: this.#run.reach, memory: this.#run.memory }, slots);
     let step = merge.next();
     while (!step.done) {
       if (step.value.length === 0 || this.#stepKeys >= STEP_KEYS) yield* this.#pause();
@@ -115,7 +115,7 @@ export class IndexWalk {
 
   *#sortRecords({ search, count }: PieceRequest, slots: readonly number[]): TableWalk<KeyList> {
     const { low, high, isReverse, pattern, type } = search;
-    const sorter = new KeySorter(count, isReverse);
+    const sorter = new KeySorter(this.#run.memory, count, isReverse);
     const isWithin = (key: Buffer) => key.toString("latin1") >= low && key.toString("latin1") < high;
     const rangeOf = (buf: Buffer) => ({ buf, start: 0, end: buf.length });
     yield* new HashWalk(this.#run, {
@@ -142,7 +142,7 @@ export class IndexWalk {
         pieces.push(bytesOf(encodeBulk(name)), value);
         this.#stepKeys += SEEK_KEYS + (value.length >>> 10);
         sizeBytes += value.length;
-        checkReplyRoom(sizeBytes);
+        checkReplyRoom(this.#run.memory, sizeBytes);
       }
     }
     return (reply) => {

@@ -46,6 +46,7 @@ import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { headerNumber, isErrorReply } from "../../resp/reply-scan.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { BatchStep } from "../executor.ts";
 import { readOnlyText } from "../read-only-text.ts";
 import { seedInBatch, writeTimeout } from "../replay/entry-replay.ts";
@@ -139,6 +140,10 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     this.#home = shareOf(home, lastingStamp && home.data.beginLasting(lastingStamp));
     this.#shares = [this.#home];
     this.#current = this.#home;
+  }
+
+  get memory(): WorkingMemory {
+    return this.#node.deps.memory;
   }
 
   get table(): number {

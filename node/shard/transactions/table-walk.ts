@@ -5,6 +5,8 @@ import type { ScanCursors } from "../../commands/keys/scan-cursors.ts";
 import type { TableReach } from "../../commands/table/key-slots.ts";
 import { MISS, type Transaction } from "../../engine/transaction.ts";
 import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
+import { UNMEASURED_MEMORY } from "../../resp/working-memory.ts";
 import type { BatchStep } from "../executor.ts";
 
 /** `walkSteps` yields once for this many yields of the inner generator, which is after one or two milliseconds. */
@@ -12,6 +14,7 @@ const STEP_PAUSES = 16;
 
 /** The methods of the open TableRun (table-run.ts) that a walk uses. */
 export interface TableSlots {
+  readonly memory: WorkingMemory;
   readonly table: number;
   readonly reach: TableReach;
   /** Undefined where the node has no clients. */
@@ -31,7 +34,7 @@ export type Answer = (reply: ReplyWriter) => void;
  */
 export type TableWalk<Result = Answer> = Generator<undefined, Result>;
 
-const slotReply = new ReplyWriter();
+const slotReply = new ReplyWriter(UNMEASURED_MEMORY);
 
 export function enterSlot(run: TableSlots, slot: number, database: number): Transaction {
   const tx = run.transactionOf(slot);
@@ -59,7 +62,7 @@ export function askSlot(
   { slot, protocol }: { readonly slot: number; readonly protocol: Protocol },
   step: BatchStep,
 ): TableWalk<Buffer> {
-  return untilRead(run, () => render(protocol, (reply) => run.runIn(slot, step, reply)));
+  return untilRead(run, () => render(run.memory, protocol, (reply) => run.runIn(slot, step, reply)));
 }
 
 /** Runs `steps`, and yields only once per STEP_PAUSES of its yields. */
@@ -71,8 +74,9 @@ export function* walkSteps<Result>(steps: Steps<Result>): TableWalk<Result> {
   }
 }
 
-export function render(protocol: Protocol, write: (reply: ReplyWriter) => unknown): Buffer {
+export function render(memory: WorkingMemory, protocol: Protocol, write: (reply: ReplyWriter) => unknown): Buffer {
   slotReply.clear();
+  slotReply.memory = memory;
   slotReply.protocol = protocol;
   write(slotReply);
   return Buffer.from(slotReply.buf.subarray(0, slotReply.length));

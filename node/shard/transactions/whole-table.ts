@@ -12,6 +12,7 @@ import { joinLeaders } from "../../commands/multi-slot/leader-join.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { checkReplyRoom, type Protocol, type ReplyWriter } from "../../resp/reply.ts";
 import { isNilReply } from "../../resp/reply-scan.ts";
+import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { BatchStep } from "../executor.ts";
 import { HashWalk } from "./hash-walk.ts";
 import { IndexWalk } from "./index-walk.ts";
@@ -48,7 +49,7 @@ export function* walkTable(run: TableSlots, step: BatchStep, protocol: Protocol)
 
 function* listKeys(run: TableSlots, argv: Argv): TableWalk {
   const filter = readScanOptions(argv.derive("match", argv.view(1)), { from: 0, allowsType: false }) as ScanOptions;
-  const found = new FoundKeys();
+  const found = new FoundKeys(run.memory);
   const count = Number.POSITIVE_INFINITY;
   yield* new HashWalk(run, { ...filter, count, database: argv.database, keep: found.keep }).walk();
   return (reply) => found.write(reply);
@@ -58,7 +59,7 @@ function* scan(run: TableSlots, argv: Argv, slots?: ReadonlySet<number>): TableW
   const cursor = readCursor(argv, 1);
   const options = cursor === undefined ? ERRORS.invalidCursor : readScanOptions(argv, { from: 2, allowsType: true });
   if (typeof options === "string") return (reply) => reply.error(options);
-  const found = new FoundKeys();
+  const found = new FoundKeys(run.memory);
   const walk = new HashWalk(run, { ...options, slots, database: argv.database, keep: found.keep });
   const next = yield* walk.walk(hashCursorOf(cursor ?? 0));
   return (reply) => {
@@ -73,15 +74,20 @@ class FoundKeys {
   readonly #pieces: Buffer[] = [];
   #keyCount = 0;
   #sizeBytes = 0;
+  readonly #memory: WorkingMemory;
+
+  constructor(memory: WorkingMemory) {
+    this.#memory = memory;
+  }
 
   readonly keep = (keys: readonly Buffer[]): undefined => {
-    const piece = render(2, (reply) => {
+    const piece = render(this.#memory, 2, (reply) => {
       for (const key of keys) reply.bulk(key);
     });
     this.#pieces.push(piece);
     this.#keyCount += keys.length;
     this.#sizeBytes += piece.length;
-    checkReplyRoom(this.#sizeBytes);
+    checkReplyRoom(this.#memory, this.#sizeBytes);
   };
 
   write(reply: ReplyWriter): void {

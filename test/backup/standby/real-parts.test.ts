@@ -25,6 +25,7 @@ import { hashSlot } from "../../../node/shard/hash/slot-hash.ts";
 import { MAX_PIECE_BYTES, type StandbySlot } from "../../../node/shard/standby/standby-slot.ts";
 import { ArchiverWorld, DAY_MS, SLOTS } from "../../support/backup/archiver-world.ts";
 import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
+import { testMemory } from "../../support/limits/test-memory.ts";
 import type { ReplicaMachine } from "../../support/replication/replica-machine.ts";
 import { Site } from "../../support/standby/standby-machines.ts";
 
@@ -149,7 +150,8 @@ async function writeMixture(world: ArchiverWorld, options: { isReplicated?: bool
     ];
     for (const line of lines) {
       const argv = Argv.of(...line);
-      const execute = () => replica.shard.execute(registry.resolve(argv) as DataCommand, argv, new ReplyWriter());
+      const execute = () =>
+        replica.shard.execute(registry.resolve(argv) as DataCommand, argv, new ReplyWriter(testMemory));
       while (execute() !== "done") await replica.shard.loaded();
     }
   }

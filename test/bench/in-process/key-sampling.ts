@@ -7,6 +7,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { KeySampler, LARGE_COMMAND_BYTES } from "../../../node/shard/sampling/key-sampler.ts";
+import { testMemory } from "../../support/limits/test-memory.ts";
 import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
 
 const KEYS = 20_000;
@@ -22,7 +23,7 @@ await node.endTurn();
 const { shard } = node.replica(0);
 const command = commandNamed("get");
 const argvs = Array.from({ length: KEYS }, (_, i) => Argv.of("GET", `user:${i}:profile`));
-const reply = new ReplyWriter();
+const reply = new ReplyWriter(testMemory);
 
 function execute(): void {
   node.plane.executors.sampler.countdown = 2 ** 30;

@@ -64,34 +64,34 @@ test("under a stream of garbage, the cache leaves room for fewer collections, an
 test("a request that fits costs no collection, and garbage goes before the cache", () => {
   const { state, account } = setUp();
   state.garbageBytes = 1500;
-  expect([account.hasRoom(500), state.collections]).toEqual([true, 0]);
-  expect([account.hasRoom(900), state.collections]).toEqual([true, 1]);
+  expect([account.tryMakeRoom(500), state.collections]).toEqual([true, 0]);
+  expect([account.tryMakeRoom(900), state.collections]).toEqual([true, 1]);
   expect(state.cacheBytes).toBe(8000);
 });
 
 test("the cache gives up what is missing and the slack, however quickly requests follow each other", () => {
   const { state, account } = setUp();
-  expect([account.hasRoom(4000), state.cacheBytes]).toEqual([true, 5000]);
-  expect([account.hasRoom(7000), state.cacheBytes]).toEqual([true, 2000]);
-  expect([account.hasRoom(9500), state.cacheBytes]).toEqual([true, FLOOR_BYTES]);
+  expect([account.tryMakeRoom(4000), state.cacheBytes]).toEqual([true, 5000]);
+  expect([account.tryMakeRoom(7000), state.cacheBytes]).toEqual([true, 2000]);
+  expect([account.tryMakeRoom(9500), state.cacheBytes]).toEqual([true, FLOOR_BYTES]);
   state.garbageBytes = 9000;
-  expect(account.hasRoom(9500)).toBe(true);
+  expect(account.tryMakeRoom(9500)).toBe(true);
 });
 
 test("memory outside the buffers counts too", () => {
   const { state, account } = setUp();
   state.otherBytes = 9500;
-  expect([account.hasRoom(1500), state.cacheBytes]).toEqual([true, 6000]);
+  expect([account.tryMakeRoom(1500), state.cacheBytes]).toEqual([true, 6000]);
 });
 
 test("a request that can never fit leaves the cache alone", () => {
   const { state, account } = setUp();
-  expect([account.hasRoom(12_001), state.cacheBytes, state.collections]).toEqual([false, 8000, 0]);
+  expect([account.tryMakeRoom(12_001), state.cacheBytes, state.collections]).toEqual([false, 8000, 0]);
 });
 
 test("the floor of the cache and the memory that is always in use are not part of the capacity", () => {
   const { state, account } = setUp();
-  expect([account.hasRoom(9501), account.hasRoom(9501), account.capacityBytes]).toEqual([false, false, 9500]);
+  expect([account.tryMakeRoom(9501), account.tryMakeRoom(9501), account.capacityBytes]).toEqual([false, false, 9500]);
   account.balance();
   expect(state).toMatchObject({ cacheBytes: 8000, spareBytes: 2000, collections: 1 });
 });
@@ -99,17 +99,17 @@ test("the floor of the cache and the memory that is always in use are not part o
 test("garbage from the start does not lower the capacity", () => {
   const { state, account } = setUp();
   Object.assign(state, { usedBytes: 1000, garbageBytes: 1000 });
-  expect(account.hasRoom(10_500)).toBe(true);
+  expect(account.tryMakeRoom(10_500)).toBe(true);
 });
 
 test("while others hold the memory that a request needs, the cache stays, and the request may still fit later", () => {
   const { clock, state, account } = setUp();
   state.usedBytes = 3000;
-  expect([account.hasRoom(9500), account.hasRoom(9500), account.capacityBytes]).toEqual([false, false, 9500]);
+  expect([account.tryMakeRoom(9500), account.tryMakeRoom(9500), account.capacityBytes]).toEqual([false, false, 9500]);
   expect(state).toMatchObject({ cacheBytes: 8000, collections: 1 });
   Object.assign(state, { usedBytes: 2000, garbageBytes: 1000 });
   clock.advance(250);
-  expect(account.hasRoom(9500)).toBe(true);
+  expect(account.tryMakeRoom(9500)).toBe(true);
 });
 
 test("a replay gets the memory of the cache, even if that is not enough", () => {
@@ -121,15 +121,15 @@ test("a replay gets the memory of the cache, even if that is not enough", () => 
 test("requests that must wait for others do not collect each time", () => {
   const { clock, state, account } = setUp();
   Object.assign(state, { cacheBytes: FLOOR_BYTES, usedBytes: 11_000 });
-  expect([account.hasRoom(3000), account.hasRoom(3000), state.collections]).toEqual([false, false, 1]);
+  expect([account.tryMakeRoom(3000), account.tryMakeRoom(3000), state.collections]).toEqual([false, false, 1]);
   Object.assign(state, { usedBytes: 2000, garbageBytes: 9000 });
   clock.advance(250);
-  expect([account.hasRoom(3000), state.collections]).toEqual([true, 2]);
+  expect([account.tryMakeRoom(3000), state.collections]).toEqual([true, 2]);
 });
 
 test("the cache grows back, but not at once into what was requested", () => {
   const { clock, state, account } = setUp();
-  account.hasRoom(7000);
+  account.tryMakeRoom(7000);
   account.balance();
   expect(state.spareBytes).toBe(0);
   clock.advance(30_000);

@@ -2,7 +2,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { memoryBudget } from "../../../node/limits/memory.ts";
 import { MemoryGuard } from "../../../node/limits/memory-guard.ts";
 import { SocketMemory } from "../../../node/limits/socket-memory.ts";
-import { replyLimit } from "../../../node/resp/limits.ts";
 import { lackOfMemory, MemoryShortage } from "../../../node/resp/memory-shortage.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { leadSlots } from "../../support/storage/test-data-plane.ts";
@@ -45,15 +44,20 @@ test("full socket buffers cause a shortage, which ends when they are known to be
   const { files, clock, sockets } = setUp();
   const { plane } = await leadSlots();
   const sweeper = { onLargeReads: undefined };
-  const guard = new MemoryGuard(memoryBudget(LIMIT_BYTES, 0), { clock, plane, sockets, sweeper });
+  const guard = new MemoryGuard(memoryBudget(LIMIT_BYTES, 0), {
+    clock,
+    cache: () => plane.engine.elasticCache,
+    sockets,
+    sweeper,
+  });
   await guard.start();
   onTestFinished(() => guard.stop());
   const hasRoomWith = (stat: string | undefined): boolean => {
     files[STAT] = stat;
     clock.advance(20);
-    return replyLimit.hasRoom(1000);
+    return guard.tryMakeRoom(1000);
   };
   expect(hasRoomWith(statOf(LIMIT_BYTES))).toBe(false);
-  expect(lackOfMemory("a command", 1000)).toBeInstanceOf(MemoryShortage);
+  expect(lackOfMemory(guard, "a command", 1000)).toBeInstanceOf(MemoryShortage);
   expect([hasRoomWith(undefined), hasRoomWith(statOf(0))]).toEqual([false, true]);
 });

@@ -5,6 +5,7 @@ import type { ScriptWorld } from "../../../node/lua/redis-library.ts";
 import { type Invocation, Sandbox } from "../../../node/lua/sandbox.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { decodeReplies } from "../../support/clients/reply-decoder.ts";
+import { testMemory } from "../../support/limits/test-memory.ts";
 
 const MEMORY_BYTES = 4 * 1024 * 1024;
 const [STOP, NO_MEMORY, NO_TIME] = [new Error("stop"), new Error("memory"), new Error("time")];
@@ -18,6 +19,7 @@ function worldOf(parts: Partial<ScriptWorld> = {}, questionCount = 2000): Script
       return false;
     },
     pause: nextTurn,
+    memory: testMemory,
     requireMemory: (totalBytes) => {
       if (totalBytes > MEMORY_BYTES) throw NO_MEMORY;
     },
@@ -38,7 +40,7 @@ function invocationOf(sandbox: Sandbox, source: string): Invocation {
 }
 
 function run(sandbox: Sandbox, source: string, world = worldOf()): unknown {
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   sandbox.run(invocationOf(sandbox, source), world, reply);
   return decodeReplies(reply.buf.subarray(0, reply.length))[0];
 }
@@ -65,7 +67,7 @@ describe("what the world throws", () => {
 
   it("leaves only garbage, however often", () => {
     const invocation = invocationOf(sandbox, "local t = {('x'):rep(3000)} pcall(redis.call, 'stop', t[1])");
-    const reply = new ReplyWriter();
+    const reply = new ReplyWriter(testMemory);
     for (let i = 0; i < 3000; i++) {
       try {
         sandbox.run(invocation, worldOf(), reply);
@@ -136,7 +138,7 @@ it("a script is paused inside pcall, a coroutine and the matcher, and goes on wh
     return {before, tostring(match()), select(2, pcall(error, 'caught', 0)), redis.call('after')}`;
   let pauseCount = 0;
   const pause = () => nextTurn().then(() => void pauseCount++);
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   await sandbox.runPausable(invocationOf(sandbox, source), worldOf({ wantsPause: () => true, pause }), reply);
   expect(decodeReplies(reply.buf.subarray(0, reply.length))).toEqual([["before", "nil", "caught", "after"]]);
   expect(pauseCount).toBeGreaterThan(10);

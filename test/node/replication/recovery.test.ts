@@ -5,6 +5,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
 import { hashLayout } from "../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
+import { testMemory } from "../../support/limits/test-memory.ts";
 import { NODE_COUNT, ScriptedReplicas, SLOT_COUNT, TABLE } from "../../support/replication/scripted-replicas.ts";
 
 it("hears also who comes while it fetches from another", async () => {
@@ -125,7 +126,7 @@ it("has it wait with the other parts of a transaction, however long the copy of 
   await cluster.pass(5);
   const step = { command: commandNamed("mset"), argv: Argv.of("mset", "a", 1, "b", 2) };
   const reach = { ...hashLayout(2), hasOrderedKeys: false, isTogether: true };
-  cluster.replica(0, 0).shard.executeAll([step], new ReplyWriter(), reach);
+  cluster.replica(0, 0).shard.executeAll([step], new ReplyWriter(testMemory), reach);
   cluster.machine(0).plane.executors.endTurn();
   await cluster.pass(200);
   const ends = [0, 1].map((slot) => cluster.replica(slot, 1).last);

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { headerNumber, isErrorReply, lineEnd, replyEnd } from "../../../node/resp/reply-scan.ts";
+import { testMemory } from "../../support/limits/test-memory.ts";
 
 type Value = string | number | null | Value[];
 
@@ -28,7 +29,7 @@ const { value } = fc.letrec<{ value: Value }>((tie) => ({
 it("finds the end of each of several replies", () => {
   fc.assert(
     fc.property(fc.array(value, { maxLength: 6 }), fc.constantFrom(2 as const, 3 as const), (values, protocol) => {
-      const reply = new ReplyWriter();
+      const reply = new ReplyWriter(testMemory);
       reply.protocol = protocol;
       const ends = values.map((element) => {
         write(reply, element);

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { replyLimit } from "../../../node/resp/limits.ts";
 import { formatDouble, type Protocol, ReplyWriter } from "../../../node/resp/reply.ts";
+import { testMemory } from "../../support/limits/test-memory.ts";
 
 function written(protocol: Protocol, write: (reply: ReplyWriter) => void): string {
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   reply.protocol = protocol;
   write(reply);
   return reply.buf.toString("latin1", 0, reply.length);
@@ -43,7 +43,7 @@ describe.each(CASES)("%s", (_what, write, resp2, resp3) => {
 });
 
 it("grows for what does not fit, and keeps what was written", () => {
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   const big = Buffer.alloc(300_000, 120);
   reply.ok();
   reply.bulk(big);
@@ -56,7 +56,7 @@ it("never writes past its buffer, whatever was written before", () => {
   const bytes = Buffer.alloc(70_000, 97);
   fc.assert(
     fc.property(fc.integer({ min: 65_500, max: 65_540 }), (size) => {
-      const reply = new ReplyWriter();
+      const reply = new ReplyWriter(testMemory);
       reply.raw(bytes, 0, size);
       reply.ok();
       reply.nil();
@@ -79,7 +79,7 @@ it("rewinds to a mark", () => {
 });
 
 it("gives back the room of a very long reply when cleared", () => {
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   reply.bulk(Buffer.alloc(8 * 1024 * 1024));
   reply.clear();
   expect(reply.length).toBe(0);
@@ -125,7 +125,7 @@ it.each([
 });
 
 it("opens a bulk string that is given in pieces, and says when its memory is given away", () => {
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   reply.bulkBegin(4);
   reply.raw(Buffer.from("ab"));
   reply.raw(Buffer.from("cd"));
@@ -140,16 +140,16 @@ it("opens a bulk string that is given in pieces, and says when its memory is giv
 });
 
 describe("a reply beyond the limit", () => {
-  const before = { ...replyLimit };
+  const before = { ...testMemory };
   beforeEach(() => {
-    replyLimit.bytes = 100_000;
+    testMemory.maxReplyBytes = 100_000;
   });
   afterEach(() => {
-    Object.assign(replyLimit, before);
+    Object.assign(testMemory, before);
   });
 
   it("ends where it passes it, with the replies before it whole and the room given back", () => {
-    const reply = new ReplyWriter();
+    const reply = new ReplyWriter(testMemory);
     reply.bulk(Buffer.alloc(90_000, "a"));
     const mark = reply.begin();
     const element = Buffer.alloc(1000, "b");
@@ -165,7 +165,7 @@ describe("a reply beyond the limit", () => {
   });
 
   it("is none where the reply is there already: it is passed on whole", () => {
-    const reply = new ReplyWriter();
+    const reply = new ReplyWriter(testMemory);
     reply.begin();
     reply.end();
     reply.raw(Buffer.alloc(1_000_000));
@@ -175,9 +175,9 @@ describe("a reply beyond the limit", () => {
   });
 
   it("ends a large reply where there is no memory beside what others have, and no small one", () => {
-    replyLimit.bytes = 2 ** 30;
-    replyLimit.hasRoom = () => false;
-    const reply = new ReplyWriter();
+    testMemory.maxReplyBytes = 2 ** 30;
+    testMemory.tryMakeRoom = () => false;
+    const reply = new ReplyWriter(testMemory);
     reply.begin();
     reply.bulk(Buffer.alloc(3_000_000));
     reply.begin();
@@ -187,7 +187,7 @@ describe("a reply beyond the limit", () => {
   });
 
   it("is written all the same where a log is replayed", () => {
-    const reply = new ReplyWriter({ isLimited: false });
+    const reply = new ReplyWriter(testMemory, { isLimited: false });
     reply.bulk(Buffer.alloc(1_000_000));
     expect(reply.length).toBeGreaterThan(1_000_000);
   });

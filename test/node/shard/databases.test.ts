@@ -6,6 +6,7 @@ import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { cutIntoRanges, describeRange } from "../../../node/shard/copies/copy-ranges.ts";
 import { writeText } from "../../contract/transaction.contract.ts";
+import { testMemory } from "../../support/limits/test-memory.ts";
 import { seeds } from "../../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
 import { ONE_SLOT } from "../../support/storage/test-log.ts";
@@ -166,7 +167,7 @@ test("long writes and reads stay in their database, also in a replay and across 
 
 test("an entry of feature level 1 with a COPY that was refused then copies nothing when it is replayed", async () => {
   let node = await start(new TestDisk(), 1);
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   node.replica(0).shard.executeAll([callOf(["SET", "a", 1]), callOf(["COPY", "a", "a", "DB", 1])], reply, ONE_SLOT);
   expect(reply.buf.toString("latin1", 0, reply.length)).toMatch(/^\+OK\r\n-ERR 'copy db' needs feature level 2/);
   await node.endTurn();

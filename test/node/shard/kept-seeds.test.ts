@@ -3,6 +3,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { KeptSeeds } from "../../../node/shard/kept-seeds.ts";
+import { testMemory } from "../../support/limits/test-memory.ts";
 import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
 import { ONE_SLOT } from "../../support/storage/test-log.ts";
 
@@ -13,7 +14,7 @@ const MAX_TRIES = 64;
 /** How often an EXEC of some commands on slot 0 begins until it is done, each time after its records were read. */
 async function countTries(node: TestDataPlane, ...commands: readonly (readonly (string | number)[])[]) {
   const { shard } = node.replica(0);
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   const batch = commands.map((parts) => {
     const argv = Argv.of(...parts);
     const command = registry.resolve(argv);

@@ -6,6 +6,7 @@ import { BLOCK, type DataCommand } from "../../../node/commands/table/command.ts
 import { MISS } from "../../../node/engine/transaction.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { testCommand } from "../../support/commands/test-command.ts";
+import { testMemory } from "../../support/limits/test-memory.ts";
 import { budget } from "../../support/random-budget.ts";
 import { commandOf, leadSlots, type TestDataPlane } from "../../support/storage/test-data-plane.ts";
 import { ONE_SLOT, TABLE } from "../../support/storage/test-log.ts";
@@ -43,7 +44,7 @@ test("a command that throws what it must not is refused with a text, and has cha
     },
   };
   const argv = Argv.of("SET", "a", "2");
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   const shard = node.shard(0);
   for (const run of [
     () => shard.execute(command, argv, reply),
@@ -259,7 +260,7 @@ function customCommand(execute: DataCommand["execute"], flags: DataCommand["flag
 
 test("a command that misses, blocks or throws leaves no trace", async () => {
   const node = await leadSlots();
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   reply.ok();
   const before = reply.length;
   const write: DataCommand["execute"] = ({ tx, reply }) => {

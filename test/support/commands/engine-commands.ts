@@ -5,13 +5,14 @@ import { assert, present } from "../../../node/base/assert.ts";
 import type { DataCommand } from "../../../node/commands/table/command.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { type Decoded, decodeReplies } from "../clients/reply-decoder.ts";
+import { testMemory } from "../limits/test-memory.ts";
 import type { EngineHarness } from "../storage/engine-harness.ts";
 
 export class EngineCommands {
   harness: EngineHarness;
   database = 0;
   readonly #commands: ReadonlyMap<string, DataCommand>;
-  readonly #reply = new ReplyWriter();
+  readonly #reply = new ReplyWriter(testMemory);
 
   constructor(harness: EngineHarness, commands: readonly DataCommand[]) {
     this.harness = harness;

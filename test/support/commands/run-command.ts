@@ -13,6 +13,7 @@ import { BLOCK, type DataCommand } from "../../../node/commands/table/command.ts
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type Protocol, ReplyWriter } from "../../../node/resp/reply.ts";
 import { type Decoded, decodeReplies } from "../clients/reply-decoder.ts";
+import { testMemory } from "../limits/test-memory.ts";
 import { MapTransaction } from "../storage/map-transaction.ts";
 
 export interface CommandRunnerOptions {
@@ -44,7 +45,7 @@ export class CommandRunner {
   readonly tx = new MapTransaction();
   readonly #missing: MapTransaction | undefined;
   readonly #commands = new Map<string, DataCommand>();
-  readonly #reply = new ReplyWriter();
+  readonly #reply = new ReplyWriter(testMemory);
   readonly #check: ((tx: MapTransaction) => void) | undefined;
 
   constructor(commands: readonly DataCommand[], options: CommandRunnerOptions = {}) {

@@ -21,6 +21,7 @@ import { Shards } from "../../../node/shard/shards.ts";
 import { SlotShard } from "../../../node/shard/slot-shard.ts";
 import { TurnLogGate } from "../../../node/shard/turn-log-gate.ts";
 import { settle } from "../clocks/virtual-clock.ts";
+import { testMemory } from "../limits/test-memory.ts";
 import { MemoryStore } from "../storage/memory-store.ts";
 import { REPLICA, TestLog } from "../storage/test-log.ts";
 
@@ -91,6 +92,7 @@ export class MapExecutors implements Executors {
   /** What the next end of a turn answers. Unlike a real failure of the log it undoes nothing. */
   appendError: string | undefined;
   turnCount = 0;
+  readonly memory = testMemory;
   readonly #engine: Engine;
   readonly #node: ShardNode;
   readonly #shards: Shards;
@@ -105,6 +107,7 @@ export class MapExecutors implements Executors {
       log,
       fatal,
       clock: new SystemClock(),
+      memory: testMemory,
       seeds: new Prng(1),
       resolve: (argv) => registry.resolve(argv),
       refuseForRoom: () => undefined,
@@ -114,7 +117,13 @@ export class MapExecutors implements Executors {
     this.#shards = new Shards(this.#node);
     const gate = Object.assign(new TurnLogGate(), { log, shards: this.#shards });
     const store = new MemoryStore();
-    this.#engine = new Engine(engineOptions(CACHE_BYTES), { store, clock: machine.clock, log: gate, fatal });
+    this.#engine = new Engine(engineOptions(CACHE_BYTES), {
+      store,
+      clock: machine.clock,
+      log: gate,
+      memory: testMemory,
+      fatal,
+    });
     // An empty store in memory is open before the next turn of the event loop.
     void this.#engine.open();
   }

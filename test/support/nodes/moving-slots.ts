@@ -12,6 +12,7 @@ import { tableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import { waitForFollowers } from "../../../node/replication/streams/follower-waits.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
+import { testMemory } from "../limits/test-memory.ts";
 import type { HarnessLinkOptions } from "./harness-links.ts";
 import { MapExecutors } from "./map-executors.ts";
 import type { HarnessNode } from "./server-harness.ts";
@@ -84,7 +85,7 @@ export class MovingSlots {
   /** Changes the slot's data, whether or not a node serves it. */
   executeInData(slot: number, name: string, ...words: string[]): void {
     const command = commandNamed(name.toLowerCase());
-    render(2, (reply) => this.#data.add(TABLE, slot).execute(command, Argv.of(name, ...words), reply));
+    render(testMemory, 2, (reply) => this.#data.add(TABLE, slot).execute(command, Argv.of(name, ...words), reply));
   }
 
   indexOf(slot: number): number {

@@ -11,6 +11,7 @@ import { commandNamed } from "../../../node/commands/registry.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 import { hashLayout } from "../../../node/meta/slot.ts";
 import { KeyChanges } from "../../../node/shard/changes/key-changes.ts";
+import { testMemory } from "../limits/test-memory.ts";
 import { nodeIdOf } from "../topology-arbitrary.ts";
 
 /** Without `deps` it has no slots and knows no topology, so it refuses all that peers ask. */
@@ -20,6 +21,7 @@ export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
     clock: new SystemClock(),
     log: silentLogger,
     executors: {
+      memory: testMemory,
       find: () => undefined,
       leading: () => [],
       endTurn: () => undefined,

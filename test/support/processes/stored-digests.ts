@@ -12,6 +12,7 @@ import { DataPlane } from "../../../node/data-plane.ts";
 import { DataDirectory } from "../../../node/engine/data-directory.ts";
 import { readTopologyFile } from "../../../node/member/topology-file.ts";
 import type { ClusterId, TableId } from "../../../node/meta/ids.ts";
+import { testMemory } from "../limits/test-memory.ts";
 import { createDiskStore } from "../storage/disk-stores.ts";
 
 /** `table/slot` → index applied and digest. */
@@ -39,6 +40,7 @@ async function digestsOf(path: string): Promise<Map<string, string>> {
       clock: new SystemClock(),
       store: createDiskStore(directory.identity.engine, directory.databasePath),
       files: new NodeFileSystem(),
+      memory: testMemory,
       seeds: new Prng(1),
       resolve: (argv) => registry.resolve(argv),
       logger: silentLogger,

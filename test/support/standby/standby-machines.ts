@@ -15,6 +15,7 @@ import { hashSlot } from "../../../node/shard/hash/slot-hash.ts";
 import type { SnapshotEntry, SnapshotSource } from "../../../node/shard/replica/replica-log.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
+import { testMemory } from "../limits/test-memory.ts";
 import { ReplicaMachine } from "../replication/replica-machine.ts";
 import { LOG_IDENTITY, TABLE } from "../storage/test-log.ts";
 
@@ -83,7 +84,7 @@ export class Site {
       return { argv, command: registry.resolve(argv) as DataCommand };
     });
     const { shard } = this.replica();
-    const reply = new ReplyWriter();
+    const reply = new ReplyWriter(testMemory);
     const reach = { ...hashLayout(this.slots.length), hasOrderedKeys: false, isTogether: true };
     for (let outcome = shard.executeAll(batch, reply, reach); outcome !== "done"; ) {
       expect(outcome).toBe("miss");

@@ -7,6 +7,7 @@ import { MISS, type Transaction, View } from "../../../node/engine/transaction.t
 import { MAX_MISSES } from "../../../node/shard/slot-data.ts";
 import type { TransactionHarness } from "../../contract/transaction.contract.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
+import { testMemory } from "../limits/test-memory.ts";
 import { MemoryStore } from "./memory-store.ts";
 
 export const SLOT = { table: 1, slot: 0, hashKey: { k0: 1, k1: 2 } };
@@ -37,6 +38,7 @@ export class EngineHarness implements TransactionHarness {
       {
         store: this.store,
         clock: this.clock,
+        memory: testMemory,
         log: { syncExecuted: async () => {} },
         fatal: (error) => this.failures.push(error),
         ...options.deps,

@@ -12,13 +12,14 @@ import type { Outcome } from "../../../node/shard/executor.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import type { SlotShard } from "../../../node/shard/slot-shard.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
+import { testMemory } from "../limits/test-memory.ts";
 import { MemoryFileSystem } from "./memory-file-system.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { LOG_IDENTITY, ONE_SLOT, TABLE } from "./test-log.ts";
 import { TestRun } from "./test-run.ts";
 
 const registry = new CommandRegistry<never>(loggedCommands);
-const reply = new ReplyWriter();
+const reply = new ReplyWriter(testMemory);
 const MIB = 1024 * 1024;
 
 type Words = readonly (string | number)[];
@@ -68,6 +69,7 @@ export function createDataPlane(
     {
       store: disk.store,
       files: disk.files,
+      memory: testMemory,
       seeds: new Prng(7),
       resolve: (argv) => registry.resolve(argv),
       logger: silentLogger,
@@ -126,6 +128,7 @@ export class TestDataPlane {
       { fsync: "always", segmentBytes: 10_000, ...options },
       {
         clock: this.clock,
+        memory: testMemory,
         seeds: this.seeds,
         logger: { ...silentLogger, error },
         fatal: (cause) => this.fatals.push(cause),

@@ -9,6 +9,7 @@ import type { StoredSlot } from "../../../node/binlog/recovery.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import { hashLayout } from "../../../node/meta/slot.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
+import { testMemory } from "../limits/test-memory.ts";
 import { MemoryFileSystem } from "./memory-file-system.ts";
 
 export const LOG_DIRECTORY = "/data/binlog";
@@ -40,6 +41,7 @@ export class TestLog {
         files: this.files,
         clock: this.clock,
         fatal: (error) => this.fatals.push(error),
+        memory: testMemory,
         unstoredPositions: () => this.unstored,
       },
     );

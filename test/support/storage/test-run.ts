@@ -4,6 +4,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
 import { type Protocol, ReplyWriter } from "../../../node/resp/reply.ts";
 import type { LongRun, Outcome, SlotExecutor, StepOutcome } from "../../../node/shard/executor.ts";
+import { testMemory } from "../limits/test-memory.ts";
 import { ONE_SLOT } from "./test-log.ts";
 
 export type Parts = readonly (string | number)[];
@@ -31,12 +32,12 @@ export function longText(sizeBytes: number, mark = "t"): string {
 
 export function outcomeOf(executor: SlotExecutor, parts: Parts): Outcome {
   const { command, argv } = callOf(parts);
-  return executor.execute(command, argv, new ReplyWriter());
+  return executor.execute(command, argv, new ReplyWriter(testMemory));
 }
 
 /** The reply of the command within an EXEC, where nothing runs in steps. */
 export async function runWhole(executor: SlotExecutor, parts: Parts | Argv, protocol: Protocol = 2): Promise<string> {
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   reply.protocol = protocol;
   const batch = [callOf(parts)];
   for (;;) {
@@ -53,7 +54,7 @@ export class TestRun {
   readonly parts: string[] = [];
   outcome: StepOutcome = "more";
   readonly #executor: Pick<SlotExecutor, "beginLong" | "refusal">;
-  readonly #reply = new ReplyWriter();
+  readonly #reply = new ReplyWriter(testMemory);
 
   constructor(executor: Pick<SlotExecutor, "beginLong" | "refusal">, parts: Parts | Argv, protocol: Protocol = 2) {
     const { command, argv } = callOf(parts);

@@ -7,6 +7,7 @@ import { commandNamed } from "../../../../node/commands/registry.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import type { SlotShard } from "../../../../node/shard/slot-shard.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
 import type { LiveNode } from "../../../support/nodes/live-node.ts";
 
@@ -28,7 +29,7 @@ const shardOf = (slot: number) => leader.plane.executors.find(tableId(1), slot) 
 /** Executes a write as a client's call does. Says what its client is told, and whether the log has it. */
 async function write(slot: number): Promise<{ isAcknowledged: boolean; isLogged: boolean }> {
   const shard = shardOf(slot);
-  expect(shard.execute(commandNamed("set"), Argv.of("SET", "k", "v"), new ReplyWriter())).toBe("done");
+  expect(shard.execute(commandNamed("set"), Argv.of("SET", "k", "v"), new ReplyWriter(testMemory))).toBe("done");
   const { index } = shard.log;
   const error = await leader.calls.turn.ended();
   return { isAcknowledged: error === undefined, isLogged: shard.log.index >= index };

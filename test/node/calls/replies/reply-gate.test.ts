@@ -6,6 +6,7 @@ import { commandNamed } from "../../../../node/commands/registry.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { RespClient } from "../../../support/clients/resp-client.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
 import type { LiveNode } from "../../../support/nodes/live-node.ts";
 import { ONE_SLOT } from "../../../support/storage/test-log.ts";
@@ -151,7 +152,8 @@ it("commits the time before it says that a key has expired, also when its disk i
 it("logs the time for a read of an expired key before a long script takes the table", async () => {
   const expiresMs = await expire(await connect(leader));
   const { executors } = leader.plane;
-  for (const shard of shardsOf(leader)) shard.execute(commandNamed("get"), Argv.of("GET", "k"), new ReplyWriter());
+  for (const shard of shardsOf(leader))
+    shard.execute(commandNamed("get"), Argv.of("GET", "k"), new ReplyWriter(testMemory));
   const hold = executors.scriptRuns.hold({ table: tableId(1), slot: 0 }, ONE_SLOT);
   executors.endTurn();
   expect(shardsOf(leader).every(({ state }) => state.nowMs >= expiresMs)).toBe(true);

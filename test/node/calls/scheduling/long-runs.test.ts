@@ -1,19 +1,19 @@
 /** Commands that run in steps, as their clients see them. */
 
 import { afterEach, expect, test } from "vitest";
-import { replyLimit } from "../../../../node/resp/limits.ts";
 import { command } from "../../../support/clients/resp-client.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { Harness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const VALUE = "0123456789".repeat(300_000);
 const REPLY = `$${VALUE.length}\r\n${VALUE}\r\n`;
-const LIMIT = { ...replyLimit };
+const LIMIT = { ...testMemory };
 
 let harness: Harness | undefined;
 afterEach(async () => {
-  Object.assign(replyLimit, LIMIT);
+  Object.assign(testMemory, LIMIT);
   await harness?.stop();
 });
 
@@ -59,11 +59,11 @@ test("four run at once; without memory they wait, and small commands do not", as
   const { own, other, runs, until } = await start();
   const clients = await Promise.all(Array.from({ length: 8 }, () => own.client()));
   await waitFor(() => own.nodes[0]?.server.clients.count === 9);
-  replyLimit.hasRoom = () => false;
+  testMemory.tryMakeRoom = () => false;
   for (const client of clients) client.send(command("GET", "b"));
   await waitFor(() => runs.most > 1 && runs.count === 1);
   await other.send(command("STRLEN", "b")).expect(`:${VALUE.length}\r\n`);
-  replyLimit.hasRoom = () => true;
+  testMemory.tryMakeRoom = () => true;
   await until(() => clients.every(({ received }) => received.length === REPLY.length));
   for (const client of clients) await client.expect(REPLY);
   expect(runs).toEqual({ count: 0, most: 4 });
@@ -71,7 +71,7 @@ test("four run at once; without memory they wait, and small commands do not", as
 
 test("one that finds no memory for seconds gets an error", async () => {
   const { other, runs, until } = await start();
-  replyLimit.hasRoom = () => false;
+  testMemory.tryMakeRoom = () => false;
   other.send(command("GET", "b"));
   await until(() => other.received !== "", 1000);
   expect([other.received.slice(0, 5), runs.count]).toEqual(["-OOM ", 0]);
@@ -79,7 +79,7 @@ test("one that finds no memory for seconds gets an error", async () => {
 
 test("a node that has no memory for a peer's reply asks again", async () => {
   const { own, runs, until } = await start();
-  replyLimit.hasRoom = () => runs.count > 0 || own.links.arrived.length > 1;
+  testMemory.tryMakeRoom = () => runs.count > 0 || own.links.arrived.length > 1;
   const client = (await own.client(1)).send(command("GET", "b"));
   await until(() => client.received !== "");
   await client.expect(REPLY);
@@ -89,10 +89,10 @@ test("a node that has no memory for a peer's reply asks again", async () => {
 test.each(["its client leaves", "its slot stops serving"])("a run lets go of its key when %s", async (what) => {
   const { own, other, executor, runs, until } = await start();
   let askedCount = 0;
-  replyLimit.hasRoom = () => ++askedCount === 1;
+  testMemory.tryMakeRoom = () => ++askedCount === 1;
   const client = (await own.client()).send(command("GET", "b"));
   await waitFor(() => askedCount > 1);
-  replyLimit.hasRoom = () => true;
+  testMemory.tryMakeRoom = () => true;
   if (what === "its client leaves") client.socket.resetAndDestroy();
   else executor.isServing = false;
   await until(() => runs.count === 0, executor.isServing ? 0 : 10);
@@ -103,7 +103,7 @@ test.each(["its client leaves", "its slot stops serving"])("a run lets go of its
 
 test("a reply has its limit while it grows, and the parts of an MGET have it together", async () => {
   const { other } = await start();
-  replyLimit.bytes = 300_000;
+  testMemory.maxReplyBytes = 300_000;
   const half = "v".repeat(200_000);
   other.send(command("GET", "b") + command("MSET", "a", half, "c", half) + command("MGET", "a", "c") + command("PING"));
   await waitFor(() => other.received.endsWith("+PONG\r\n"));
@@ -112,6 +112,6 @@ test("a reply has its limit while it grows, and the parts of an MGET have it tog
 
 test("a peer's reply is kept without memory where the client's next command has deleted the value", async () => {
   const { own, runs } = await start();
-  replyLimit.hasRoom = () => runs.count > 0;
+  testMemory.tryMakeRoom = () => runs.count > 0;
   await (await own.client(1)).send(command("GET", "b") + command("DEL", "b")).expect(`${REPLY}:1\r\n`);
 });

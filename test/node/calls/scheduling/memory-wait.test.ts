@@ -1,13 +1,13 @@
 /** Commands that find no memory in the middle of their work, as their clients see them. */
 
 import { afterEach, expect, test } from "vitest";
-import { replyLimit } from "../../../../node/resp/limits.ts";
 import { command } from "../../../support/clients/resp-client.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { Harness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-const LIMIT = { ...replyLimit };
+const LIMIT = { ...testMemory };
 const MIB = 1024 * 1024;
 /** It needs twice its result of 5 MB. */
 const BITOP = command("BITOP", "NOT", "{b}not", "b");
@@ -18,7 +18,7 @@ const QUEUED = "+OK\r\n+QUEUED\r\n+QUEUED\r\n";
 
 let harness: Harness | undefined;
 afterEach(async () => {
-  Object.assign(replyLimit, LIMIT);
+  Object.assign(testMemory, LIMIT);
   await harness?.stop();
 });
 
@@ -29,7 +29,7 @@ async function start(node = 0) {
   const client = await harness.client(node);
   await client.send(command("SETBIT", "b", 39_999_999, 1)).expect(":0\r\n");
   const refused = { count: 0 };
-  replyLimit.hasRoom = (sizeBytes) => {
+  testMemory.tryMakeRoom = (sizeBytes) => {
     if (sizeBytes > 9 * MIB) refused.count++;
     return sizeBytes <= 9 * MIB;
   };
@@ -51,7 +51,7 @@ test.each([
   const { client, refused, until } = await start(node);
   client.send(sent + command("INCR", "{b}n"));
   await until(() => refused.count >= 2);
-  replyLimit.hasRoom = () => true;
+  testMemory.tryMakeRoom = () => true;
   await until(() => client.received.length >= expected.length);
   await client.expect(expected);
 });
@@ -63,7 +63,7 @@ test.each([0, 1])("a large transaction at node %i waits until its leader has roo
   client.send(command("EXEC"));
   await until(() => refused.count >= 2);
   expect(client.received).toBe("");
-  replyLimit.hasRoom = () => true;
+  testMemory.tryMakeRoom = () => true;
   await until(() => client.received !== "");
   await client.expect(`*50\r\n${"+OK\r\n".repeat(50)}`);
 });
@@ -78,7 +78,7 @@ test("one that finds no memory for seconds is refused, and has changed nothing",
 
 test("one that can never fit is refused at once, with the limit", async () => {
   const { client, refused, until } = await start();
-  replyLimit.workBytes = 9 * MIB;
+  testMemory.capacityBytes = 9 * MIB;
   client.send(BITOP);
   await until(() => client.received !== "");
   expect(client.received).toMatch(/^-OOM 'bitop' needs \d+ more bytes of memory, but this node has at most 9437184: /);

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { Turn } from "../../../../node/calls/scheduling/turn.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 it("appends once for all participants, and tells each before what comes at the end", async () => {
@@ -12,6 +13,7 @@ it("appends once for all participants, and tells each before what comes at the e
     (error) => {
       throw error;
     },
+    { memory: testMemory },
   );
   const participant = (name: string) => ({
     onTurnEnd: () => {
@@ -32,6 +34,7 @@ it("gives everybody the error of a failed append", async () => {
   const turn = new Turn(
     () => "MISCONF full",
     () => {},
+    { memory: testMemory },
   );
   const errors: (string | undefined)[] = [];
   turn.join({ onTurnEnd: (_reply, error) => errors.push(error) });
@@ -44,6 +47,7 @@ it("reports what is thrown, and goes on", async () => {
   const turn = new Turn(
     () => undefined,
     (error) => thrown.push(error),
+    { memory: testMemory },
   );
   turn.join({
     onTurnEnd: () => {
@@ -59,6 +63,7 @@ it("puts off what would write between a participant's replies", async () => {
   const turn = new Turn(
     () => undefined,
     () => {},
+    { memory: testMemory },
   );
   const events: string[] = [];
   turn.isWriting = true;
@@ -74,6 +79,7 @@ it("places replies that were copied ahead without another copy, and all others a
   const turn = new Turn(
     () => undefined,
     () => {},
+    { memory: testMemory },
   );
   const [run, other] = [Buffer.from("..:1\r\n:2\r\n.."), Buffer.from("..:3\r\n")];
   const placed = (buf: Buffer, start: number) => {
@@ -96,6 +102,7 @@ it("takes fewer writes once a link has fallen behind them", async () => {
   const turn = new Turn(
     () => undefined,
     (error) => expect.unreachable(String(error)),
+    { memory: testMemory },
   );
   const fill = async (): Promise<number> => {
     let count = 0;

@@ -3,9 +3,9 @@ import { afterEach, describe, expect, it, vi } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { OutboundPeer } from "../../../../node/calls/outbound-peer.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { replyLimit } from "../../../../node/resp/limits.ts";
 import type { Decoded } from "../../../support/clients/reply-decoder.ts";
 import { command, RespClient } from "../../../support/clients/resp-client.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { LiveNode } from "../../../support/nodes/live-node.ts";
 import { Harness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
@@ -293,9 +293,9 @@ describe("on a node with a small cache", () => {
 
   it("a script that takes too much, or breaks the interpreter, costs only itself", async () => {
     const { ask } = await startNode();
-    const { bytes } = replyLimit;
-    replyLimit.bytes = 8 * 1024 * 1024;
-    cleanups.push(() => Object.assign(replyLimit, { bytes }));
+    const { maxReplyBytes } = testMemory;
+    testMemory.maxReplyBytes = 8 * 1024 * 1024;
+    cleanups.push(() => Object.assign(testMemory, { maxReplyBytes }));
     const writeAnd = (hostile: string) => ask("eval", `redis.call('set', 'k', 1) ${hostile}`, "0");
     expect(await writeAnd("pcall(string.rep, ('x'):rep(1024), 2^20)")).toEqual(failure("OOM Script"));
     expect(await writeAnd("pcall(string.find, ('a'):rep(2e5), ('a?'):rep(2e5))")).toEqual(

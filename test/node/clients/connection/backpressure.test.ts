@@ -3,10 +3,10 @@
 import { setImmediate } from "node:timers/promises";
 import { afterEach, expect, it } from "vitest";
 import { type Logger, silentLogger } from "../../../../node/base/log.ts";
-import { replyLimit } from "../../../../node/resp/limits.ts";
 import type { RespClient } from "../../../support/clients/resp-client.ts";
 import { command } from "../../../support/clients/resp-client.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
@@ -18,10 +18,10 @@ const PAIR_REPLY = `+OK\r\n$${VALUE.length}\r\n${VALUE}\r\n`;
 /** Far more than the kernel buffers. */
 const PAIR_COUNT = 3000;
 
-const { hasRoom } = replyLimit;
+const { tryMakeRoom } = testMemory;
 let harness: Harness;
 afterEach(async () => {
-  replyLimit.hasRoom = hasRoom;
+  testMemory.tryMakeRoom = tryMakeRoom;
   for (const { server } of harness.nodes) for (const client of [...server.clients.all()]) client.close();
   await harness.stop();
 });
@@ -91,14 +91,14 @@ it("a pipeline that outgrows the node's memory gets an error for each further co
   const log: Logger = { ...silentLogger, warn: (_fields, message) => lines.push(message) };
   const clock = new VirtualClock();
   const server = await start({ clock, log, server: SMALL_NODE });
-  replyLimit.hasRoom = (sizeBytes) => sizeBytes < 2 * MIB;
+  testMemory.tryMakeRoom = (sizeBytes) => sizeBytes < 2 * MIB;
   const client = await harness.client();
   const bytes = (PAIR + command("INCR", "n")).repeat(PAIR_COUNT);
   await sendUnread(client, bytes, async () => {
     if (lines.length === 0) await clock.advanceAsync(200);
   });
   expect(server.memory.usedBytes).toBeLessThan(8 * MIB);
-  replyLimit.hasRoom = hasRoom;
+  testMemory.tryMakeRoom = tryMakeRoom;
   client.socket.resume();
   await client.closed();
   expect(lines).toEqual(["closing client"]);
@@ -117,7 +117,7 @@ it("a pipeline that outgrows the node's memory gets an error for each further co
 it("a client that sends on and never reads is closed", async () => {
   const clock = new VirtualClock();
   const server = await start({ clock, server: SMALL_NODE });
-  replyLimit.hasRoom = (sizeBytes) => sizeBytes < 2 * MIB;
+  testMemory.tryMakeRoom = (sizeBytes) => sizeBytes < 2 * MIB;
   const client = await harness.client();
   client.socket.pause();
   client.send(PAIR.repeat(PAIR_COUNT));

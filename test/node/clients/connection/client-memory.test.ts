@@ -2,9 +2,9 @@ import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { ClientMemory } from "../../../../node/clients/connection/client-memory.ts";
 import type { MemoryHolder, MemoryShare } from "../../../../node/clients/connection/memory-share.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { replyLimit } from "../../../../node/resp/limits.ts";
 import type { RespClient } from "../../../support/clients/resp-client.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
@@ -43,14 +43,15 @@ class Holder implements MemoryHolder {
 
 const createMemory = (hasSeveralTables = true) =>
   new ClientMemory(1000, {
+    working: testMemory,
     atTurnEnd: (run) => run(),
     hasSeveralTables: () => hasSeveralTables,
     isContended: () => hasSeveralTables,
   });
 
-const { hasRoom } = replyLimit;
+const { tryMakeRoom } = testMemory;
 afterEach(() => {
-  replyLimit.hasRoom = hasRoom;
+  testMemory.tryMakeRoom = tryMakeRoom;
 });
 
 describe("the memory of clients", () => {
@@ -183,21 +184,21 @@ describe("the shares of tables", () => {
     };
     move();
     expect(closed()).toEqual([]);
-    replyLimit.hasRoom = () => false;
+    testMemory.tryMakeRoom = () => false;
     move();
     expect(closed()).toEqual([0]);
   });
 
   it("closes no stalled client of the only table", () => {
     const { tick, closed } = setUp([[MIB, MIB]], createMemory(false));
-    replyLimit.hasRoom = () => false;
+    testMemory.tryMakeRoom = () => false;
     tick(10);
     expect(closed()).toEqual([]);
   });
 
   it("closes no client of the only table for the administrator's command", () => {
     const { memory, tick, closed } = setUp([[MIB, MIB]], createMemory(false));
-    replyLimit.hasRoom = () => false;
+    testMemory.tryMakeRoom = () => false;
     memory.noteStarving(memory.shareOf("admin"));
     tick(1);
     expect(closed()).toEqual([]);
@@ -207,7 +208,7 @@ describe("the shares of tables", () => {
     const { memory, holders, tick, closed } = setUp([[3 * MIB, 2 * MIB, MIB], [100]]);
     const [moving, waiting, , other] = holders as [Holder, Holder, Holder, Holder];
     waiting.awaits = "node";
-    replyLimit.hasRoom = () => false;
+    testMemory.tryMakeRoom = () => false;
     for (let i = 0; i < 10; i++, moving.progressMark++) {
       memory.noteStarving(other.share);
       tick(1);
@@ -219,7 +220,7 @@ describe("the shares of tables", () => {
     const { memory, holders, tick, closed } = setUp([[MIB], [100]]);
     const [blocked, other] = holders as [Holder, Holder];
     blocked.awaits = "data";
-    replyLimit.hasRoom = () => false;
+    testMemory.tryMakeRoom = () => false;
     tick(5);
     memory.noteStarving(blocked.share);
     tick(1);
@@ -290,7 +291,7 @@ describe("over sockets", () => {
 
     it.each(cases)("with %s, another table is served without room (%i nodes)", async (kind, nodeCount) => {
       const { quiet } = await fill(kind, nodeCount);
-      replyLimit.hasRoom = () => false;
+      testMemory.tryMakeRoom = () => false;
       const small = "y".repeat(100_000);
       quiet.send(command("SET", "a", small) + command("STRLEN", "a"));
       await quiet.expect("+OK\r\n:100000\r\n");
@@ -322,11 +323,11 @@ describe("over sockets", () => {
       const release = harness.links.hold("answers");
       client.send(command("SET", "k", value + value));
       await waitFor(() => [...server.clients.all()][0]?.bufferUse.pendingCount === 1);
-      replyLimit.hasRoom = () => false;
+      testMemory.tryMakeRoom = () => false;
       for (let i = 0; i < 10; i++) server.memory.tick();
       expect([server.memory.isFull, server.memory.evictedCount]).toEqual([true, 0]);
       // The leader is in this process, and asks for room too.
-      replyLimit.hasRoom = hasRoom;
+      testMemory.tryMakeRoom = tryMakeRoom;
       release();
       await client.expect("+OK\r\n");
     });
@@ -339,14 +340,14 @@ describe("over sockets", () => {
       const unfinished = command("AUTH", ...new Array<string>(9).fill("x".repeat(16_000))).slice(0, -3);
       for (let i = 0; i < 8; i++) (await harness.client()).send(unfinished);
       await waitFor(() => [...server.clients.all()].filter(({ bufferUse }) => bufferUse.inputBytes > 0).length === 8);
-      replyLimit.hasRoom = () => false;
+      testMemory.tryMakeRoom = () => false;
       for (let i = 0; i < 3; i++) server.memory.tick();
       expect(server.memory.evictedCount).toBe(8);
     });
 
     it("another table's large command gets its memory back", async () => {
       const { server, quiet } = await fill("queued commands", 1);
-      replyLimit.hasRoom = () => server.memory.evictedCount > 0;
+      testMemory.tryMakeRoom = () => server.memory.evictedCount > 0;
       await quiet.send(command("SET", "a", value + value)).expect("+OK\r\n");
       quiet.send(command("INFO", "stats"));
       await waitFor(() => /evicted_clients:[1-9]/.test(quiet.received));
@@ -357,7 +358,7 @@ describe("over sockets", () => {
     let lookCount = 0;
     beforeEach(() => {
       lookCount = 0;
-      replyLimit.hasRoom = () => ++lookCount > 0;
+      testMemory.tryMakeRoom = () => ++lookCount > 0;
     });
 
     it("not for small commands, however much they are answered together", async () => {
@@ -415,7 +416,7 @@ describe("over sockets", () => {
     const own = await start({});
     const { memory } = (own.nodes[0] as Harness["nodes"][number]).server;
     // Room for one command with its three copies, but not beside another one.
-    replyLimit.hasRoom = (sizeBytes) => memory.usedBytes + sizeBytes <= 20 * MIB;
+    testMemory.tryMakeRoom = (sizeBytes) => memory.usedBytes + sizeBytes <= 20 * MIB;
     const clients = await Promise.all(Array.from({ length: 5 }, () => own.client()));
     for (const client of clients) client.send(command("LPUSHX", "none", "x".repeat(4 * MIB)));
     for (const client of clients) await client.expect(":0\r\n");
@@ -425,7 +426,7 @@ describe("over sockets", () => {
     const clock = new VirtualClock();
     harness = await new Harness({ clock }).start();
     const client = await harness.client();
-    replyLimit.hasRoom = () => false;
+    testMemory.tryMakeRoom = () => false;
     client.send(command("SET", "a", "x".repeat(4 * MIB)) + command("EXISTS", "a"));
     await waitFor(async () => {
       await clock.advanceAsync(1000);

@@ -4,6 +4,7 @@ import type { Calls } from "../../../../node/calls/calls.ts";
 import { type Settle, Turn } from "../../../../node/calls/scheduling/turn.ts";
 import { UncommittedChanges } from "../../../../node/clients/tracking/uncommitted-changes.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 
 const TABLE = tableId(1);
 
@@ -11,7 +12,7 @@ function setUp() {
   const held: Settle[] = [];
   const hold = (_: number, settle: Settle) => void held.push(settle);
   const gate = { endTurn: () => false, holds: () => true, hold, holdForTable: hold };
-  const turn = new Turn(() => undefined, expect.unreachable as (error: unknown) => void, gate);
+  const turn = new Turn(() => undefined, expect.unreachable as (error: unknown) => void, { memory: testMemory, gate });
   const changes = new UncommittedChanges({ turn } as Calls);
   const sent: string[] = [];
   return {

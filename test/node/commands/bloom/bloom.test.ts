@@ -4,6 +4,7 @@ import { render } from "../../../../node/calls/replies/replies.ts";
 import { commandNamed, dataCommands } from "../../../../node/commands/registry.ts";
 import { ERRORS } from "../../../../node/resp/error-texts.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 const items = (count: number, prefix = "item") => Array.from({ length: count }, (_, i) => `${prefix}:${i}`);
@@ -130,7 +131,9 @@ test.each([
 test("a large filter takes room only for the pages that items reach, and reads them together", async () => {
   const run = (harness: EngineHarness, name: string, ...rest: (string | number)[]) => {
     const argv = Argv.of(name, "k", ...rest);
-    return harness.run((tx) => render(2, (reply) => commandNamed(name).execute({ argv, reply, tx })).toString());
+    return harness.run((tx) =>
+      render(testMemory, 2, (reply) => commandNamed(name).execute({ argv, reply, tx })).toString(),
+    );
   };
   const stored = await EngineHarness.open();
   await run(stored, "bf.reserve", 0.01, 300_000_000);

@@ -7,6 +7,7 @@ import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts
 import { MemberStream } from "../../../../node/datatypes/zset/member-stream.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { EngineCommands } from "../../../support/commands/engine-commands.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 test("many long inline sorted sets are put in order in steps, and merge to the right result", async () => {
@@ -17,7 +18,7 @@ test("many long inline sorted sets are put in order in steps, and merge to the r
     await commands.call("zadd", key, ...Array.from({ length: 250 }, (_, i) => [i, `member:${shift + i}`]).flat());
   }
   const stepCount = await harness.run((tx) => {
-    const context = { argv: Argv.of("zunion", ...keys), reply: new ReplyWriter(), tx } as DataContext;
+    const context = { argv: Argv.of("zunion", ...keys), reply: new ReplyWriter(testMemory), tx } as DataContext;
     return [...openMergeSources(context, { from: 1, to: 41 }, MemberStream.ofScored)].length;
   });
   expect(stepCount).toBeGreaterThanOrEqual(20);

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { render } from "../../../../node/calls/replies/replies.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 type Command = readonly [name: string, ...rest: (string | number)[]];
@@ -20,7 +21,9 @@ const naming = (name: string, numbers: number[]): Command => [name, "k", ...numb
 
 function run(harness: EngineHarness, command: Command): Promise<string> {
   const argv = Argv.of(...command);
-  return harness.run((tx) => render(2, (reply) => commandNamed(command[0]).execute({ argv, reply, tx })).toString());
+  return harness.run((tx) =>
+    render(testMemory, 2, (reply) => commandNamed(command[0]).execute({ argv, reply, tx })).toString(),
+  );
 }
 
 /** Runs `command` with a warm and with a cold cache, compares the replies and then `check`'s, and returns the cold run's costs. */

@@ -2,17 +2,17 @@
 
 import { afterEach, expect, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import { replyLimit } from "../../../../node/resp/limits.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 
-const { hasRoom } = replyLimit;
+const { tryMakeRoom } = testMemory;
 const arrayOf = (count: number, element: string) => `[${Array(count).fill(element).join()}]`;
 const text = (sizeBytes: number) => `"${"x".repeat(sizeBytes)}"`;
 const MANY = arrayOf(15_000, "[1]");
 const FEW = arrayOf(100, "[1]");
 
 afterEach(() => {
-  replyLimit.hasRoom = hasRoom;
+  testMemory.tryMakeRoom = tryMakeRoom;
 });
 
 test.each([
@@ -30,7 +30,7 @@ test.each([
 ])("without memory for %s, %s changes nothing", (_, name, document, args) => {
   const runner = new CommandRunner(dataCommands);
   runner.call("JSON.SET", "k", "$", document);
-  replyLimit.hasRoom = (sizeBytes) => sizeBytes < 4_500_000;
+  testMemory.tryMakeRoom = (sizeBytes) => sizeBytes < 4_500_000;
   expect(() => runner.call(name, "k", ...args)).toThrow(/^OOM 'json/);
   expect(runner.call("JSON.GET", "k") === document).toBe(true);
 });

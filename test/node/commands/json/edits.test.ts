@@ -7,6 +7,7 @@ import { dataCommands } from "../../../../node/commands/registry.ts";
 import { MAX_DOCUMENT_BYTES } from "../../../../node/datatypes/json/limits.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 
 const error = (part: string) => ({ error: expect.stringContaining(part) });
 const NO_KEY = error("key that doesn't exist");
@@ -270,7 +271,7 @@ test("JSON.DEBUG MEMORY gives sizes as compact text, and JSON.DEBUG HELP names i
   const memory = (...args: string[]) => runner.call("JSON.DEBUG|MEMORY", "MEMORY", ...args);
   expect([memory("k"), memory("k", "$"), memory("k", "$.*"), memory("k", ".*")]).toEqual([19, [19], [5, 3], 5]);
   expect([memory("none"), memory("none", "$"), memory("k", ".none")]).toEqual([0, [], NO_PATH]);
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   void jsonHelpCommands[0]?.execute(undefined as never, Argv.of("JSON.DEBUG", "HELP"), reply);
   expect(reply.buf.toString("latin1", 0, reply.length)).toContain("+MEMORY <key> [path]");
 });

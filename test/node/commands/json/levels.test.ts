@@ -7,6 +7,7 @@ import { dataCommands } from "../../../../node/commands/registry.ts";
 import type { Trial } from "../../../../node/commands/table/command.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { ONE_SLOT } from "../../../support/storage/test-log.ts";
 import { callOf } from "../../../support/storage/test-run.ts";
@@ -80,7 +81,12 @@ describe.each([4, 5])("at level %i", (level) => {
 test("a replay of JSON.ARRPOP with FORMAT pops, although its reply is in RESP2", () => {
   const runner = start("[1,2]", 5);
   const argv = Argv.of("JSON.ARRPOP", "k", "FORMAT", "EXPAND", "$");
-  const context = { argv, reply: new ReplyWriter({ isLimited: false }), tx: runner.tx, stamp: { level: 5 } };
+  const context = {
+    argv,
+    reply: new ReplyWriter(testMemory, { isLimited: false }),
+    tx: runner.tx,
+    stamp: { level: 5 },
+  };
   runner.tx.runToEnd(() => runner.command("json.arrpop").execute(context));
   runner.tx.runToEnd(() => runner.command("json.get").execute({ ...context, argv: Argv.of("JSON.GET", "k") }));
   expect(context.reply.buf.toString("latin1", 0, context.reply.length)).toBe("*1\r\n:2\r\n$3\r\n[1]\r\n");
@@ -91,7 +97,7 @@ test("a JSON.ARRPOP that a transaction refused in RESP2 pops nothing in a replay
   const node = await open(new TestDisk());
   await node.run(0, "JSON.GET", "k");
   const batch = [callOf(["JSON.SET", "k", "$", "[1,2]"]), callOf(["JSON.ARRPOP", "k", "FORMAT", "EXPAND", "$"])];
-  expect(node.replica(0).shard.executeAll(batch, new ReplyWriter(), ONE_SLOT)).toBe("done");
+  expect(node.replica(0).shard.executeAll(batch, new ReplyWriter(testMemory), ONE_SLOT)).toBe("done");
   await node.endTurn();
   const before = await node.run(0, "JSON.GET", "k");
   expect(before).toContain("[1,2]");

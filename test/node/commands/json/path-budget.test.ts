@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { PathBudget } from "../../../../node/commands/json/path-budget.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { leadSlots, TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { elements } from "../../../support/storage/test-run.ts";
 
@@ -39,7 +40,7 @@ test("a command that an earlier release has logged is replayed whatever its work
 });
 
 test("any number of distinct documents can be scanned, but one cannot be copied without end", () => {
-  const budget = new PathBudget(new ReplyWriter());
+  const budget = new PathBudget(new ReplyWriter(testMemory));
   for (let i = 0; i < 1000; i++) {
     budget.noteDocument(`k${i}`, MIB);
     budget.spend(8 * MIB);

@@ -4,17 +4,18 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { LARGE_ENTRY_BYTES } from "../../../../node/binlog/entry.ts";
 import { createSizeGuard, MAX_RESTORED_BYTES } from "../../../../node/commands/keys/dump-room.ts";
 import { levelTooLowText } from "../../../../node/meta/protocol-version.ts";
-import { commandLimit, replyLimit } from "../../../../node/resp/limits.ts";
+import { commandLimit } from "../../../../node/resp/limits.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { RespClient } from "../../../support/clients/resp-client.ts";
 import { packedRun, seal } from "../../../support/commands/rdb-examples.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { LiveNode } from "../../../support/nodes/live-node.ts";
 
 const FIRST_FORMAT = Buffer.from("016869000135d1c178", "hex").toString("latin1");
 const REDIS_FORMAT = seal("00 02 6869");
 const TOO_LOW = { error: levelTooLowText("restore", 2) };
 const NO_ROOM = { error: expect.stringMatching(/^OOM the payload unpacks to \d+ bytes or more/) };
-const before = { command: { ...commandLimit }, reply: { ...replyLimit } };
+const before = { command: { ...commandLimit }, reply: { ...testMemory } };
 
 let level: number;
 let node: LiveNode;
@@ -32,7 +33,7 @@ beforeEach(async () => {
 afterEach(async () => {
   const { live, replayed } = await node.digests();
   Object.assign(commandLimit, before.command);
-  Object.assign(replyLimit, before.reply);
+  Object.assign(testMemory, before.reply);
   socket.close();
   await node.stop();
   expect([replayed, node.complaints]).toEqual([live, []]);
@@ -70,7 +71,7 @@ test("what unpacks to more than there is room for is refused with its whole EXEC
   commandLimit.bytes = 100_000;
   expect(await send(["RESTORE", "b", "0", bomb(1000)])).toEqual([NO_ROOM]);
   commandLimit.bytes = before.command.bytes;
-  replyLimit.hasRoom = (sizeBytes) => sizeBytes < 500_000;
+  testMemory.tryMakeRoom = (sizeBytes) => sizeBytes < 500_000;
   const replies = await send(["MULTI"], ["SET", "c", "1"], ["RESTORE", "b", "0", bomb(1000)], ["EXEC"]);
   expect(replies.at(-1)).toEqual({ error: expect.stringContaining("OOM the payload unpacks") });
   expect(await send(["EXISTS", "b", "c"], ["RESTORE", "d", "0", bomb(10)])).toEqual([0, "OK"]);
@@ -93,7 +94,7 @@ test("the names of fields count once for each entry of a stream that shares them
 test("no node takes a string beyond 512 MiB, or a value beyond 1 GiB", async () => {
   const error = "ERR Bad data format";
   expect(await send(["RESTORE", "k", "0", bomb(2_040_000)])).toEqual([{ error }]);
-  const admit = createSizeGuard(100, new ReplyWriter({ isLimited: false }));
+  const admit = createSizeGuard(100, new ReplyWriter(testMemory, { isLimited: false }));
   admit(MAX_RESTORED_BYTES);
   expect(() => admit(MAX_RESTORED_BYTES + 1)).toThrow("ERR Bad data format");
 });

@@ -20,6 +20,7 @@ import type { DataCommand } from "../../../../node/commands/table/command.ts";
 import { lookups } from "../../../../node/datatypes/record.ts";
 import { RECORD_STRING } from "../../../../node/engine/format/record-format.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
@@ -27,7 +28,7 @@ const ALL: KeySearch = { low: "", high: END, isReverse: false, pattern: undefine
 const name = fc.string({ unit: fc.constantFrom("a", "$", "\r", "\n", "\0", "\xff"), minLength: 1 });
 
 function run(tx: MapTransaction, command: DataCommand, argv: Argv): string {
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   tx.runToEnd(() => command.execute({ argv, reply, tx }));
   return reply.buf.toString("latin1", 0, reply.length);
 }
@@ -54,7 +55,7 @@ test("a question and a piece arrive as they were sent", () => {
   fc.assert(
     fc.property(question, piece, (asked, answered) => {
       expect(readPieceQuestion(pieceQuestion(new Argv(), asked, asked.slots))).toEqual(asked);
-      const list = new KeyList();
+      const list = new KeyList(testMemory);
       for (const key of answered.keys) list.push(key);
       const bytes = finishSteps(list.render(encodePieceHead(answered)));
       assert.deepEqual(parsePiece(bytes, asked.search), { ...answered });

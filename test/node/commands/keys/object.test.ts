@@ -6,6 +6,7 @@ import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { decodeReplies } from "../../../support/clients/reply-decoder.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 
 let run: CommandRunner;
 
@@ -34,7 +35,7 @@ test("the other subcommands, on a key and on none", () => {
   for (const name of ["encoding", "refcount", "idletime", "freq"]) {
     expect(run.call(`object|${name}`, name, "none")).toBeNull();
   }
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   void objectHelpCommands[0]?.execute(undefined as never, Argv.of("OBJECT", "HELP"), reply);
   const [lines] = decodeReplies(Buffer.from(reply.buf.subarray(0, reply.length)));
   expect(lines).toContain("ENCODING <key>");

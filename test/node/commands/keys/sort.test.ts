@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
-import { replyLimit } from "../../../../node/resp/limits.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { budget, hangLimitMs, seedOr } from "../../../support/random-budget.ts";
 import { sortFamily } from "../../../support/random-commands/sort.ts";
 import { expectSameAsRedis, hasRedis } from "../../../support/redis/side-by-side.ts";
@@ -61,16 +61,16 @@ test("STORE may overwrite the source or a key of a pattern, in tree form too", (
 });
 
 test("what a sort holds or stores has the limit of a reply, which a replay does not apply", async () => {
-  const before = replyLimit.bytes;
+  const before = testMemory.maxReplyBytes;
   onTestFinished(() => {
-    replyLimit.bytes = before;
+    testMemory.maxReplyBytes = before;
   });
   const open = (disk: TestDisk) => new TestDataPlane(disk, { segmentBytes: 1 << 20 }).lead(1);
   const node = await open(new TestDisk());
   await node.run(0, "RPUSH", "k", ...elements(40, () => [1]));
   await node.run(0, "SET", "w1", "v".repeat(20_000));
   await node.run(0, "SORT", "k", "GET", "w*", "STORE", "first");
-  replyLimit.bytes = 200_000;
+  testMemory.maxReplyBytes = 200_000;
   await expect(node.run(0, "SORT", "k", "GET", "w*", "STORE", "second")).rejects.toThrow("too large");
   await expect(node.run(0, "SORT", "k", "BY", "w*", "ALPHA")).rejects.toThrow("too large");
   await node.endTurn();

@@ -7,10 +7,11 @@ import { CommandRegistry, dataCommands } from "../../../../node/commands/registr
 import type { DataCommand } from "../../../../node/commands/table/command.ts";
 import { hashLayout } from "../../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 
 const words = (argv: Argv) => Array.from({ length: argv.count }, (_, i) => argv.text(i));
 const written = (write: (reply: ReplyWriter) => void) => {
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   write(reply);
   return reply.buf.toString("latin1", 0, reply.length);
 };
@@ -42,7 +43,7 @@ describe("joinParts", () => {
         const parts = split(argv, 16);
         // Each slot answers the keys themselves as values.
         const answered = parts.map(({ argv: part, places }) => {
-          const reply = new ReplyWriter();
+          const reply = new ReplyWriter(testMemory);
           reply.array(part.count - 1);
           for (let i = 1; i < part.count; i++) reply.bulk(part.view(i));
           return { places, reply: Buffer.from(reply.buf.subarray(0, reply.length)) };

@@ -13,6 +13,7 @@ import {
 } from "../../../../node/commands/multi-slot/key-merge.ts";
 import { hashLayout, type SlotLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { budget } from "../../../support/random-budget.ts";
 
 const ALL: KeySearch = { low: "", high: END, isReverse: false, pattern: undefined, type: undefined };
@@ -58,7 +59,7 @@ class Table {
   }
 
   #complete(request: Partial<MergeRequest>): MergeRequest {
-    return { search: ALL, count: ENDLESS, maxSkipped: ENDLESS, ...request, layout: this.#layout };
+    return { search: ALL, count: ENDLESS, maxSkipped: ENDLESS, ...request, memory: testMemory, layout: this.#layout };
   }
 
   #read({ search, count, slots }: PieceQuestion): KeyPiece {

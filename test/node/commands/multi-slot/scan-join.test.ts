@@ -6,6 +6,7 @@ import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { type Decoded, decodeReplies } from "../../../support/clients/reply-decoder.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 
 function makeSlots(count: number): CommandRunner[] {
   return Array.from({ length: count }, () => new CommandRunner([...stringCommands, ...keyCommands]));
@@ -20,7 +21,7 @@ function scan(slots: readonly CommandRunner[], ...args: string[]): Decoded {
     const reply = slots[join.slot]?.callRaw("SCAN", ...parts.slice(1)) ?? "";
     join.add(Buffer.from(reply, "latin1"));
   }
-  const writer = new ReplyWriter();
+  const writer = new ReplyWriter(testMemory);
   join.write(writer);
   return decodeReplies(Buffer.from(writer.buf.subarray(0, writer.length)))[0] as Decoded;
 }
@@ -96,7 +97,7 @@ test("cursors, errors and an early stop", () => {
   const join = new ScanJoin(Argv.of("SCAN", "0"), 2);
   join.add(Buffer.from("*2\r\n$1\r\n0\r\n*0\r\n"));
   join.stop();
-  const writer = new ReplyWriter();
+  const writer = new ReplyWriter(testMemory);
   join.write(writer);
   expect(writer.buf.toString("latin1", 0, writer.length)).toBe("*2\r\n$10\r\n4294967296\r\n*0\r\n");
 

@@ -5,10 +5,11 @@ import { commandNamed } from "../../../../node/commands/registry.ts";
 import type { Transaction } from "../../../../node/engine/transaction.ts";
 import { TrialTransaction } from "../../../../node/engine/transactions/trial-transaction.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
 function run(tx: Transaction, line: string) {
-  const [argv, reply] = [Argv.of(...line.split(" ")), new ReplyWriter()];
+  const [argv, reply] = [Argv.of(...line.split(" ")), new ReplyWriter(testMemory)];
   const command = commandNamed(argv.text(0).toLowerCase());
   command.execute({ argv, reply, tx });
   return { command, argv, reply, mark: 0 };

@@ -5,6 +5,7 @@ import { Prng } from "../../../../node/base/prng.ts";
 import { finishSteps } from "../../../../node/base/steps.ts";
 import { orderElements } from "../../../../node/commands/steps/element-order.ts";
 import { ReadPath } from "../../../../node/engine/reads/read-path.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
@@ -33,7 +34,7 @@ test("elements are ordered by the hashes of their names, and equal names stay in
   const slicing = { width: 2, nameOffset: 1, reply: "sum" } as const;
   const hashOf = (at: number) => hash32(KEY, argv.buf, argv.start(at + 1), argv.end(at + 1));
   const expected = Array.from({ length: 3000 }, (_, i) => 3 + 2 * i).sort((a, b) => hashOf(a) - hashOf(b));
-  expect([...finishSteps(orderElements(KEY, { argv, slicing, first: 3, count: 3000 }))]).toEqual(expected);
+  expect([...finishSteps(orderElements(KEY, { argv, slicing, first: 3, count: 3000 }, testMemory))]).toEqual(expected);
 });
 
 function writesOf(type: string, random: Prng): readonly Parts[] {

@@ -2,14 +2,14 @@ import { afterEach, expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { RDB_TYPE, RdbWriter } from "../../../../node/base/bytes/rdb-payload.ts";
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
-import { replyLimit } from "../../../../node/resp/limits.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { leadSlots, TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { elements, runWhole } from "../../../support/storage/test-run.ts";
 
 const MIB = 1024 * 1024;
-const { hasRoom } = replyLimit;
+const { tryMakeRoom } = testMemory;
 afterEach(() => {
-  replyLimit.hasRoom = hasRoom;
+  testMemory.tryMakeRoom = tryMakeRoom;
 });
 
 function start(disk = new TestDisk()) {
@@ -21,7 +21,7 @@ test("work that the node has no memory for is refused with its whole transaction
   shards.execute(0, "SETBIT", "k", 2 ** 32 - 1, 1);
   shards.execute(0, "SET", "text", "t".repeat(10_000));
   const before = await shards.replica(0).digest();
-  replyLimit.hasRoom = () => false;
+  testMemory.tryMakeRoom = () => false;
   for (const parts of [
     ["bitop", "NOT", "d", "k"],
     ["bitfield", "k", ...elements(1000, (i) => ["SET", "u1", 40_000 * i, 1])],
@@ -45,7 +45,7 @@ test("a replay does what the leader had memory for, and a scan in steps needs no
   await leader.run(0, "BITOP", "NOT", "d", "k");
   await leader.endTurn();
   const disk = await leader.die();
-  replyLimit.hasRoom = () => false;
+  testMemory.tryMakeRoom = () => false;
   const node = await start(disk);
   expect(await node.run(0, "BITCOUNT", "d")).toBe(`:${8 * 5 * MIB - 1}\r\n`);
   await expect(runWhole(node.replica(0).shard, ["BITCOUNT", "d"])).rejects.toThrow("OOM 'bitcount' needs");
@@ -71,7 +71,7 @@ test("a collection that is built in memory is refused if it does not fit, and is
   await run("RESTORE", "z", 0, zset);
   await run("RESTORE", "s", 0, set);
   await run("SUNIONSTORE", "copy", "s");
-  replyLimit.hasRoom = () => false;
+  testMemory.tryMakeRoom = () => false;
   for (const parts of [
     ["restore", "d", 0, zset],
     ["restore", "d", 0, set],

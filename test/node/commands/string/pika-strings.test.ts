@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { openHarness } from "../../../support/nodes/open-nodes.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { ONE_SLOT } from "../../../support/storage/test-log.ts";
@@ -87,7 +88,7 @@ test("an entry of level 1 executes SET VX as 0.1.0 did, also when it is replayed
   const large = longText(600_000);
   const old = await open(new TestDisk(), 1);
   const batch = [callOf(["SET", "k", "old"]), callOf(["SET", "k", "new", "VX", "old"])];
-  expect(old.replica(0).shard.executeAll(batch, new ReplyWriter(), ONE_SLOT)).toBe("done");
+  expect(old.replica(0).shard.executeAll(batch, new ReplyWriter(testMemory), ONE_SLOT)).toBe("done");
   for (const value of ["new", large])
     expect(await old.run(0, "SET", "k", value, "VX", "old")).toBe("-ERR syntax error\r\n");
   await old.endTurn();

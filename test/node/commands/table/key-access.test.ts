@@ -10,6 +10,7 @@ import { READ, READ_IN_GROUP } from "../../../../node/commands/table/key-access.
 import { findKeyPrefixes } from "../../../../node/commands/table/key-slots.ts";
 import { keyUses, oneKey } from "../../../../node/commands/table/keys.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { bitmapFamily } from "../../../support/random-commands/bitmaps.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
@@ -49,7 +50,7 @@ const registry = new CommandRegistry<never>(dataCommands);
 function runChecked(tx: MapTransaction, command: DataCommand, argv: Argv): number {
   const stories = tx.runToEnd(() => {
     const journal = new KeyJournal(tx);
-    command.execute({ argv, reply: new ReplyWriter(), tx: journal });
+    command.execute({ argv, reply: new ReplyWriter(testMemory), tx: journal });
     return journal.close();
   });
   const uses = keyUses(command, argv) ?? [];

@@ -6,6 +6,7 @@ import { sortedSetPopCommands } from "../../../../node/commands/zset/sorted-set-
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 
 function makeRunner(): CommandRunner {
   return new CommandRunner([...sortedSetCommands, ...stringCommands]);
@@ -58,7 +59,7 @@ it.each(["bzpopmin", "bzpopmax", "bzmpop"])("%s replies nil at a time-out", (nam
     [2, "*-1\r\n"],
     [3, "_\r\n"],
   ] as const) {
-    const reply = new ReplyWriter();
+    const reply = new ReplyWriter(testMemory);
     reply.protocol = protocol;
     makeRunner().command(name).replyTimeout?.(reply);
     expect(reply.buf.toString("latin1", 0, reply.length)).toBe(text);

@@ -4,13 +4,14 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import type { Transaction } from "../../../../node/engine/transaction.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 
 const commands = new Map(dataCommands.map((command) => [command.name, command]));
 
 function execute(tx: Transaction, parts: readonly string[]): string {
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   commands.get(parts[0] ?? "")?.execute({ argv: Argv.of(...parts), reply, tx });
   return reply.buf.toString("latin1", 0, reply.length);
 }

@@ -246,7 +246,7 @@ test("writes are slowed gradually from half of the dirty limit on", async () => 
 test("a full disk loses nothing, keeps reads going, and is left when there is room", async () => {
   let hasRoom = false;
   const store = new MemoryStore({ capacityBytes: 400 });
-  await open({ store, deps: { hasRoom: () => hasRoom } });
+  await open({ store, deps: { makeDiskRoom: () => hasRoom } });
   await write("a");
   await tick(AGE_TICKS);
   expect(flushed()).toBe(1);
@@ -266,7 +266,7 @@ test("a full disk loses nothing, keeps reads going, and is left when there is ro
 
 test("a refused batch that may be in the database: it is not opened before a replay has got to where that was", async () => {
   let hasRoom = false;
-  await open({ deps: { hasRoom: () => hasRoom } });
+  await open({ deps: { makeDiskRoom: () => hasRoom } });
   const { store, engine, space } = harness;
   store.faults.keepsRefused = true;
   store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));

@@ -48,7 +48,7 @@ test("a flush of all saves up to its call, though there is nothing to write", as
 });
 
 test("what a full disk refused keeps the time back", async () => {
-  const harness = await EngineHarness.open({ ...OPTIONS, deps: { hasRoom: () => false } });
+  const harness = await EngineHarness.open({ ...OPTIONS, deps: { makeDiskRoom: () => false } });
   const { engine, clock } = harness;
   engine.flusher.start();
   const startMs = clock.wallMs();

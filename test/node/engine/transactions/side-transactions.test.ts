@@ -2,6 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { OverlayEntry } from "../../../../node/engine/transactions/overlay-entry.ts";
 import { hashLayout } from "../../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { callOf } from "../../../support/storage/test-run.ts";
 
@@ -17,7 +18,7 @@ test("a large transaction over many slots leaves the pooled entries of only one 
   onTestFinished(() => start.mockRestore());
   const listUsedEntries = () => {
     start.mockClear();
-    expect(node.shard(0).executeAll(batch, new ReplyWriter(), reach)).toBe("done");
+    expect(node.shard(0).executeAll(batch, new ReplyWriter(testMemory), reach)).toBe("done");
     return new Set(start.mock.contexts);
   };
   const first = listUsedEntries();

@@ -10,6 +10,7 @@ import { ReplicationFollower } from "../../../../node/replication/streams/follow
 import type { FollowerStream } from "../../../../node/replication/streams/follower-stream.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
@@ -47,7 +48,11 @@ function transact(slots: number, argv: Argv) {
   const step = { command: commandNamed(argv.text(0)), argv };
   leader
     .replica(0)
-    .shard.executeAll([step], new ReplyWriter(), { ...hashLayout(slots), hasOrderedKeys: false, isTogether: true });
+    .shard.executeAll([step], new ReplyWriter(testMemory), {
+      ...hashLayout(slots),
+      hasOrderedKeys: false,
+      isTogether: true,
+    });
 }
 
 beforeEach(async () => {

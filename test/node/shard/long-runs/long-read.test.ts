@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { elements, longText, outcomeOf, type Parts, runWhole, TestRun } from "../../../support/storage/test-run.ts";
@@ -178,7 +179,7 @@ test.each<[string, (node: TestDataPlane) => Promise<unknown>]>([
 test("pages that a cancelled run was loading do not enter the cache", async () => {
   const { node, shard, engine } = await startCold(MIB, ["SET", "k", longText(MIB)]);
   const { run } = new TestRun(shard, ["GET", "k"]);
-  expect(run.step(new ReplyWriter())).toBe("miss");
+  expect(run.step(new ReplyWriter(testMemory))).toBe("miss");
   const { cacheEntries } = engine.stats;
   run.cancel();
   run.cancel();

@@ -7,9 +7,9 @@ import { Pace } from "../../../../node/base/time/pace.ts";
 import { PIECE_BYTES } from "../../../../node/commands/multi-slot/paged-value.ts";
 import { STAGED_PAGES_LEVEL } from "../../../../node/commands/multi-slot/staged-pages.ts";
 import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
-import { replyLimit } from "../../../../node/resp/limits.ts";
 import { readKeyEntries } from "../../../../node/shard/copies/key-entries.ts";
 import { MAX_PIECE_BYTES } from "../../../../node/shard/standby/standby-slot.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { cutOf, type Line, Site, streamOf } from "../../../support/standby/standby-machines.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
 import { callOf, elements, longText, type Parts, TestRun } from "../../../support/storage/test-run.ts";
@@ -124,8 +124,8 @@ test.each(Object.entries(VALUES))("%s arrives whole, on the leader and on its fo
 test("a value needs memory for one piece, and no entry is larger", async () => {
   const site = await (await create()).lead(1);
   await site.exec(["SET", A, longText(5 * MIB)]);
-  const hasRoom = vi.spyOn(replyLimit, "hasRoom").mockImplementation((sizeBytes) => sizeBytes <= 4 * MIB);
-  onTestFinished(() => hasRoom.mockRestore());
+  const tryMakeRoom = vi.spyOn(testMemory, "tryMakeRoom").mockImplementation((sizeBytes) => sizeBytes <= 4 * MIB);
+  onTestFinished(() => tryMakeRoom.mockRestore());
   expect(await finish(site, begin(site, ["RENAME", A, B]))).toBe(OK);
   expect(Math.max(...site.entriesAfter(0, 1).map(({ length }) => length))).toBeLessThan(PIECE_BYTES + 8192);
   expect(await site.exec(["STRLEN", B])).toBe(`:${5 * MIB}\r\n`);
@@ -134,8 +134,8 @@ test("a value needs memory for one piece, and no entry is larger", async () => {
 test("a COPY within a slot asks for the size of its value, without the holes", async () => {
   const site = await (await create()).lead(1);
   await site.exec(["SETRANGE", `${A}hole`, 50 * MIB, "x"], ["SET", A, longText(5 * MIB)]);
-  const hasRoom = vi.spyOn(replyLimit, "hasRoom").mockImplementation((sizeBytes) => sizeBytes <= 4 * MIB);
-  onTestFinished(() => hasRoom.mockRestore());
+  const tryMakeRoom = vi.spyOn(testMemory, "tryMakeRoom").mockImplementation((sizeBytes) => sizeBytes <= 4 * MIB);
+  onTestFinished(() => tryMakeRoom.mockRestore());
   const copy = (key: string) => new TestRun(site.replica(0).shard, ["COPY", key, `${A}copy`, "REPLACE"]).finish();
   expect(await copy(`${A}hole`)).toBe(":1\r\n");
   await expect(copy(A)).rejects.toThrow("OOM");
@@ -234,7 +234,7 @@ describe("between two pieces", () => {
     const { plane, disk } = site.machine;
     const { generation } = present(plane.engine.slot(TABLE, 1), "slot 1");
     const pace = new Pace(plane.executors.account, "replay", TABLE);
-    const source = { table: TABLE, slot: 1, generation, store: disk.store, pace };
+    const source = { table: TABLE, slot: 1, generation, store: disk.store, memory: testMemory, pace };
     const entries = await Array.fromAsync(readKeyEntries(await site.replica(1).openStored(), source));
     expect(entries.map((body) => body.toString("latin1", body.length - 3))).toEqual(["old"]);
   });

@@ -10,6 +10,7 @@ import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import type { LongRun, SlotExecutor } from "../../../../node/shard/executor.ts";
 import { SteppedReplay } from "../../../../node/shard/replay/stepped-replay.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
 import { callOf, elements, longText, outcomeOf, type Parts, TestRun } from "../../../support/storage/test-run.ts";
@@ -65,7 +66,7 @@ async function fill(node: TestDataPlane, line: string): Promise<void> {
 /** The reply within an EXEC, where nothing runs in steps. */
 async function runWhole(node: TestDataPlane, parts: Parts | Argv): Promise<string> {
   const { shard } = node.replica(0);
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   while (shard.executeAll([callOf(parts)], reply, REACH) === "miss") await shard.loaded();
   return reply.buf.toString("latin1", 0, reply.length);
 }
@@ -77,7 +78,7 @@ async function beginLong(node: TestDataPlane, parts: Parts | Argv): Promise<Test
   const reach =
     !(parts instanceof Argv) && parts.some((part) => `${part}`.startsWith(`${TAGS[1]}`)) ? REACH : undefined;
   for (;;) {
-    const reply = new ReplyWriter();
+    const reply = new ReplyWriter(testMemory);
     const outcome = reach ? shard.executeAcross(call, reply, reach) : shard.execute(call.command, call.argv, reply);
     if (outcome !== "miss") {
       expect(outcome).toBe("long");
@@ -312,7 +313,7 @@ describe("between the steps", () => {
     const script = [callOf(["EVAL", "return 1", 1, "other"])];
     const call = callOf(parse("SUNIONSTORE A:new A:set"));
     const executor = node.plane.executors.find(TABLE, 0) as SlotExecutor;
-    const step = (run: LongRun) => run.step(new ReplyWriter());
+    const step = (run: LongRun) => run.step(new ReplyWriter(testMemory));
     const first = executor.beginLong(call.command, call.argv);
     step(first);
     expect(locks.findBlocking(TABLE, script)).toBeUndefined();

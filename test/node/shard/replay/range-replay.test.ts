@@ -6,6 +6,7 @@ import { commandNamed } from "../../../../node/commands/registry.ts";
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 
 const ranges = new KeyRanges(["t", "", "g"].map((key) => Buffer.from(key)));
@@ -21,7 +22,7 @@ test("commands over several ranges are replayed after a crash, each key into its
     .map((argv) => ({ argv, command: commandNamed(argv.text(0)) }));
   const { shard } = node.replica(0);
   for (const step of batch) {
-    while (shard.executeAll([step], new ReplyWriter(), REACH) === "miss") await shard.loaded();
+    while (shard.executeAll([step], new ReplyWriter(testMemory), REACH) === "miss") await shard.loaded();
   }
   await node.endTurn();
   const recovered = await lead(await node.die(1));

@@ -6,6 +6,7 @@ import { type DataCommand, UNFINISHED } from "../../../../node/commands/table/co
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { budget, hangLimitMs, seeds } from "../../../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 
@@ -33,7 +34,7 @@ async function execLasting(node: TestDataPlane, commands: Parts[], { slots = SLO
   const { shard } = node.replica(0);
   const reach = { ...hashLayout(slots), hasOrderedKeys: false, isTogether: true };
   const held = node.plane.executors.scriptRuns.hold(shard, reach);
-  const replies = new ReplyWriter();
+  const replies = new ReplyWriter(testMemory);
   for (let index = 0; index < batch.length; ) {
     await between();
     try {
@@ -45,7 +46,7 @@ async function execLasting(node: TestDataPlane, commands: Parts[], { slots = SLO
     }
   }
   await between();
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   const outcome = held.commitIn(replies.buf.subarray(0, replies.length), () => shard.executeAll(batch, reply, reach));
   expect(outcome).toBe("done");
   held.release();
@@ -57,7 +58,7 @@ async function execLasting(node: TestDataPlane, commands: Parts[], { slots = SLO
 async function exec(node: TestDataPlane, slots: number, commands: Parts[]): Promise<string> {
   const batch = batchOf(commands);
   const { shard } = node.replica(0);
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   for (;;) {
     const outcome = shard.executeAll(batch, reply, { ...hashLayout(slots), hasOrderedKeys: false, isTogether: true });
     if (outcome === "done") break;
@@ -234,7 +235,7 @@ test("a read on a former leader waits for its own records, not for those of its 
   const replica = (await lead(SLOTS)).replica(0);
   const argv = Argv.of("MGET", "a", "b");
   const step = { argv, command: registry.resolve(argv) as DataCommand };
-  replica.shard.executeAll([step], new ReplyWriter(), {
+  replica.shard.executeAll([step], new ReplyWriter(testMemory), {
     ...hashLayout(SLOTS),
     hasOrderedKeys: false,
     isTogether: false,

@@ -10,6 +10,7 @@ import { render } from "../../../../node/calls/replies/replies.ts";
 import { batchCall, type CallTarget, commandCall, type SlotCall } from "../../../../node/calls/slot-call.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
 import { SlotShard } from "../../../../node/shard/slot-shard.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import type { Shape } from "../cluster.ts";
 import type { NodeProcess } from "../machine.ts";
 import { findSlotKeys, slotOfKey } from "../slot-keys.ts";
@@ -255,7 +256,7 @@ export class ConsistentClients {
       const call = calls && this.#callOf(calls, "default", [["get", key]]);
       if (call?.kind !== "command") return;
       const reader = { session: { missCount: 0 }, wake() {} };
-      const reply = render(2, (writer) => void calls?.followerReads.attempt(call, reader, writer));
+      const reply = render(testMemory, 2, (writer) => void calls?.followerReads.attempt(call, reader, writer));
       const [value] = valuesIn(String(reply));
       if (value === undefined) return;
       this.#world.count("reads at followers");

@@ -4,6 +4,7 @@ import { present } from "../../../../../node/base/assert.ts";
 import { habitCommands } from "../../../../../node/clients/commands/server/habits.ts";
 import { ReplyWriter } from "../../../../../node/resp/reply.ts";
 import { decodeReplies } from "../../../../support/clients/reply-decoder.ts";
+import { testMemory } from "../../../../support/limits/test-memory.ts";
 
 test("ROLE tells what INFO replication tells", () => {
   const lines = {
@@ -12,7 +13,7 @@ test("ROLE tells what INFO replication tells", () => {
     slave1: "ip=node-1.demo,port=9222,state=wait_bgsave,offset=0,lag=0,lag_entries=42",
     master_repl_offset: 42,
   };
-  const reply = new ReplyWriter();
+  const reply = new ReplyWriter(testMemory);
   const role = present(
     habitCommands.find(({ name }) => name === "role"),
     "ROLE",
