@@ -24,26 +24,31 @@ const MAX_ABANDONED = 64;
 export const REPEATED =
   "ERR this connection stopped sending while the command waited, and another connection has repeated the command: it gets the reply";
 
-export class AbandonedCalls<Open extends { readonly call: SlotCall; readonly isInSteps: boolean }> {
-  readonly #calls = new Set<Open>();
+interface AbandonedWrite {
+  readonly call: SlotCall;
+  readonly isInSteps: boolean;
+}
+
+export class AbandonedCalls {
+  readonly #calls = new Set<AbandonedWrite>();
 
   get isAny(): boolean {
     return this.#calls.size > 0;
   }
 
   /** Only writes that may run in steps are kept. */
-  add(open: Open): void {
+  add(open: AbandonedWrite): void {
     const { call } = open;
     if (call.kind !== "command" || !call.isWrite || steppingOf(call.command) === undefined) return;
     if (this.#calls.size < MAX_ABANDONED) this.#calls.add(open);
   }
 
-  delete(open: Open): void {
+  delete(open: AbandonedWrite): void {
     this.#calls.delete(open);
   }
 
   /** Returns the abandoned write that `call` repeats, or undefined. */
-  findRepeated(call: SlotCall): Open | undefined {
+  findRepeated(call: SlotCall): AbandonedWrite | undefined {
     if (call.kind !== "command" || !call.isWrite) return undefined;
     return this.#calls.values().find((open) => open.isInSteps && isSame(open.call as CommandCall, call));
   }

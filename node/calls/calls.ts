@@ -24,6 +24,7 @@ import { Lookouts } from "./blocking/lookouts.ts";
 import { SocketPoll } from "./blocking/socket-poll.ts";
 import { SpreadWait, type SpreadWaitDeps } from "./blocking/spread-wait.ts";
 import { Bus } from "./bus.ts";
+import type { CallWorld } from "./call-world.ts";
 import { findDeposed } from "./core/takeovers.ts";
 import { FollowerReads } from "./follower-reads.ts";
 import { ForwardingClient } from "./forwarding/forwarding-client.ts";
@@ -35,7 +36,6 @@ import { CursorPeers } from "./multi-slot/cursor-peers.ts";
 import { Parts } from "./multi-slot/parts.ts";
 import { ReplicaWaits, type WaitFollowers } from "./multi-slot/replica-waits.ts";
 import { SplitCalls, type TableCommand } from "./multi-slot/split.ts";
-import type { CallWorld, OpenCall } from "./open-call.ts";
 import { HeldReplies } from "./replies/held-replies.ts";
 import { ReplyGate } from "./replies/reply-gate.ts";
 import { Routes } from "./routes.ts";
@@ -131,7 +131,7 @@ export class Calls implements Service {
       held,
       watchLimit: new WatchLimit(this.tables, memory),
       memory,
-      abandoned: new AbandonedCalls<OpenCall>(),
+      abandoned: new AbandonedCalls(),
       abandonedReads: new AbandonedReads(clock),
       sockets: this.sockets,
       writeDelayMs,

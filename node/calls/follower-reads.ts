@@ -6,7 +6,7 @@
 import type { TableId } from "../meta/ids.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { Executors } from "../shard/executor.ts";
-import type { CallWorld } from "./open-call.ts";
+import type { CallWorld } from "./call-world.ts";
 import { type CommandCall, isBlocking, LARGE_BYTES } from "./slot-call.ts";
 import type { TableView } from "./tables.ts";
 

@@ -13,16 +13,18 @@
 
 import type { ReplyWriter } from "../resp/reply.ts";
 import { GIVE_UP_MS } from "./abandoned-calls.ts";
+import { BlockingCall } from "./blocking/blocking-call.ts";
 import type { CallOrigin } from "./call-origin.ts";
+import type { CallWorld } from "./call-world.ts";
 import type { RouteTable } from "./core/route.ts";
 import { WriteThrottle } from "./core/write-throttle.ts";
 import { SendWindow } from "./forwarding/send-window.ts";
 import type { Pace } from "./local-slots.ts";
-import { type CallLane, type CallState, type CallWorld, OpenCall } from "./open-call.ts";
+import { type CallLane, type CallState, type FirstAttempt, OpenCall } from "./open-call.ts";
 import { dependencyOf, NO_DEPENDENCY } from "./replies/dependencies.ts";
 import { OVERTAKEN } from "./replies/refusals.ts";
 import { READ_AHEAD_KEYS } from "./scheduling/read-ahead.ts";
-import { LARGE_BYTES, needsFollowers, type SlotCall } from "./slot-call.ts";
+import { isBlocking, LARGE_BYTES, needsFollowers, type SlotCall } from "./slot-call.ts";
 
 /** The write epoch of a lane that has not written. It is greater than every real epoch. */
 const NO_WRITE = Number.POSITIVE_INFINITY;
@@ -144,7 +146,7 @@ export class Lane implements CallLane, Pace {
    */
   call(call: SlotCall, reply: ReplyWriter): OpenCall | undefined {
     if (this.#head !== undefined && (this.#waitingCount > 0 || !this.#mayBegin(call))) return this.enqueue(call);
-    if (needsFollowers(call)) return this.#append(new OpenCall(call, this, "due"));
+    if (needsFollowers(call)) return this.#append(createOpenCall(call, this, "due"));
     const attempt = this.world.local.attempt(call, this, reply);
     if (attempt === "done") {
       if (this.mayForward) this.dependency = dependencyOf(call);
@@ -152,7 +154,7 @@ export class Lane implements CallLane, Pace {
       return undefined;
     }
     if (attempt === "elsewhere" && !this.mayForward && !this.holds(call)) return undefined;
-    return this.#append(new OpenCall(call, this, attempt));
+    return this.#append(createOpenCall(call, this, attempt));
   }
 
   /** Whether an unfinished call may still write to the slot. A read that bypasses the lane would overtake that write. */
@@ -191,7 +193,7 @@ export class Lane implements CallLane, Pace {
     // Read ahead for the pipeline of a peer's client, which queues in this lane.
     // A local client's pipeline queues in its decoder instead (clients/dispatch/pipeline-peek.ts).
     if (this.#workingCount > 0 && this.#waitingCount < READ_AHEAD_KEYS) this.world.local.readAhead.startFor(call);
-    const open = this.#append(new OpenCall(call, this, undefined));
+    const open = this.#append(createOpenCall(call, this, undefined));
     this.goOn();
     return open;
   }
@@ -390,4 +392,13 @@ function changed<T>(set: Set<T> | undefined, member: T, change: number): Set<T> 
   if (change > 0) return (set ?? new Set<T>()).add(member);
   set?.delete(member);
   return set;
+}
+
+/** Wraps a call that outlives the current read from its socket, and keeps its arguments valid. */
+function createOpenCall(call: SlotCall, lane: CallLane, firstAttempt: FirstAttempt): OpenCall {
+  if (call.kind !== "command") return new OpenCall(call, lane, firstAttempt);
+  const mayBlock = isBlocking(call);
+  // A blocked command may wait for hours, and must not keep the whole buffer that it came in.
+  call.argv = mayBlock ? call.argv.own() : call.argv.shared();
+  return mayBlock ? new BlockingCall(call, lane, firstAttempt) : new OpenCall(call, lane, firstAttempt);
 }

@@ -2,7 +2,7 @@
  * A connected client as the dispatcher and the directory of clients see it; connection.ts implements it.
  */
 
-import type { OpenCall } from "../calls/open-call.ts";
+import type { BlockingCall } from "../calls/blocking/blocking-call.ts";
 import type { ReplyQueue } from "./state/reply-queue.ts";
 import type { ClientSession, PushReceiver } from "./state/session.ts";
 
@@ -27,7 +27,7 @@ export interface Client extends PushReceiver {
   readonly session: ClientSession;
   readonly queue: ReplyQueue;
   /** The call of the client's last blocking command. Its `isBlocked` says whether it is still waiting. */
-  blocking: Pick<OpenCall, "isBlocked" | "blockedCommand" | "unblock"> | undefined;
+  blocking: Pick<BlockingCall, "isBlocked" | "blockedCommand" | "unblock"> | undefined;
   /** The remote and the local `host:port` of the connection. */
   readonly address: string;
   readonly localAddress: string;

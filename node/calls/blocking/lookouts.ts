@@ -12,9 +12,10 @@
 import { SharedLimit } from "../../base/shared-limit.ts";
 import { parseReadiness, readyCommand } from "../../commands/blocking/ready.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
+import type { CallWorld } from "../call-world.ts";
 import { MAX_IN_FLIGHT } from "../forwarding/forward-room.ts";
 import { Lane } from "../lane.ts";
-import type { CallWorld, OpenCall } from "../open-call.ts";
+import type { OpenCall } from "../open-call.ts";
 import { joined } from "../replies/replies.ts";
 import type { CommandCall } from "../slot-call.ts";
 

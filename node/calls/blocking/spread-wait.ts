@@ -21,13 +21,15 @@ import { findKeyPositions } from "../../commands/table/keys.ts";
 import { AFTER_REDIS_7_0_LEVEL } from "../../commands/table/levels.ts";
 import { slotOf } from "../../meta/slot.ts";
 import { isErrorReply, isNilReply, lineEnd } from "../../resp/reply-scan.ts";
+import type { CallWorld } from "../call-world.ts";
 import { Parts } from "../multi-slot/parts.ts";
 import type { TableCommand } from "../multi-slot/split.ts";
-import type { CallWorld, OpenCall } from "../open-call.ts";
+import type { OpenCall } from "../open-call.ts";
 import { errorReply, NOT_SERVED } from "../replies/refusals.ts";
 import { render, renderShort } from "../replies/replies.ts";
 import { type CommandCall, commandCall, LED_SLOTS, type RunningTask, type TaskCall, taskCall } from "../slot-call.ts";
 import { releaseReply } from "./blocked.ts";
+import { BlockingCall } from "./blocking-call.ts";
 import { UNBLOCK_WAIT_MS } from "./blocking-wait.ts";
 import {
   beginAlone,
@@ -46,7 +48,7 @@ const TOO_MANY_KEYS = `ERR a command over several slots can wait for at most ${M
 const TOO_MANY_LOOKOUTS = `ERR the clients of this node already wait for this table's share of ${MAX_LOOKOUTS} keys in commands over several slots: wait for fewer keys, or give them one {hash tag}`;
 const NO_REPLY: Buffer = Buffer.alloc(0);
 
-type Release = Exclude<Parameters<OpenCall["unblock"]>[0], "ended">;
+type Release = Exclude<Parameters<BlockingCall["unblock"]>[0], "ended">;
 
 interface SlotKey extends KeyPart {
   readonly slot: number;
@@ -108,7 +110,7 @@ export class SpreadWait {
     if (this.#state === "waiting") this.#release();
     if (this.#state !== "woken") return;
     if (this.#taking?.state === "waiting") this.#taking.cancel();
-    else this.#taking?.unblock({ error: NOT_SERVED });
+    else if (this.#taking instanceof BlockingCall) this.#taking.unblock({ error: NOT_SERVED });
   }
 
   #timeOut(): void {

@@ -20,8 +20,10 @@ import type { LaneWatch, Watch as WatchMessage } from "../../wire/forwarding/wat
 import { sizeOfPieces } from "../../wire/pieces.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
 import { CLOSED_CLIENTS_VERSION } from "../../wire/protocol-version.ts";
+import { BlockingCall } from "../blocking/blocking-call.ts";
 import type { OfferedNode, PopClient } from "../blocking/offer.ts";
-import type { CallWorld, OpenCall } from "../open-call.ts";
+import type { CallWorld } from "../call-world.ts";
+import type { OpenCall } from "../open-call.ts";
 import { dependencyOf, NO_DEPENDENCY } from "../replies/dependencies.ts";
 import { joined, type Reply, render, settledForPeer } from "../replies/replies.ts";
 import { type CallTarget, isBlocking, LARGE_BYTES, LED_SLOTS, type WatchCall, watchCall } from "../slot-call.ts";
@@ -133,8 +135,9 @@ export class AnsweredPeer implements OfferedNode {
 
   onPopAnswer(id: number, isWaiting: boolean): void {
     const open = this.#alone.get(id);
-    if (isWaiting) open?.claim();
-    else open?.decline();
+    if (!(open instanceof BlockingCall)) return;
+    if (isWaiting) open.claim();
+    else open.decline();
   }
 
   onWatch(id: number, message: WatchMessage): void {
@@ -211,7 +214,8 @@ export class AnsweredPeer implements OfferedNode {
     if (open !== undefined) {
       this.#alone.set(id, open);
       this.#await({ id, key }, open, (reply) => {
-        const hasBlocked = this.#alone.get(id)?.hasBlocked;
+        const answered = this.#alone.get(id);
+        const hasBlocked = answered instanceof BlockingCall && answered.hasBlocked;
         this.#alone.delete(id);
         send(reply, hasBlocked);
       });

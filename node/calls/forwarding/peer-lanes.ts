@@ -11,8 +11,9 @@ import type { NodeId } from "../../meta/ids.ts";
 import type { PeerLink } from "../../peers/peer-link.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { FIRST_TRACKED_LANE } from "../../wire/bus/tracking.ts";
+import type { CallWorld } from "../call-world.ts";
 import { Lane } from "../lane.ts";
-import type { CallWorld, OpenCall } from "../open-call.ts";
+import type { OpenCall } from "../open-call.ts";
 import { isDataRead, LARGE_BYTES, type SlotCall } from "../slot-call.ts";
 import { REPLY_WINDOW_BYTES } from "./send-window.ts";
 

@@ -15,7 +15,7 @@ import { KeyPage } from "../../commands/multi-slot/key-page.ts";
 import { commandNamed } from "../../commands/registry.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
-import type { CallWorld } from "../open-call.ts";
+import type { CallWorld } from "../call-world.ts";
 import { render } from "../replies/replies.ts";
 import { type CallTarget, commandCall, type RunningTask, type SlotCall } from "../slot-call.ts";
 import { STOPPED, WalkCalls } from "./walk-calls.ts";

@@ -27,7 +27,7 @@ import { type KeyMerge, mergeLeaders, mergeSlots, type PieceQuestion } from "../
 import type { NodeId } from "../../meta/ids.ts";
 import type { Protocol } from "../../resp/reply.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
-import type { CallWorld } from "../open-call.ts";
+import type { CallWorld } from "../call-world.ts";
 import { errorReply } from "../replies/refusals.ts";
 import { commandCall, LED_SLOTS, type RunningTask, taskCall } from "../slot-call.ts";
 import type { TableView } from "../tables.ts";

@@ -5,8 +5,9 @@
 
 import { outputLimitPassed, replyTooLong } from "../../resp/reply.ts";
 import type { CallOrigin } from "../call-origin.ts";
+import type { CallWorld } from "../call-world.ts";
 import { Lane } from "../lane.ts";
-import type { CallWorld, OpenCall } from "../open-call.ts";
+import type { OpenCall } from "../open-call.ts";
 import { dependencyOf } from "../replies/dependencies.ts";
 import { errorReply } from "../replies/refusals.ts";
 import { render } from "../replies/replies.ts";

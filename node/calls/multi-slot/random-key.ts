@@ -9,7 +9,7 @@ import { drawByWeight } from "../../base/weighted-draw.ts";
 import { commandNamed } from "../../commands/registry.ts";
 import type { DataCommand } from "../../commands/table/command.ts";
 import { headerNumber, isErrorReply, isNilReply } from "../../resp/reply-scan.ts";
-import type { CallWorld } from "../open-call.ts";
+import type { CallWorld } from "../call-world.ts";
 import { renderShort } from "../replies/replies.ts";
 import { type CallTarget, commandCall } from "../slot-call.ts";
 import { Parts } from "./parts.ts";

@@ -8,7 +8,7 @@
 import { Argv } from "../../base/argv.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import { headerNumber, isErrorReply, lineEnd } from "../../resp/reply-scan.ts";
-import type { CallWorld } from "../open-call.ts";
+import type { CallWorld } from "../call-world.ts";
 import { type CallTarget, LED_SLOTS, type TaskCall, taskCall } from "../slot-call.ts";
 import type { TableView } from "../tables.ts";
 import { Parts } from "./parts.ts";

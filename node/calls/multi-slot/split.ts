@@ -22,7 +22,7 @@ import type { NodeId } from "../../meta/ids.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { Protocol, ReplyWriter } from "../../resp/reply.ts";
 import { isErrorReply, isNilReply, lineEnd } from "../../resp/reply-scan.ts";
-import type { CallWorld } from "../open-call.ts";
+import type { CallWorld } from "../call-world.ts";
 import { errorReply, execAbortText } from "../replies/refusals.ts";
 import { render } from "../replies/replies.ts";
 import {

@@ -12,7 +12,7 @@ import type { TableId } from "../../meta/ids.ts";
 import { slotOf } from "../../meta/slot.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isErrorReply, isNilReply } from "../../resp/reply-scan.ts";
-import type { CallWorld } from "../open-call.ts";
+import type { CallWorld } from "../call-world.ts";
 import { errorReply } from "../replies/refusals.ts";
 import { type CallTarget, commandCall, type RunningTask, type SlotCall } from "../slot-call.ts";
 import { Parts } from "./parts.ts";

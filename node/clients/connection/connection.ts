@@ -17,8 +17,8 @@ import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { socketAddress } from "../../base/network/host-port.ts";
 import { noteChunk } from "../../base/network/large-reads.ts";
+import type { BlockingCall } from "../../calls/blocking/blocking-call.ts";
 import type { Caller } from "../../calls/lane.ts";
-import type { OpenCall } from "../../calls/open-call.ts";
 import { NO_DEPENDENCY } from "../../calls/replies/dependencies.ts";
 import { errorReply } from "../../calls/replies/refusals.ts";
 import { type Backlog, SLICE_MS } from "../../calls/scheduling/backlog.ts";
@@ -81,7 +81,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   readonly connectedMs: number;
   readonly address: string;
   readonly localAddress: string;
-  blocking: Pick<OpenCall, "isBlocked" | "blockedCommand" | "unblock"> | undefined;
+  blocking: Pick<BlockingCall, "isBlocked" | "blockedCommand" | "unblock"> | undefined;
   lastActiveMs: number;
   lastCommand = "NULL";
   hasNewInput = false;

@@ -8,6 +8,7 @@
 import type { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
+import { BlockingCall } from "../../calls/blocking/blocking-call.ts";
 import type { Calls } from "../../calls/calls.ts";
 import {
   errorReply,
@@ -307,7 +308,7 @@ export class Dispatcher {
     const plan = this.plan as CommandPlan;
     const place = this.#takePlace({ client, plan, argv: call.argv, begunMs: client.lastActiveMs });
     open.begin(waitsAcross(call) ? hangUpWhenSpread(place) : place);
-    if (isBlocking(call)) this.#noteBlocking(client, open);
+    if (open instanceof BlockingCall) this.#noteBlocking(client, open);
     // Stall after a change of functions: the next command may go to another node, which must know of the change first.
     if (call.kind === "task" || (call.isAcross && plan.command.keys.kind === "none")) return "stall";
     return isBlocking(call) || client.session.lane.isHeldUp ? "stall" : "later";

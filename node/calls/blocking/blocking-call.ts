@@ -1,0 +1,272 @@
+/**
+ * The life cycle of a blocking command, such as BLPOP or XREAD. It extends that of other calls (../open-call.ts) by the wait for
+ * data, which goes on across leader changes until the command is served, times out or is unblocked.
+ *
+ * Invariants
+ * 1. A pop with an unknown outcome is sent again only if its leader has failed or restarted, and only in a table where a failover
+ *    may lose the last writes anyway.
+ * 2. If a leader has handed the command back, the deadline for a new leader counts from the end of the command's own timeout.
+ * 3. A stream read blocks only with start ids that its client's node knows. A leader first sends that node the ids that
+ *    `$` stands for, and gets the read again with those ids. So the read misses no entry if it moves to another leader.
+ * 4. Only a leader that serves the keys replies to a timeout. Each new leader gets the command with its remaining timeout.
+ */
+
+import type { NodeId } from "../../meta/ids.ts";
+import { type CallLane, type FirstAttempt, OpenCall, settlerOf } from "../open-call.ts";
+import { dependencyOf } from "../replies/dependencies.ts";
+import { errorReply, UNREACHABLE } from "../replies/refusals.ts";
+import { HANDED_BACK, type Reply, type ReplyTaker } from "../replies/replies.ts";
+import { type CommandCall, needsFollowers } from "../slot-call.ts";
+import { type Release, releaseReply } from "./blocked.ts";
+import { BlockingWait, UNBLOCK_WAIT_MS } from "./blocking-wait.ts";
+import { noteCall } from "./note-call.ts";
+import type { PopClient } from "./offer.ts";
+import { fixStart, startIn, startReply } from "./read-start.ts";
+
+export class BlockingCall extends OpenCall {
+  declare readonly call: CommandCall;
+  readonly #blocking: BlockingWait;
+
+  constructor(call: CommandCall, lane: CallLane, firstAttempt: FirstAttempt) {
+    super(call, lane, firstAttempt);
+    this.#blocking = new BlockingWait(call, lane.world.clock.monotonicMs());
+  }
+
+  /** Whether the command is parked here, is at a peer, or is waiting for a new leader. */
+  get isBlocked(): boolean {
+    if (this.state === "done") return false;
+    return this.state === "parked" || this.state === "sent" || this.hasComeBack;
+  }
+
+  /** Whether the command is a pop that has waited for data, here or at a former leader. */
+  get hasBlocked(): boolean {
+    return this.#blocking.hasBlocked;
+  }
+
+  /** The blocking command, while the call is blocked. */
+  get blockedCommand(): Pick<CommandCall, "table" | "command" | "argv"> | undefined {
+    return this.isBlocked ? this.call : undefined;
+  }
+
+  override attempt(): void {
+    if (this.hasComeBack && this.#awaitPoll()) return;
+    if (this.hasComeBack) this.#blocking.shorten(this.lane.world.clock.monotonicMs());
+    super.attempt();
+  }
+
+  /**
+   * Polls the clients' sockets before a pop is retried. Returns true if the pop must wait for that poll.
+   * Its client may have closed while this node was stalled, and the next leader would pop without an offer.
+   */
+  #awaitPoll(): boolean {
+    const blocking = this.#blocking;
+    if (!this.call.isWrite) return false;
+    blocking.isPolled = !blocking.isPolled;
+    if (blocking.isPolled) this.lane.world.sockets.catchUp(this.lane.suspend());
+    return blocking.isPolled;
+  }
+
+  protected override block(): void {
+    const { call } = this;
+    const { blocked, local, clock } = this.lane.world;
+    const blocking = this.#blocking;
+    const timeoutMs = call.command.timeoutMs?.(call.argv) ?? 0;
+    const resolved = call.command.reading?.start?.resolved();
+    if (typeof timeoutMs === "string") this.fail(timeoutMs);
+    else if (resolved !== undefined && !this.lane.mayForward) this.onExecuted(startReply(resolved));
+    else {
+      if (resolved !== undefined) fixStart(call, resolved);
+      this.become("parked");
+      blocking.hasBlocked = call.isWrite;
+      const notes = call.command.reading?.takeNotes?.() ?? [];
+      blocking.parked = blocked.add(
+        { executor: local.executorOf(call), call, timeoutMs, client: this.#findPopClient() },
+        this,
+      );
+      this.recall = blocking.parked.forget;
+      for (const note of notes) this.lane.callBeside(noteCall(call, note));
+      if (blocking.hasInputEnded) this.decline();
+      else if (this.hasComeBack && clock.monotonicMs() >= blocking.endMs) blocking.parked.expire();
+    }
+  }
+
+  #findPopClient(): PopClient | undefined {
+    const { mayForward, world } = this.lane;
+    if (!mayForward) return this.taker?.popClient;
+    if (!this.call.isWrite || world.sockets.pollThreads === undefined) return undefined;
+    return { node: world.sockets, isLocal: true, ask: () => world.sockets.catchUp(() => this.claim()) };
+  }
+
+  /**
+   * Ends the wait of a blocked call. If a peer has served the call meanwhile, the call gets that reply.
+   * `ended` means that the client has stopped sending. The call then takes data only if its first attempt at a leader is still to
+   * come and finds some.
+   */
+  unblock(given: Release | "silently" | "ended"): void {
+    const how = given === "ended" && this.hasBlocked ? "silently" : given;
+    const blocking = this.#blocking;
+    if (!this.isBlocked || blocking.released !== undefined) return;
+    if (how === "ended") this.decline();
+    if (how === "timeout" || how === "ended") {
+      this.#endTime(blocking);
+      return;
+    }
+    blocking.released = how === "silently" ? HANDED_BACK : [releaseReply(this.call, how)];
+    this.recall?.();
+    if (this.state !== "sent") this.answer(blocking.released);
+  }
+
+  /**
+   * Makes the blocked call time out now. A call that is recalled from a peer is sent again, because handing it back does not
+   * confirm that its keys are empty.
+   */
+  #endTime(blocking: BlockingWait): void {
+    const nowMs = this.lane.world.clock.monotonicMs();
+    blocking.endMs = Math.min(blocking.endMs, nowMs);
+    this.deadlineMs = nowMs + UNBLOCK_WAIT_MS;
+    if (this.state === "parked") blocking.parked?.expire();
+    else if (this.state === "sent") {
+      blocking.isRecalled = true;
+      if (blocking.hasInputEnded && blocking.decline !== undefined) blocking.decline();
+      else this.recall?.();
+    }
+  }
+
+  /** The client of this blocked pop still waits, so the pop may take what it was offered. */
+  claim(): void {
+    if (this.state === "parked") this.#blocking.parked?.claim();
+  }
+
+  /** The client of this blocking command has stopped sending. */
+  decline(): void {
+    this.#blocking.hasInputEnded = true;
+    if (this.state !== "parked") return;
+    this.recall?.();
+    this.onTimeout();
+  }
+
+  /** Sends the timeout reply. That reply states that the keys are empty, so it must pass the same checks as a read's reply. */
+  onTimeout(): void {
+    const { world, mayForward } = this.lane;
+    const { call } = this;
+    this.noteServed();
+    this.become("done");
+    const dependency = dependencyOf({ table: call.table, slot: call.slot, isWrite: false });
+    world.turn.whenSafe(dependency, settlerOf(this.taker as ReplyTaker, [releaseReply(call, "timeout")], mayForward));
+  }
+
+  protected override onSend(node: NodeId): void {
+    this.#blocking.sentTo = node;
+    this.#blocking.decline = undefined;
+  }
+
+  onSentAsPop(decline: () => void): void {
+    this.#blocking.decline = decline;
+  }
+
+  onOffer(answer: (isWaiting: boolean) => void): void {
+    const blocking = this.#blocking;
+    this.lane.world.sockets.catchUp(() =>
+      answer(this.state === "sent" && blocking.released === undefined && !blocking.hasInputEnded),
+    );
+  }
+
+  override onReply(buf: Buffer, start: number, end: number): void {
+    if (this.state === "sent" && !this.#takeStart([buf.subarray(start, end)])) super.onReply(buf, start, end);
+  }
+
+  override onLongReply(reply: Reply): void {
+    if (this.state === "sent" && !this.#takeStart(reply)) super.onLongReply(reply);
+  }
+
+  override onRefused(hasBlocked = false): void {
+    if (this.state !== "sent") return;
+    const blocking = this.#blocking;
+    if (hasBlocked) {
+      blocking.hasBlocked = true;
+      if (blocking.hasInputEnded) blocking.released ??= HANDED_BACK;
+    }
+    if (blocking.released !== undefined) this.answer(blocking.released);
+    else if (blocking.isRecalled) this.comeBack();
+    else super.onRefused();
+  }
+
+  override onLost(why: string): void {
+    if (this.state !== "sent") return;
+    const { routes, clock } = this.lane.world;
+    if (!this.call.isWrite) {
+      if (this.checkDeadline()) this.answer(this.#blocking.released ?? [errorReply(UNREACHABLE)]);
+      else this.#waitOn();
+    } else if (routes.hasFailover && mayPopAgain(this.call)) {
+      this.recall = undefined;
+      this.#awaitTakeover(why, clock.monotonicMs());
+    } else super.onLost(why);
+  }
+
+  /**
+   * Handles a blocked pop whose link has broken. If its leader has failed or restarted, the pop continues at the next leader. A
+   * leader that is still alive may have served the pop, so the outcome is unknown.
+   * Until it is clear which case applies, even a timeout does not reply nil.
+   */
+  #awaitTakeover(why: string, sinceMs: number): void {
+    if (this.state !== "sent") return;
+    const { routes, forwardingClient, clock } = this.lane.world;
+    const { table, slot } = this.call;
+    const { sentTo, released, endMs } = this.#blocking;
+    const nowMs = clock.monotonicMs();
+    const hasLived =
+      routes.table?.peerOf(table.id, slot) !== sentTo || forwardingClient.find(sentTo as NodeId) !== undefined;
+    const isLate = (released !== undefined || nowMs >= endMs) && nowMs >= sinceMs + routes.waitMs;
+    if (released === HANDED_BACK || routes.takeoverEpoch(table.id, slot) > this.epoch) this.onRefused();
+    else if (hasLived || isLate) this.failInDoubt(why);
+    else forwardingClient.scheduleRetry(() => this.#awaitTakeover(why, sinceMs));
+  }
+
+  /**
+   * Closes the client's connection instead of failing the pop with `outcome unknown`. An idle queue worker is
+   * always blocked, so every failover would give it the error, and RQ's worker exits on it. Workers do recover from a closed
+   * connection, as they must with Redis. Feature level 1 still returns the error, as it did when released.
+   */
+  protected override failInDoubt(why: string): void {
+    this.recall = undefined;
+    if (this.lane.world.routes.hasFailover) this.taker?.hangUp?.(why);
+    if (this.state !== "done") super.failInDoubt(why);
+  }
+
+  /** Returns true if the peer's reply holds only the read's start ids (invariant 3). The read is then sent again with those ids. */
+  #takeStart(reply: Reply): boolean {
+    const { call } = this;
+    const resolved = startIn(call, reply);
+    if (resolved === undefined) return false;
+    fixStart(call, resolved);
+    this.#waitOn();
+    return true;
+  }
+
+  /** Sends a blocking read again after it has come back from the peer. If its wait has ended meanwhile, answers it instead. */
+  #waitOn(): void {
+    const released = this.#blocking.released;
+    if (released === undefined) this.comeBack();
+    else this.answer(released);
+  }
+
+  protected override checkDeadline(): boolean {
+    if (this.isBlocked && this.lane.world.clock.monotonicMs() < this.#blocking.endMs) return false;
+    return super.checkDeadline();
+  }
+
+  protected override comeBack(): void {
+    super.comeBack();
+    this.#blocking.isRecalled = false;
+    // Reset the deadline, so that the call gets a full wait for a leader after its own timeout (invariant 2).
+    if (this.lane.world.clock.monotonicMs() < this.#blocking.endMs) this.deadlineMs = 0;
+  }
+}
+
+/**
+ * Whether a blocked pop with an unknown outcome may be sent again (invariant 1).
+ * A move such as BLMOVE may not, because a repeat could move a second element.
+ */
+function mayPopAgain(call: CommandCall): boolean {
+  return !needsFollowers(call) && !call.table.isConsistent && !call.command.traits.includes("unrepeatable");
+}
