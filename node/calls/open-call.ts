@@ -16,12 +16,14 @@
 import { assert } from "../base/assert.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { OUTPUT_LIMIT_TEXT } from "../resp/reply.ts";
+import type { ScriptNeed } from "../scripts/attendance.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import { REPEATED } from "./abandoned-calls.ts";
 import { isShareable, type SharedRead, type StoppedRead } from "./abandoned-reads.ts";
 import type { CallWorld } from "./call-world.ts";
 import type { AskedCall } from "./forwarding/asked-runs.ts";
 import type { SendWindow } from "./forwarding/send-window.ts";
+import { LANE_WAITS } from "./lane-waits.ts";
 import type { Attempt, Pace } from "./local-slots.ts";
 import { dependencyOf, NO_DEPENDENCY } from "./replies/dependencies.ts";
 import {
@@ -359,31 +361,44 @@ export class OpenCall implements AskedCall, SharedRead {
     return true;
   }
 
+  /** Takes the step that the result of an attempt calls for. */
   #follow(attempt: Attempt): void {
-    const lane = this.lane;
-    const { world } = lane;
-    if (attempt === "elsewhere") this.#route();
-    else if (attempt === "miss") this.#load();
-    else if (attempt === "block") this.block();
-    else if (attempt === "long") this.#runLong(this.call as CommandCall);
-    else if (attempt === "fewFollowers") this.#awaitFollowers();
-    else if (attempt === "backlog") world.backlog.add(lane.suspend(), this.call.table.id);
-    else if (attempt === "overShare")
-      world.backlog.addSmall(lane.suspend(), world.backlog.shares.of(this.call.table.id));
-    else if (attempt === "held") world.scripting.holds.wait(this.call.table.id, lane.suspend());
-    else if (attempt === "locked") void world.local.awaitLock(this.call).then(lane.suspend());
-    else if (attempt === "reserved") world.blocked.reserved.wait(this.call, lane.suspend());
-    else if (attempt === "overQuota") this.call.table.limits?.whenRoom(lane.suspend());
-    else if (attempt === "overflow") this.fail(OUTPUT_LIMIT_TEXT);
-    else if (attempt === "turnFull") world.turn.join({ onTurnEnd: lane.suspend() });
-    else if (attempt === "delayed") {
-      world.clock.after(lane.throttle?.beginDelay(world.writeDelayMs()) ?? 0, lane.suspend());
-    } else if (attempt !== "done" && "shortage" in attempt) {
-      this.fail(this.call.kind === "batch" ? execAbortText(attempt.shortage) : attempt.shortage, true);
-    } else if (attempt !== "done" && "need" in attempt) {
-      this.become("working");
-      this.recall = world.scripting.attend(this.call, this, attempt.need);
-    } else if (attempt !== "done") this.#awaitTask(attempt);
+    if (typeof attempt === "string") this.#followOutcome(attempt);
+    else if ("shortage" in attempt) this.fail(refusalTextOf(this.call, attempt.shortage), true);
+    else if ("need" in attempt) this.#attendScript(attempt.need);
+    else this.#awaitTask(attempt);
+  }
+
+  #followOutcome(outcome: Extract<Attempt, string>): void {
+    switch (outcome) {
+      case "elsewhere":
+        this.#route();
+        break;
+      case "miss":
+        this.#load();
+        break;
+      case "block":
+        this.block();
+        break;
+      case "long":
+        this.#runLong(this.call as CommandCall);
+        break;
+      case "fewFollowers":
+        this.#awaitFollowers();
+        break;
+      case "overflow":
+        this.fail(OUTPUT_LIMIT_TEXT);
+        break;
+      case "done":
+        break;
+      default:
+        LANE_WAITS[outcome](this.lane.world, this.lane, this.call);
+    }
+  }
+
+  #attendScript(need: ScriptNeed): void {
+    this.become("working");
+    this.recall = this.lane.world.scripting.attend(this.call, this, need);
   }
 
   #route(): void {
@@ -430,7 +445,7 @@ export class OpenCall implements AskedCall, SharedRead {
 
   #awaitFollowers(): void {
     if (this.lane.world.held.awaitFollowers(this.call, this.lane)) return;
-    this.fail(this.call.kind === "batch" ? execAbortText(NO_REPLICAS) : NO_REPLICAS);
+    this.fail(refusalTextOf(this.call, NO_REPLICAS));
   }
 
   /** Retries the call soon, or fails it with `text` if its deadline has passed. */
@@ -515,6 +530,10 @@ export class OpenCall implements AskedCall, SharedRead {
     if (state === "done" && this.lane.world.abandoned.isAny) this.lane.world.abandoned.delete(this);
     this.lane.onState(this, before);
   }
+}
+
+function refusalTextOf(call: SlotCall, text: string): string {
+  return call.kind === "batch" ? execAbortText(text) : text;
 }
 
 export function settlerOf(taker: ReplyTaker, reply: Reply, isOwn: boolean): Settle {

@@ -1,0 +1,27 @@
+/**
+ * The results of an attempt that only suspend the call's lane, each with the event that resumes the lane.
+ * The call stays `waiting`, and the lane attempts it again. gates.ts explains most of the reasons.
+ */
+
+import type { CallWorld } from "./call-world.ts";
+import type { GatePace, GateWait } from "./gates.ts";
+import type { SlotCall } from "./slot-call.ts";
+
+interface WaitingLane extends GatePace {
+  /** Suspends the lane, and returns the function that resumes it. */
+  suspend(): () => void;
+}
+
+/** `fewFollowers` is excluded, because that wait can end in an error. */
+type LaneWait = Exclude<GateWait, "fewFollowers"> | "backlog";
+
+export const LANE_WAITS: Readonly<Record<LaneWait, (world: CallWorld, lane: WaitingLane, call: SlotCall) => void>> = {
+  held: ({ scripting }, lane, { table }) => scripting.holds.wait(table.id, lane.suspend()),
+  locked: ({ local }, lane, call) => void local.awaitLock(call).then(lane.suspend()),
+  reserved: ({ blocked }, lane, call) => blocked.reserved.wait(call, lane.suspend()),
+  turnFull: ({ turn }, lane) => turn.join({ onTurnEnd: lane.suspend() }),
+  delayed: (world, lane) => world.clock.after(lane.throttle?.beginDelay(world.writeDelayMs()) ?? 0, lane.suspend()),
+  overQuota: (_, lane, { table }) => table.limits?.whenRoom(lane.suspend()),
+  overShare: ({ backlog }, lane, { table }) => backlog.addSmall(lane.suspend(), backlog.shares.of(table.id)),
+  backlog: ({ backlog }, lane, { table }) => backlog.add(lane.suspend(), table.id),
+};
