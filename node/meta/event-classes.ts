@@ -1,6 +1,6 @@
 /** The value of `notify-keyspace-events`: its letters as bits. Source: redis.io/docs/latest/develop/use/keyspace-notifications. */
 
-/** Each letter's bit is its position. These numbers are sent and stored. */
+/** The event classes: the letter at index i is bit i. Do not reorder them, because the bits are stored and sent to other nodes. */
 const LETTERS = "g$lshzxetdnKEm";
 /** The classes that `A` stands for: all letters before `n` in LETTERS. */
 const ALL = 2 ** LETTERS.indexOf("n") - 1;

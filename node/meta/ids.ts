@@ -3,13 +3,16 @@
 declare const brand: unique symbol;
 type Branded<T, Name extends string> = T & { readonly [brand]: Name };
 
-/** Random 128 bits, 32 lower-case hex digits, made once at bootstrap. */
+/** A cluster's id: 128 random bits as 32 lower-case hex digits. It is generated once, when the cluster is bootstrapped. */
 export type ClusterId = Branded<string, "ClusterId">;
-/** Random 128 bits, 32 lower-case hex digits, written to the data directory at its first start. */
+/** A node's id: 128 random bits as 32 lower-case hex digits. The node writes it to its data directory when it first starts. */
 export type NodeId = Branded<string, "NodeId">;
-/** From 1, given by the manager, never reused; fits 32 bits. */
+/** A table's id, a positive 32-bit integer. The manager assigns it, and never reuses it. */
 export type TableId = Branded<number, "TableId">;
-/** From 1, given by the manager to each placement of a replica, never reused; a safe integer. */
+/**
+ * A replica's id, a positive safe integer. The manager assigns a new id whenever it places a replica on a node,
+ * and never reuses one.
+ */
 export type ReplicaId = Branded<number, "ReplicaId">;
 
 const HEX_128 = /^[0-9a-f]{32}$/;

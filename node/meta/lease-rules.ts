@@ -1,8 +1,9 @@
 /**
- * The lease rules that nodes and managers share (docs/decisions/0031-leases-and-failover.md). A grant is a lease vote. Pure.
- * A node serves its slots while it holds a grant from the manager, or grants from enough other nodes.
- * It is replaced only after the manager and enough nodes have promised to stop granting.
- * The remaining nodes must be too few to make a lease.
+ * The lease rules that nodes and managers share (docs/decisions/0031-leases-and-failover.md).
+ * The code calls a lease vote a grant. Pure.
+ * A node may serve its slots while it has a lease vote from the manager, or lease votes from enough other nodes.
+ * Before a failover replaces the node, the manager and some nodes must promise to stop voting for it.
+ * So many must promise that the remaining nodes are too few to give it a lease.
  */
 
 import type { NodeId } from "./ids.ts";
@@ -10,14 +11,14 @@ import type { NodeId } from "./ids.ts";
 export const GRANT_MS = 600;
 /** The interval between requests for lease votes. A lease survives the loss of two consecutive requests. */
 export const RENEW_MS = 150;
-/** How long a lease voter honours its vote. This is longer than GRANT_MS, because two clocks may drift apart by 1 %. */
+/** How long a lease vote binds the voter. The receiver relies on the vote for only GRANT_MS, which allows for 1 % of clock drift. */
 export const BOUND_MS = GRANT_MS * 1.01 + 1;
 export const DEFAULT_DETECTION_MS = 2000;
 
 /**
  * The revocation of a node's lease: from `epoch` on, the node gets no lease votes.
- * Once `isLifted` is set, it gets votes again, provided that it has applied the topology of `epoch`.
- * That topology shows the node which slots it has lost.
+ * `isLifted` ends the revocation. Even then, the node gets votes only after it has applied the topology of `epoch`, from which it
+ * learns which slots it has lost.
  */
 export interface Bar {
   readonly epoch: number;
@@ -27,11 +28,11 @@ export interface Bar {
 export interface LeaseRules {
   /** The nodes whose lease votes count. */
   readonly granters: NodeId[];
-  /** The first epoch that has these granters. */
+  /** The epoch in which `granters` last changed. */
   readonly sinceEpoch: number;
   /**
-   * The previous list of granters, kept while a leader may still use it.
-   * An empty list means that leaders needed no lease votes before.
+   * The previous value of `granters`. It is kept while a leader with an older topology may still count those nodes' lease votes.
+   * An empty list means that leaders previously needed no lease votes.
    */
   readonly formerGranters?: NodeId[] | undefined;
   /** The lease revocations, by node id. */
@@ -49,8 +50,9 @@ export function countNeededGrants(otherCount: number): number {
 }
 
 /**
- * Returns how many other lease voters must promise to withhold their votes before a leader can be replaced.
- * With no other voters it returns 1, which can never be reached.
+ * Returns how many of the other nodes must promise to stop giving a leader lease votes,
+ * before a failover may replace that leader.
+ * If `otherCount` is 0, the result is 1, so the condition can never be met.
  */
 export function countNeededPromises(otherCount: number): number {
   return otherCount - countNeededGrants(otherCount) + 1;

@@ -1,6 +1,6 @@
 /**
- * Schemas of what the topology document, the manager's API and the manager's records share.
- * Every text, list and number has a limit; what is over it is refused with its path.
+ * The schemas that the topology document, the manager's API and the manager's stored records share.
+ * Every string, list and number has a limit. A value beyond its limit is refused with an error that names the field's path.
  */
 
 import { z } from "zod";
@@ -31,12 +31,12 @@ export const replicaIdSchema = z
   .min(1)
   .max(REPLICA_ID_LIMIT - 1) as unknown as z.ZodType<ReplicaId>;
 
-/** Epochs, terms, indices, generations: whole, from 0. */
+/** A non-negative integer, such as an epoch, term, index or generation. */
 export const countSchema = z.int().min(0);
-/** See gaps.ts. */
+/** The ranges of epochs or table ids that the managers have skipped, each as `[first, last]` (topology/gaps.ts). */
 export const gapsSchema = z.array(z.tuple([countSchema, countSchema])).max(MAX_GAPS) satisfies z.ZodType<Gap[]>;
 export const portSchema = z.int().min(1).max(65535);
-/** RFC 1035-like names of nodes, zones and hosts; addresses too. */
+/** A host name, roughly as in RFC 1035, or an IP address. */
 export const hostSchema = z
   .string()
   .min(1)
@@ -79,7 +79,10 @@ export const minInSyncSchema = z
   .min(0)
   .max(MAX_REPLICAS - 1);
 const passwordHashSchema = z.string().regex(/^[0-9a-f]{64}$/, "must be 64 lower-case hex digits");
-/** SHA-256 of each accepted password: one, or two during a rotation; the limit leaves room for an overlap. */
+/**
+ * The SHA-256 hash of each accepted password. There is normally one, or two during a rotation.
+ * The limit of four allows for overlapping rotations.
+ */
 export const passwordHashesSchema = z.array(passwordHashSchema).max(4);
 /**
  * A bound on the entries of `nodeConfig`, so that a bug cannot grow the topology without limit.
@@ -121,7 +124,10 @@ export const tableModulesSchema = z.array(z.enum(TABLE_MODULES)).min(1).max(TABL
 export const nodeStateSchema = z.enum(["active", "draining", "retired"]);
 /** The largest cluster that the tests run (`make sim PART=large`). A larger one is accepted with a warning. */
 export const SUPPORTED_NODES = 100;
-/** The bound of lists of nodes. A spec asks for at most 256, and retired nodes that still hold a lost replica come on top. */
+/**
+ * The longest list of nodes. A spec can ask for only 256 nodes,
+ * but a list may also contain retired nodes that still hold a lost replica.
+ */
 export const MAX_NODES = 1024;
 export const MAX_TABLES = 4096;
 export const MAX_MANAGERS = 16;

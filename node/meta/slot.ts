@@ -15,7 +15,7 @@ import { decodeFirstKeys } from "./tables/split-keys.ts";
 /** How a table divides its keys among its slots. */
 export interface SlotLayout {
   readonly slots: number;
-  /** Only in a Range table. */
+  /** The key range of each slot in a Range table. Undefined in a table that hashes its keys. */
   readonly ranges: KeyRanges | undefined;
 }
 
@@ -92,8 +92,8 @@ export function slotsBetween(layout: SlotLayout, from: Uint8Array, to: Uint8Arra
 export function slotOfPrefix(layout: SlotLayout, prefix: Uint8Array): number | undefined {
   const slot = slotOf(prefix, 0, prefix.length, layout);
   if (layout.ranges === undefined) return layout.slots === 1 || hasHashTag(prefix) ? slot : undefined;
-  // `endKey` is greater than the prefix. So it is greater than every key with that prefix, unless `endKey` itself begins with the
-  // prefix.
+  // Keys with this prefix can reach into the next range only if that range's first key (`endKey`) also begins with the prefix.
+  // For example, an `endKey` of `abm` splits the keys with the prefix `ab`, but an `endKey` of `ac` does not.
   const { endKey } = layout.ranges.rangeOf(slot);
   return endKey?.subarray(0, prefix.length).equals(prefix) ? undefined : slot;
 }

@@ -12,10 +12,13 @@ export type Compression = (typeof COMPRESSIONS)[number];
 /** What a node says about its database. */
 export interface StorageReport {
   readonly engine: StorageEngine;
-  /** Why the node does not use the desired engine, with the remedy. That is the requested engine, or RocksDB for a new database. */
+  /**
+   * Why the node does not use the desired engine, and the remedy.
+   * The desired engine is the one that was requested. Without a request, it is RocksDB for a new database.
+   */
   readonly blocker?: string | undefined;
   /** The first damage that the node has found since its start. */
   readonly damage?: string | undefined;
-  /** Undefined with LevelDB. */
+  /** The memory that RocksDB's indexes and filters need. Undefined with LevelDB. */
   readonly indexes?: IndexReport | undefined;
 }

@@ -2,7 +2,7 @@
 
 import type { DatabaseKey } from "./tables/databases.ts";
 
-/** Times are ms since 1970, and 0 stands for none. */
+/** The state of a slot at the time of a WATCH. The expiry times are in ms since 1970, or 0 if there is no such expiry. */
 export interface WatchMark {
   /** The last entry of the slot's log. */
   readonly position: { readonly term: number; readonly index: number; readonly crc: number };
@@ -12,7 +12,7 @@ export interface WatchMark {
   readonly nextExpiryMs: number;
 }
 
-/** The keys of one WATCH. */
+/** The keys of one WATCH command, with their slot's state at that time. */
 export interface MarkedKeys {
   readonly keys: readonly DatabaseKey[];
   readonly mark: WatchMark;

@@ -3,11 +3,11 @@
 import { parseStoredRules, type UserRules } from "./rules.ts";
 import { lowerAscii, READ_WRITE, type Selector } from "./selector.ts";
 
-/** Beyond this many different rules, a cache forgets the oldest. */
+/** The most parsed rule sets that a `PermissionsCache` holds. When it is full, it evicts the oldest. */
 export const MAX_CACHED_RULES = 1024;
 
 export interface RuledCommand {
-  /** Lower case; a subcommand's is `container|sub`. */
+  /** The command's name in lower case. A subcommand is written as in `config|get`. */
   readonly name: string;
   readonly categories: readonly string[];
 }
@@ -51,7 +51,7 @@ export class Permissions {
   /** The rules in their stored form. */
   readonly text: string;
   readonly rules: UserRules;
-  /** The root selector comes first. */
+  /** The permissions of each selector. The first is the root selector, which holds the rules outside parentheses. */
   readonly selectors: readonly SelectorPermissions[];
 
   constructor(text: string) {
@@ -77,7 +77,11 @@ export class PermissionsCache {
   }
 }
 
-/** The last rule that covers the command decides. Rules that allow a first argument count only if they come after that rule. */
+/**
+ * Returns whether the selector allows the command. The last rule that names the command,
+ * its parent command or one of its categories wins.
+ * If that rule denies the command, later rules such as `+select|0` can still allow it with certain first arguments.
+ */
 function decide({ hasAllCommands, commands }: Selector, { name, categories }: RuledCommand): CommandVerdict {
   const covering = [name, name.split("|")[0], ...categories.map((category) => `@${category}`)];
   const firstArguments = new Set<string>();

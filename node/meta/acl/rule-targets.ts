@@ -9,12 +9,15 @@ const NESTED_FAULT = "Allowing first-arg of a subcommand is not supported";
 
 /** Commands of Redis that do not exist here. A rule may name them, to no effect, so that ported rules load. */
 const ABSENT = "failover migrate pfdebug pfselftest psync replconf restore-asking sync".split(" ");
-/** In Redis DEBUG has no subcommands, so a rule may allow any first argument of it. */
+/**
+ * The one command with subcommands for which a rule may allow any first argument, as in `+debug|anything`.
+ * This matches Redis, whose ACL does not treat the arguments of DEBUG as subcommands.
+ */
 const OPEN_CONTAINER = "debug";
 
 /**
- * Subcommands that a rule may not name, because an older node would refuse the rule.
- * No rule needs them: users may not send `pkrestore|copy`, and `pika` or `@read` covers `pika|logs`.
+ * Subcommands that an ACL rule may not name, because an older node would refuse the rule.
+ * No rule needs to name them. Users may never send `pkrestore|copy`. A rule for `pika` or `@read` also covers `pika|logs`.
  */
 const UNNAMED = ["pkrestore|copy", "pika|logs"];
 

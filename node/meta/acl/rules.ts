@@ -25,7 +25,7 @@ export interface UserRules {
   isOn: boolean;
   /** Any password is accepted. */
   isNoPass: boolean;
-  /** Kept for ACL LIST only: RESTORE always checks its payload. */
+  /** Redis's flag for validating RESTORE payloads. It is only displayed, as in ACL LIST, because RESTORE always validates here. */
   payload: "sanitize-payload" | "skip-sanitize-payload" | undefined;
   root: Selector;
   /** The selectors, which are written in parentheses. */
@@ -38,7 +38,7 @@ interface Draft {
   readonly isStored: boolean;
 }
 
-/** `reason` is undefined where `word` opens a selector that is never closed. */
+/** An invalid rule (`word`) and its error text (`reason`). `reason` is undefined if the error is an unclosed parenthesis. */
 interface Fault {
   readonly word: string;
   readonly reason: string | undefined;
@@ -91,7 +91,7 @@ export interface LaterCommands {
   readonly rule: RegExp;
 }
 
-/** The highest level comes first. */
+/** The commands that ACL rules may name only from a certain feature level on, sorted by descending level. */
 export const LATER_COMMANDS: readonly LaterCommands[] = [
   { name: "PKPATTERNMATCHDEL", level: PATTERN_DELETE_LEVEL, rule: /^\(?[+-]pkpatternmatchdel\b/i },
   {
@@ -101,7 +101,7 @@ export const LATER_COMMANDS: readonly LaterCommands[] = [
   },
 ];
 
-/** Whether the rules name one of the commands, or their category. */
+/** Whether any of the ACL `rules` names one of the given `LaterCommands` or their category, as `+json.get` and `+@json` do. */
 export function namesCommands(rules: string, { rule }: LaterCommands): boolean {
   return splitWords(rules).some((word) => rule.test(word));
 }

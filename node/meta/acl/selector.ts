@@ -1,11 +1,12 @@
 /**
- * A selector: one set of commands, keys and channels. A command is allowed if one selector allows all that it uses.
- * Invariant: applying the words that `printSelector` gives to an empty selector gives the same selector.
+ * Parses and prints an ACL selector, which is one set of allowed commands, keys and channels.
+ * A user may run a command if a single selector allows the command with all its keys and channels.
+ * Invariant: parsing the output of `printSelector` gives the same selector again.
  */
 
 import { findTargetFault, SYNTAX_FAULT } from "./rule-targets.ts";
 
-/** Bits of the access to a key. */
+/** The bit flags for read and write access to a key. */
 export const READ = 1;
 export const WRITE = 2;
 export const READ_WRITE = READ | WRITE;
@@ -15,13 +16,16 @@ const AFTER_ALL_KEYS =
 const AFTER_ALL_CHANNELS =
   "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. Try 'resetchannels' to start with an empty list of channels";
 
-/** What separates the words of rules. No pattern has one of these. */
+/** The characters that separate ACL rules. A key or channel pattern may not contain them. */
 export const SEPARATORS = /[ \t\n\v\f\r\0]+/;
 
 export interface Selector {
   /** Whether the command rules begin with `+@all`, not with `-@all`. */
   hasAllCommands: boolean;
-  /** Whether each target is allowed, in the order of the rules. A later rule overrides an earlier one. */
+  /**
+   * The command rules in order: `+get` is stored as `get` → true, and `-@write` as `@write` → false.
+   * A later rule overrides an earlier one.
+   */
   readonly commands: Map<string, boolean>;
   hasAllKeys: boolean;
   /** The access that each glob pattern gives. */
@@ -64,7 +68,7 @@ export function applySelectorRule(selector: Selector, word: string, isStored: bo
   return undefined;
 }
 
-/** As ACL LIST shows it. */
+/** Formats the selector as ACL LIST shows it. */
 export function printSelector(selector: Selector): string {
   const channels = selector.hasAllChannels ? "&*" : `resetchannels ${printChannels(selector)}`;
   const parts = [printKeys(selector), channels, printCommands(selector)];

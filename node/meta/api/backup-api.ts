@@ -12,9 +12,12 @@ import { backupMomentSchema } from "./backup-moment.ts";
 /** The feature level from which tables can be archived, and closed for a restore. */
 export const BACKUP_LEVEL = 3;
 export const BACKUP_REPORT_INTERVAL_MS = 1000;
-/** The archiver writes a log object for an idle table this often. So the table's restorable window ends at most this long ago. */
+/**
+ * The interval at which the archiver writes a log object for a table without writes.
+ * This keeps the end of the table's restorable window within this time of the present.
+ */
 export const IDLE_SEAL_MS = 30_000;
-/** Requests for named backups that a cluster can have at once. */
+/** The most requests for named backups that a cluster can have at once. */
 export const MAX_NAMED_BACKUPS = 1024;
 /** A report lists at most this many of each table's restorable windows, the newest ones. */
 export const MAX_REPORTED_WINDOWS = 8;
@@ -30,7 +33,7 @@ export const backupNameSchema = z
   .max(200)
   .regex(/^[0-9a-z]([0-9a-z.-]*[0-9a-z])?$/, "must be lower-case letters, digits, '.' and '-'");
 const backupIdSchema = z.string().regex(/^[0-9a-f-]{1,64}$/);
-/** `reason` is CamelCase, for a condition. `message` has the cause and the remedy. */
+/** A backup problem. `reason` is in CamelCase, for use in a Kubernetes condition. `message` gives the cause and the remedy. */
 const problemSchema = z.object({
   reason: z.string().max(MAX_REASON_LENGTH),
   message: z.string().max(MAX_PROBLEM_LENGTH),
@@ -48,22 +51,22 @@ const tableBackupSchema = z.object({
    * Empty before the first base copy.
    */
   windows: z.array(windowSchema).max(MAX_REPORTED_WINDOWS),
-  /** Every slot has a base copy of this time or later. */
+  /** The time of the table's last full set of base copies: every slot has a base copy that is at least this recent. */
   lastBaseCopyMs: countSchema.optional(),
   /** The progress of the base copies. Present only while they are being made. */
   copy: z.object({ doneSlots: countSchema, totalSlots: countSchema, copiedBytes: countSchema }).optional(),
   problem: problemSchema.optional(),
-  /** When the archiver last found objects of the table missing or damaged, and what that has cost. Since 0.4.0. */
+  /** When the archiver last found missing or damaged objects in the table's archive. `message` says what was lost. Added in 0.4.0. */
   damage: z.object({ foundMs: countSchema, message: z.string().max(MAX_PROBLEM_LENGTH) }).optional(),
 });
 export type TableBackup = z.infer<typeof tableBackupSchema>;
 
 /** The periodic check of the whole archive. Since 0.4.0. */
 const backupCheckSchema = z.object({
-  /** The most recent finished check. */
+  /** The time and result of the last finished check of the archive. */
   last: z.object({ timeMs: countSchema, result: z.enum(["Passed", "Failed"]) }).optional(),
   runningSinceMs: countSchema.optional(),
-  /** The check is overdue unless one finishes by this time. */
+  /** The time by which the next check of the archive must finish. After that, the check is overdue. */
   deadlineMs: countSchema,
 });
 export type BackupCheck = z.infer<typeof backupCheckSchema>;
@@ -74,7 +77,7 @@ const namedBackupStateSchema = z.object({
   state: z.enum(["pending", "ready", "failed"]),
   /** The point in time that the backup captures. Absent until that is fixed. */
   timeMs: countSchema.optional(),
-  /** Present once the backup is ready. */
+  /** The backup's size. Present once the backup is ready. */
   sizeBytes: countSchema.optional(),
   /** Why the backup has failed, or what it is waiting for. */
   problem: problemSchema.optional(),
@@ -85,15 +88,18 @@ export const backupReportSchema = z.object({
   /** A random id that each archiver process generates at startup. */
   run: z.string().regex(/^[0-9a-f]{16}$/),
   url: z.string().max(2048),
-  /** A table is missing until the archiver has seen it in the topology. */
+  /** The state of each archived table. A table is listed only after the archiver has seen it in the topology. */
   tables: z.array(tableBackupSchema).max(MAX_TABLES),
   /** A problem that affects all tables, such as wrong credentials. */
   problem: problemSchema.optional(),
   /** The state of each named backup that the manager's last reply asked for. */
   backups: z.array(namedBackupStateSchema).max(MAX_NAMED_BACKUPS),
-  /** Absent without `verifyPeriodHours`. */
+  /** The state of the periodic check of the archive. Absent unless `verifyPeriodHours` is set. */
   check: backupCheckSchema.optional(),
-  /** The bucket's lock keeps objects that are older than the retention. Managers before 0.4.0 ignore it. */
+  /**
+   * Set if the bucket's object lock prevents deleting objects that are past the retention.
+   * Managers before 0.4.0 ignore this field.
+   */
   isRetentionLocked: z.literal(true).optional(),
   /** The highest feature level that the archiver knows. Since 0.6.0. */
   maxFeatureLevel: z.int().min(1).optional(),
@@ -105,15 +111,21 @@ export type BackupReport = z.infer<typeof backupReportSchema>;
 const wantedBackupSchema = z.object({
   id: backupIdSchema,
   name: backupNameSchema,
-  /** Absent: all archived tables. */
+  /** The tables to back up. If absent, all archived tables are backed up. */
   tables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
   /** Retention keeps a held backup, however old it is. */
   isHeld: z.boolean(),
-  /** If set without `moment`, the backup was already taken at this time, and must not be taken again. */
+  /**
+   * The time that the backup captures. If this is set and `moment` is not, the backup was already taken,
+   * and the archiver must not take it again.
+   */
   timeMs: countSchema.optional(),
   /** The log positions to back up. Present from feature level 4 on, until the backup is ready or has failed. */
   moment: backupMomentSchema.optional(),
-  /** The manager has recorded no moment, and the archiver must not choose one. */
+  /**
+   * Set while the manager has yet to record the backup's log positions in `moment`.
+   * The archiver must wait, and not choose a time itself.
+   */
   lacksMoment: z.literal(true).optional(),
 });
 export type WantedBackup = z.infer<typeof wantedBackupSchema>;
@@ -159,10 +171,10 @@ function clientText(maxLength: number): z.ZodString {
 export const restoreProgressSchema = z.object({
   /** The moment that is being restored. Absent if the restore failed before it found one. */
   timeMs: countSchema.overwrite((timeMs) => Math.min(timeMs, MAX_TIME_MS)).optional(),
-  /** Slots of the archived table. */
+  /** The restore's progress, counted in slots of the archived table and not of the target table. */
   doneSlots: countSchema,
   totalSlots: countSchema,
-  /** Uncompressed bytes of base copies and log. */
+  /** The restore's progress, in uncompressed bytes of base copies and log. */
   doneBytes: countSchema,
   totalBytes: countSchema,
   keyCount: countSchema,
@@ -173,13 +185,13 @@ export const restoreProgressSchema = z.object({
 });
 export type RestoreProgress = z.infer<typeof restoreProgressSchema>;
 
-/** The field `backup` of the cluster's desired state. */
+/** The backup settings in the cluster's desired state. */
 export const backupSpecSchema = z.object({
-  /** Absent: all tables. */
+  /** The tables to archive. If absent, all tables are archived. */
   tables: z.array(tableNameSchema).max(MAX_TABLES).optional(),
   /**
-   * Set if the cluster's owner will declare held backups. Nothing is pruned until the current leading manager has received that
-   * list.
+   * Set if the cluster's owner, such as the operator, will send a list of held backups.
+   * The archiver deletes no old data until the current leading manager has received that list.
    */
   expectsHeld: z.literal(true).optional(),
 });
@@ -189,7 +201,10 @@ export type BackupSpec = z.infer<typeof backupSpecSchema>;
 export const backupRequestSchema = wantedBackupSchema.pick({ id: true, name: true, tables: true });
 export type BackupRequest = z.infer<typeof backupRequestSchema>;
 
-/** `timeMs` is the backup's time as its holder knows it. Metadata restored from an older copy may lack that time. */
+/**
+ * A held backup, as the cluster's owner declares it. The owner also sends the backup's `timeMs`, because the managers may have
+ * lost it if their metadata were restored from an older copy.
+ */
 const heldBackupSchema = wantedBackupSchema.pick({ id: true, name: true, tables: true, timeMs: true });
 export type HeldBackup = z.infer<typeof heldBackupSchema>;
 
@@ -226,36 +241,40 @@ export const deleteBackupReplySchema = z.object({
 export type DeleteBackupReply = z.infer<typeof deleteBackupReplySchema>;
 
 export const namedBackupsReplySchema = z.object({
-  /** Oldest first. */
+  /** The named backups, oldest first. */
   backups: z.array(namedBackupSchema).max(MAX_NAMED_BACKUPS),
-  /** False while this manager waits for the owner to declare the held backups. */
+  /** Whether this manager knows which backups are held. False while it waits for that list from the cluster's owner. */
   isHeldKnown: z.boolean(),
 });
 export type NamedBackupsReply = z.infer<typeof namedBackupsReplySchema>;
 
 export const backupStatusSchema = z.object({
   /**
-   * - `starting`: it waits for the feature level, the archiver's first report or a first base copy.
-   * - `unknown`: this manager was just elected and has no report yet. Readers keep what they knew.
+   * The overall health of the cluster's backup.
+   * - `starting`: backup is waiting for the required feature level, the archiver's first report or a first base copy.
+   * - `unknown`: this manager was just elected and has no report yet. A caller should keep the last health that it saw.
    */
   health: z.enum(["healthy", "starting", "failing", "unknown"]),
   /** The most urgent problem. Absent only if `health` is `healthy`. */
   problem: problemSchema.optional(),
   url: z.string().optional(),
-  /** The span in which the newest windows of all tables overlap. A table that was created during this span does not shorten it. */
+  /**
+   * The span of time to which all tables can be restored: the overlap of each table's newest window.
+   * A table that was created during the span does not shorten the span.
+   */
   restorableFromMs: countSchema.optional(),
   restorableUntilMs: countSchema.optional(),
   /** The oldest of the tables' `lastBaseCopyMs`. */
   lastBaseCopyMs: countSchema.optional(),
-  /** Absent without `verifyPeriodHours`. */
+  /** The state of the periodic check of the archive. Absent unless `verifyPeriodHours` is set. */
   check: backupCheckSchema.optional(),
-  /** The newest of the tables' `damage.foundMs`. */
+  /** When damage was last found in any table's archive: the highest `damage.foundMs` in `tables`. */
   lastDamageMs: countSchema.optional(),
-  /** Archiver processes that have reported in the last seconds. */
+  /** The number of archiver processes that have reported in the last few seconds. */
   archiverCount: countSchema,
   /** When the last report arrived. */
   reportedMs: countSchema.optional(),
-  /** The archived tables. `problem` is the archiver's or the manager's. */
+  /** The archived tables. A table's `problem` was either reported by the archiver or detected by the manager. */
   tables: z.array(tableBackupSchema).max(MAX_TABLES),
   /** Human-readable notes on all problems, gaps in the archive, a second archiver, and paused retention. */
   notes: z.array(z.string()),
@@ -285,16 +304,19 @@ export type SeedSource = z.infer<typeof seedSourceSchema>;
 export const restoreStepSchema = z.object({
   table: tableIdSchema,
   action: z.enum(["begin", "report", "end", "abort", "state", "seed"]),
-  /** Present for the actions `report` and `end`. */
+  /** The restore's progress. Present for the actions `report` and `end`. */
   progress: restoreProgressSchema.optional(),
-  /** Present for the action `seed`, which needs feature level 5. */
+  /** The archived table whose hash seed the target adopts. Present for the action `seed`, which needs feature level 5. */
   source: seedSourceSchema.optional(),
 });
 export type RestoreStep = z.infer<typeof restoreStepSchema>;
 
 export const restoreStepReplySchema = z.object({
   state: z.enum(["none", "restoring", "restored"]),
-  /** Whether all live nodes have the topology with this state. If not, the node repeats the step. */
+  /**
+   * Whether all live nodes have received a topology with this `state`.
+   * If not, the node that relays PKRESTORE repeats its request.
+   */
   isApplied: z.boolean(),
   /** Set if the unfinished restore was requested by the table's `spec.restore`. Managers before 0.4.0 never set it. */
   isDeclared: z.literal(true).optional(),

@@ -1,6 +1,6 @@
 /**
- * The moment of a named backup, as the leaders stated it: where each slot's log ended. The metadata holds it until the
- * archive has the backup (docs/formats/metadata.md, "Named backups").
+ * The moment of a named backup: the position at which each slot's log ended, as reported by the slot's leader.
+ * The managers store the moment until the backup is in the archive (docs/formats/metadata.md, "Named backups").
  *
  * Grammar of `positions`: base64 of (term varint · index varint) for each slot.
  * Example: slot 0 at term 1 and index 300, and slot 1 at term 2 and index 5 = `01 ac 02  02 05` = "AawCAgU=".
@@ -15,7 +15,7 @@ import { countSchema, MAX_TABLES, tableIdSchema, tableNameSchema } from "../sche
 /** The feature level from which a named backup is recorded as log positions. */
 export const BACKUP_POSITIONS_LEVEL = 4;
 
-/** Identifies an entry, because a slot never uses one term and index twice. Both are 0 before the first entry. */
+/** A position in a slot's log. No two entries of a slot have the same term and index. Both are 0 before the first entry. */
 export interface SlotPosition {
   readonly term: number;
   readonly index: number;
@@ -31,7 +31,10 @@ const recordedTableSchema = z.object({
 export type RecordedTable = z.infer<typeof recordedTableSchema>;
 
 export const backupMomentSchema = z.object({
-  /** The earliest of the leaders' clocks, so that a key that its leader still served does not count as expired. */
+  /**
+   * The backup's time, which is the earliest time that any leader reported.
+   * With a later time, a key could count as expired in the backup although its leader was still serving it.
+   */
   timeMs: countSchema,
   tables: z.array(recordedTableSchema).max(MAX_TABLES),
 });
@@ -46,7 +49,10 @@ export function encodePositions(positions: readonly SlotPosition[]): string {
   return out.written().toString("base64");
 }
 
-/** @throws OperatingError `BadPositions`. */
+/**
+ * Decodes the result of `encodePositions`.
+ * @throws OperatingError `BadPositions` if the text is malformed.
+ */
 export function decodePositions(text: string): SlotPosition[] {
   const fault = (problem: string) => new OperatingError("BadPositions", `a backup's log positions have ${problem}`);
   const input = new ByteReader(fault, Buffer.from(text, "base64"));

@@ -4,19 +4,22 @@ import { z } from "zod";
 import { countSchema } from "../schemas.ts";
 
 export const findingSchema = z.object({
-  /** In CamelCase. Later versions may add reasons, which a reader shows like any other. */
+  /** The kind of finding, in CamelCase. Later versions may add reasons, so a client must also display those that it does not know. */
   reason: z.string(),
   severity: z.enum(["error", "warning", "info"]),
   /** A short headline that names its subject. */
   title: z.string(),
-  /** What is wrong, as a clause without a full stop. It has no measured figure, so it changes only with its cause. */
+  /**
+   * What is wrong, as a clause without a full stop. Measurements go in `figures`,
+   * so that this text stays the same while the cause does.
+   */
   text: z.string(),
   /** What to do, as a clause like `text`, or empty. A command is written as `pika VERB` in backticks. */
   remedy: z.string(),
-  /** The names of the nodes and tables that cause it or suffer from it. */
+  /** The names of the nodes and tables that cause the problem or are affected by it. */
   nodes: z.array(z.string()),
   tables: z.array(z.string()),
-  /** The number of slots that it affects. */
+  /** The number of slots that the problem affects. */
   slots: countSchema.optional(),
   /** Measurements, one line each. They may change with every reply. */
   figures: z.array(z.string()).optional(),

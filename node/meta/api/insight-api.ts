@@ -9,10 +9,10 @@ import { countSchema, nodeIdSchema, nodeNameSchema, tableNameSchema } from "../s
 import { changedReplySchema } from "./leadership-api.ts";
 import { movesReplySchema } from "./moves-api.ts";
 
-/** The limit for each list of keys. */
+/** The most keys in the list of hot keys, and in the list of large keys. */
 export const MAX_SHOWN_KEYS = 20;
 export const MAX_SLOW_COMMANDS = 50;
-/** Longer keys are cut. */
+/** Keys in replies are truncated to this many bytes. */
 export const MAX_KEY_BYTES = 256;
 export const MAX_EVENTS = 512;
 /** An event lists at most this many of its tables. */
@@ -56,7 +56,7 @@ const liveNodeSchema = z.object({
    * `unknown`: this manager was just elected, and has not heard from the node yet.
    */
   state: z.enum(["up", "starting", "down", "unknown"]),
-  /** null for a node in `missing`. */
+  /** The node's traffic, or null if the node gave no answer. The reply's `missing` then lists the node. */
   traffic: trafficSchema.nullable(),
   /** The resident memory. This and the following fields come from heartbeats, and are null while the node is down. */
   memoryBytes: countSchema.nullable(),
@@ -72,19 +72,19 @@ const liveTableSchema = z.object({ name: tableNameSchema, ...trafficSchema.shape
 export const liveReplySchema = z.object({
   atMs: countSchema,
   total: trafficSchema,
-  /** All members, by name. */
+  /** All member nodes, sorted by name. */
   nodes: z.array(liveNodeSchema),
-  /** The busiest first. A table without commands and clients is left out. */
+  /** The traffic of each table, busiest first. A table with neither commands nor clients is left out. */
   tables: z.array(liveTableSchema),
   missing: missingSchema,
 });
 export type LiveReply = z.infer<typeof liveReplySchema>;
 
 const shownReplicaSchema = z.object({
-  /** An index into `nodes`. */
+  /** The replica's node, as an index into the reply's `nodes`. */
   node: countSchema,
   role: z.enum(["leader", "follower", "learner"]),
-  /** A leader is `inSync` while it serves. */
+  /** The replica's replication state. A leader is shown as `inSync` while it serves the slot. */
   state: z.enum(["inSync", "catchingUp", "copying", "down"]),
 });
 export type ShownReplica = z.infer<typeof shownReplicaSchema>;
@@ -110,14 +110,14 @@ export type SlotHolder = z.infer<typeof holderSchema>;
 export const slotsReplySchema = z.object({
   ...changedReplySchema.shape,
   table: tableNameSchema,
-  /** The nodes that hold a replica, by name. */
+  /** The nodes that hold a replica of the table, sorted by name. */
   nodes: z.array(holderSchema),
   /** The distinct lists of replicas. The leader, if there is one, comes first. */
   layouts: z.array(z.array(shownReplicaSchema)),
-  /** An index into `layouts`. */
+  /** For each slot, the index of its list of replicas in `layouts`. */
   layout: z.array(countSchema),
   bytes: z.array(countSchema),
-  /** null where the leader did not answer. */
+  /** The number of keys in each slot, or null if the slot's leader did not answer. */
   keys: z.array(countSchema.nullable()),
   opsPerSecond: z.array(rateSchema),
   /** Log entries that the slowest follower has not acknowledged. */
@@ -130,8 +130,8 @@ export type SlotsReply = z.infer<typeof slotsReplySchema>;
 
 export const logEndsReplySchema = z.object({
   /**
-   * The last position of each slot's log, ignoring housekeeping entries at its end.
-   * An element is null if no serving leader answered, and always below feature level 4.
+   * The last position of each slot's log. Trailing housekeeping entries, such as evictions and noops, are ignored.
+   * An element is null if no serving leader answered for the slot. Below feature level 4, all elements are null.
    */
   ends: z.array(z.object({ term: countSchema, index: countSchema }).nullable()),
 });
@@ -150,9 +150,9 @@ const shownKeyShape = {
 
 const hotKeySchema = z.object({
   ...shownKeyShape,
-  /** Estimated from a sample, with most weight on the last half minute. */
+  /** The key's accesses per second. The rate is estimated from a sample, with most weight on the last half minute. */
   opsPerSecond: rateSchema,
-  /** The true rate lies within this distance about 19 times out of 20. */
+  /** The margin of error of `opsPerSecond`, at about 95 % confidence. */
   errorPerSecond: rateSchema,
   /** This key's share of all accesses to the table's keys, from 0 to 1. */
   share: rateSchema,
@@ -161,9 +161,9 @@ export type HotKey = z.infer<typeof hotKeySchema>;
 
 const largeKeySchema = z.object({
   ...shownKeyShape,
-  /** As TYPE names it. */
+  /** The key's type, as the TYPE command returns it. */
   type: z.string(),
-  /** Key and value, uncompressed, measured for this answer. */
+  /** The uncompressed size of the key and its value, measured when the request was answered. */
   sizeBytes: countSchema,
 });
 export type LargeKey = z.infer<typeof largeKeySchema>;
@@ -183,10 +183,10 @@ export type KeysReply = z.infer<typeof keysReplySchema>;
 export const slowEntrySchema = z.object({
   /** The entry's id in SLOWLOG GET of its node. */
   id: countSchema,
-  /** Milliseconds since 1970, with a resolution of one second. */
+  /** When the command ran, in ms since 1970. The resolution is one second. */
   atMs: countSchema,
   durationMicros: countSchema,
-  /** Shortened as in SLOWLOG GET, without passwords. */
+  /** The command and its arguments, truncated as in SLOWLOG GET. They contain no passwords. */
   args: z.array(z.string().max(1024)).max(32),
   client: z.string().max(256),
   clientName: z.string().max(1024),
@@ -197,7 +197,7 @@ export type SlowCommand = z.infer<typeof slowCommandSchema>;
 
 export const slowCommandsReplySchema = z.object({
   table: tableNameSchema,
-  /** The newest first. */
+  /** The slow commands, newest first. */
   commands: z.array(slowCommandSchema),
   missing: missingSchema,
 });
@@ -236,7 +236,7 @@ export type EventKind =
  * `text`.
  */
 export const clusterEventSchema = z.object({
-  /** Grows from event to event. */
+  /** The event's id. A later event has a higher id. */
   id: countSchema,
   atMs: countSchema,
   /** The time of the last occurrence, if several were merged into this event. */
@@ -245,12 +245,12 @@ export const clusterEventSchema = z.object({
   kind: z.string(),
   severity: z.enum(["info", "warning", "error"]),
   node: nodeNameSchema.optional(),
-  /** Present in an event about one range of one table. */
+  /** The slot of the range that the event is about. Absent unless the event concerns one range of one table. */
   slot: countSchema.optional(),
-  /** The first MAX_EVENT_TABLES of the `tableCount` tables that it concerns. */
+  /** The tables that the event concerns, truncated to MAX_EVENT_TABLES. `tableCount` is their full number. */
   tables: z.array(tableNameSchema),
   tableCount: countSchema,
-  /** One line, without the time. */
+  /** A one-line description of the event, without a timestamp. */
   text: z.string(),
 });
 export type ClusterEvent = z.infer<typeof clusterEventSchema>;
@@ -262,7 +262,7 @@ export const eventsQuerySchema = z.object({
 });
 
 export const eventsReplySchema = z.object({
-  /** The newest first. */
+  /** The events, newest first. */
   events: z.array(clusterEventSchema),
   /** Whether the events are persisted, and so survive a change of the leading manager. That needs feature level 3. */
   isStored: z.boolean(),
@@ -277,7 +277,7 @@ export const handOverPreviewSchema = z.object({
   leads: countSchema,
   kept: countSchema,
   successors: z.array(z.object({ node: nodeNameSchema, slots: countSchema })),
-  /** The same counts for up to 100 tables, sorted by `kept` in descending order. */
+  /** The counts `leads` and `kept` for each table, sorted by `kept` in descending order. At most 100 tables are listed. */
   tables: z.array(z.object({ table: tableNameSchema, leads: countSchema, kept: countSchema })),
 });
 export type HandOverPreview = z.infer<typeof handOverPreviewSchema>;

@@ -11,15 +11,22 @@ import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "../tables/split-keys.ts";
 import { MAX_KEY_BYTES, MAX_SHOWN_KEYS, MAX_SLOW_COMMANDS, slowEntrySchema } from "./insight-api.ts";
 import { MAX_POSITIONS } from "./manager-api.ts";
 
-/** A node answers questions if its release supports this feature level, even while the cluster's level is lower. */
+/**
+ * The feature level that introduced the manager's questions to nodes.
+ * Only the node's release must support this level. The node answers even while the cluster runs at a lower level.
+ */
 export const INSIGHT_LEVEL = 3;
 /** How long a manager holds a node's poll. */
 export const INSIGHT_POLL_MS = 5000;
 /** The maximum number of distinct questions that may await answers at once. */
 export const MAX_QUESTIONS = 32;
-/** A node names more hot keys than are shown, because a key's reads may be spread over its replicas. */
+/**
+ * The most hot keys that one node reports. This is more than the manager shows,
+ * because a key's reads may be spread over its replicas.
+ * Such a key can be among the hottest in total without being so on any one node.
+ */
 export const MAX_REPORTED_HOT_KEYS = 2 * MAX_SHOWN_KEYS;
-/** Limits of one node's sample. Each range can have a sample of its own. */
+/** The most keys and slots in one node's key sample. The slot limit is high enough to sample every range of a Range table. */
 export const MAX_SAMPLE_KEYS = 32_768;
 export const MAX_SAMPLE_SLOTS = MAX_SPLIT_KEYS + 1;
 
@@ -40,14 +47,17 @@ const questionSchema = z.discriminatedUnion("kind", [
 export type NodeQuestion = z.infer<typeof questionSchema>;
 export type QuestionOf<Kind extends NodeQuestion["kind"]> = Extract<NodeQuestion, { readonly kind: Kind }>;
 
-/** Counters for the answer's `elapsedMs`, plus the current number of clients. `durations` has the buckets of base/durations.ts. */
+/**
+ * A node's traffic during the last `elapsedMs` (see `liveAnswerSchema`). Only `clients` is a current value.
+ * `durations` is a histogram with the buckets of base/durations.ts.
+ */
 const countsSchema = z.object({
   commands: countSchema,
   errors: countSchema,
   hits: countSchema,
   misses: countSchema,
   clients: countSchema,
-  /** Without the empty buckets at the end. */
+  /** The count in each bucket of the latency histogram. Trailing empty buckets are left out. */
   durations: z.array(countSchema).max(DURATION_BUCKETS),
 });
 export type TrafficCounts = z.infer<typeof countsSchema>;
@@ -75,7 +85,7 @@ const rateSchema = z.number().min(0);
 
 const keysAnswerSchema = z.object({
   kind: z.literal("keys"),
-  /** `digest` distinguishes keys that are equal after truncation. */
+  /** The node's hot keys. Long keys are truncated, so `digest` tells apart two keys that begin with the same bytes. */
   hot: z
     .array(z.object({ ...keyShape, digest: countSchema, opsPerSecond: rateSchema, errorPerSecond: rateSchema }))
     .max(MAX_REPORTED_HOT_KEYS),
@@ -132,9 +142,9 @@ export type AnswerOf<Kind extends NodeAnswer["kind"]> = Extract<NodeAnswer, { re
 export const insightPollRequestSchema = z.object({ nodeId: nodeIdSchema });
 
 export const insightPollReplySchema = z.object({
-  /** False: nobody has asked for a while, so stop polling. */
+  /** Whether the node should keep polling. False once the manager has had no questions for a while. */
   isWatched: z.boolean(),
-  /** A node skips a question that it does not know. */
+  /** The questions to answer. A question that this release does not know is decoded as null, and the node skips it. */
   questions: z.array(z.object({ id: countSchema, question: questionSchema.nullable().catch(null) })).max(MAX_QUESTIONS),
 });
 export type InsightPollReply = z.infer<typeof insightPollReplySchema>;

@@ -22,11 +22,11 @@ export const grantReplySchema = z.object({ grantMs: countSchema });
  */
 export const MAX_HANDED_SLOTS = 1024;
 
-/** `[table, slot, term]`. */
+/** A slot that its leader has handed over, as `[table id, slot, the term in which it led]`. */
 const handedSlotSchema = z.tuple([tableIdSchema, countSchema, countSchema]);
 export type HandedSlot = z.infer<typeof handedSlotSchema>;
 
-/** The node has stopped leading these slots in these terms, and their successors have every entry. */
+/** A node's report during a hand-over: it has stopped leading `slots`, and each slot's successor has every log entry. */
 export const steppedDownRequestSchema = z.object({
   ...callerSchema,
   slots: z.array(handedSlotSchema).max(MAX_HANDED_SLOTS + 16_384),
@@ -48,7 +48,7 @@ export const handOverReplySchema = z.object({
   ...changedReplySchema.shape,
   /** Slots that are being handed over, or whose follower is catching up. */
   pending: countSchema,
-  /** Slots that no other node can take. */
+  /** The number of slots that the node keeps leading, because no other node can take them over. */
   kept: countSchema,
 });
 export type HandOverReply = z.infer<typeof handOverReplySchema>;
@@ -70,8 +70,10 @@ export const failoverReplySchema = z.object({
   /** Why some slots got no new leader, and what to do. */
   reason: z.string().optional(),
   /**
-   * Present if the caller accepts a loss and slots of consistent tables could not elect a leader.
-   * `replaced` is a part of `moved`, and `left` is a part of the reply's `left`.
+   * The outcome for slots of consistent tables that could not elect a leader.
+   * Present only if there were such slots and the request had `acceptsDataLoss`.
+   * `replaced` counts the slots whose lost majority was replaced, and `left` the others.
+   * The reply's `moved` and `left` include these counts.
    */
   majorities: z.object({ replaced: countSchema, left: countSchema }).optional(),
 });

@@ -16,13 +16,13 @@ export const machineSchema = z.string().min(1).max(MAX_MACHINE_LENGTH);
 export const machineZonesSchema = z.record(machineSchema, zoneSchema);
 export type MachineZones = z.infer<typeof machineZonesSchema>;
 
-/** A table with slots whose replicas one failure can take down together. */
+/** A table with colocated replicas: the failure of one machine or zone can take down several replicas of the same slot. */
 const colocationSchema = z.object({
   /** `TooFewMachines`, `WaitingForFeatureLevel`, `SharedMachine` or `SharedZone`. Later versions may add others. */
   reason: z.string(),
   table: tableNameSchema,
   slots: countSchema,
-  /** The cause and the remedy. It contains no counts that would change with each move. */
+  /** The cause and the remedy. The text leaves out counts of slots, so that it does not change with each move. */
   text: z.string(),
 });
 export type Colocation = z.infer<typeof colocationSchema>;
@@ -36,14 +36,14 @@ export const replicaSpreadSchema = z.object({
   majorityMachine: machineSchema.optional(),
   /** Like `majorityMachine`, for a zone. Absent from managers before 0.4.0. */
   majorityZone: zoneSchema.optional(),
-  /** At most 20 tables, the most serious first. */
+  /** The tables with colocated replicas, the most serious first. At most 20 are listed. */
   colocations: z.array(colocationSchema),
 });
 export type ReplicaSpread = z.infer<typeof replicaSpreadSchema>;
 
 export interface Majority {
   readonly kind: "machine" | "zone";
-  /** Such as `on m1` or `in zone a`. */
+  /** Where the majority of the nodes runs, as a phrase such as `on m1` or `in zone a`. */
   readonly place: string;
   /** The risk and the remedy. */
   readonly text: string;

@@ -68,7 +68,7 @@ import { standbySpecSchema, standbyStatusSchema } from "./standby-api.ts";
 export const REPLICA_IN_SYNC = 0;
 /** The replica is receiving a snapshot, so it cannot become the leader. */
 export const REPLICA_COPYING = 1;
-/** Recovering after a start, or behind the leader and catching up from the log. */
+/** A replica state: the replica is recovering after a restart, or is behind its leader and catching up from the log. */
 export const REPLICA_CATCHING_UP = 2;
 /**
  * The replica is not in sync now, but was until just before it lost contact with its leader. So it may take over.
@@ -76,12 +76,22 @@ export const REPLICA_CATCHING_UP = 2;
  */
 export const REPLICA_ORPHANED = 3;
 
-/** A replica of a consistent table was elected in the term that it reports, and serves. */
+/**
+ * A leader status in a ReplicaPosition of a consistent table:
+ * the replica has won the election for the reported term, and is serving.
+ */
 export const REPLICA_ELECTED = 1;
-/** Like REPLICA_ELECTED, and the leader's last change of voters is complete. The manager may now change one more voter. */
+/**
+ * A leader status in a ReplicaPosition: the replica is elected and serving,
+ * and the last change of its group's voters is complete.
+ * The manager waits for this status before it adds or removes another voter.
+ */
 export const REPLICA_SETTLED = 2;
 
-/** `[replica id, highest term, last index, state]`. An elected leader adds REPLICA_ELECTED or REPLICA_SETTLED. */
+/**
+ * A replica's position, as `[replica id, highest term, last index, state]`.
+ * The leader of a consistent table's slot adds a fifth element, REPLICA_ELECTED or REPLICA_SETTLED.
+ */
 const replicaPositionSchema = z.tuple([
   replicaIdSchema,
   countSchema,
@@ -98,7 +108,7 @@ const LAST_DATE_MS = 8.64e15;
 
 export const registerRequestSchema = z.object({
   nodeId: nodeIdSchema,
-  /** New at every process start. */
+  /** Identifies this process of the node. Each restart generates a new id. */
   startId: startIdSchema,
   ...topologyNodeSchema.omit({ id: true, state: true }).shape,
   /** The machine that the node runs on. Absent if none was configured. */
@@ -116,8 +126,8 @@ export const registerRequestSchema = z.object({
 export type RegisterRequest = z.infer<typeof registerRequestSchema>;
 
 /**
- * The zone label of the node's machine. The node shows it to clients unless it has its own zone.
- * Absent if unknown, and before 0.4.0.
+ * The zone label of the node's machine. A node without a configured zone reports this zone to clients.
+ * Absent if the zone is unknown. Managers before 0.4.0 do not send it.
  */
 const machineZoneSchema = z.string().max(63).optional();
 
@@ -131,7 +141,10 @@ export const registerReplySchema = z.object({
   clusterId: clusterIdSchema,
   /** `retired` means that this node id is no longer a member. The node must quarantine its data and join with a new id. */
   state: nodeStateSchema,
-  /** The first epoch whose topology contains the new terms for this start of the node. */
+  /**
+   * A restarted node may lead only in new terms, which the manager assigns at registration.
+   * This is the first epoch that contains them.
+   */
   epoch: countSchema,
   heartbeatMs: z.int().min(10),
   machineZone: machineZoneSchema,
@@ -146,7 +159,10 @@ const nodeLoadSchema = z.object({
   executedPerSecond: z.number().min(0).optional(),
   connectedClients: countSchema,
   memoryBytes: countSchema,
-  /** Unlike `memoryBytes`, `usedBytes` leaves out mapped files, which the kernel can drop. Absent before 0.4.0. */
+  /**
+   * The node's memory usage and limit. Unlike `memoryBytes`, `usedBytes` excludes mapped files, which the kernel can reclaim.
+   * Nodes before 0.4.0 do not send it.
+   */
   memory: z.object({ usedBytes: countSchema, limitBytes: countSchema }).optional(),
   diskBytes: countSchema,
   /** How much more the node can store before it refuses writes. Absent if unknown. */
@@ -154,7 +170,7 @@ const nodeLoadSchema = z.object({
   /** The part of `roomBytes` that slot copies may use, which leaves room for a compaction. If absent, they may use all of it. */
   copyRoomBytes: countSchema.optional(),
   disk: diskReportSchema.optional(),
-  /** Absent until the node has compared its clock with another machine's. */
+  /** The offset of the node's clock. Absent until the node has compared its clock with another machine's. */
   clock: clockReportSchema.optional(),
   /** The slots whose time is ahead of the node's clock. Absent if there are none. */
   slotsAhead: slotsAheadSchema.optional(),
@@ -163,7 +179,7 @@ const nodeLoadSchema = z.object({
   storage: engineReportSchema.optional(),
   /** `[table id, keys, bytes]` of the slots that the node leads. */
   tables: z.array(z.tuple([tableIdSchema, countSchema, countSchema])).max(MAX_HEARTBEAT_TABLES),
-  /** One for each table with a quota; absent if there is none. */
+  /** One report for each table with a quota. Absent if no table has a quota. */
   quotas: z.array(quotaReportSchema).max(MAX_HEARTBEAT_TABLES).optional(),
   /** One report for each table with ordered keys that has replicas on this node. Absent if there are none. */
   orderedKeys: z.array(orderedKeysReportSchema).max(MAX_HEARTBEAT_TABLES).optional(),
@@ -191,7 +207,10 @@ const secretIdsSchema = z.array(z.string().regex(/^[0-9a-f]{16}$/)).max(2);
 const usedTermSchema = z.tuple([replicaIdSchema, countSchema, countSchema]);
 export type UsedTerm = z.infer<typeof usedTermSchema>;
 
-/** A peer's process that has stopped cleanly, and the replicas whose logs end where the peer's did. */
+/**
+ * A stop record, as a node reports it. `node` and `startId` identify the peer's process that stopped cleanly.
+ * `replicas` lists the reporting node's replicas whose logs end at the same entry as that peer's logs.
+ */
 const stopRecordReportSchema = z.object({
   node: nodeIdSchema,
   startId: startIdSchema,
@@ -236,8 +255,8 @@ export const heartbeatRequestSchema = z.object({
   /** The stop records that the node holds for its peers. Sent from feature level 4 on. */
   stopRecords: z.array(stopRecordReportSchema).max(MAX_NODES).optional(),
   /**
-   * Followers that have lost the link to their leader, but still have every entry for which they counted towards
-   * `minInSyncReplicas`.
+   * The followers that have lost the link to their leader, but are intact and so may replace it.
+   * An intact follower still has every entry that it acknowledged for `minInSyncReplicas`.
    */
   intactReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
   /** Replicas that cannot lead, because the term that a manager gave them is already in use. */
@@ -254,9 +273,9 @@ export const heartbeatReplySchema = z.object({
   state: nodeStateSchema,
   /** The manager does not know this `startId`, so the node must register again. */
   mustRegister: z.boolean(),
-  /** Send all positions next time. */
+  /** Asks the node to list all its replicas' positions in the next heartbeat, and not only the changed ones. */
   wantsFull: z.boolean(),
-  /** Somebody watches the cluster: poll for questions (insight-relay.ts). */
+  /** Asks the node to poll the manager for questions, for example because a console is showing live figures (insight-relay.ts). */
   isWatched: z.boolean().optional(),
   /**
    * The duration of the manager's lease vote for this node, counted from when the request was sent.
@@ -269,13 +288,13 @@ export const heartbeatReplySchema = z.object({
 export type HeartbeatReply = z.infer<typeof heartbeatReplySchema>;
 
 /**
- * A node sends its topology to the manager if the metadata do not know it.
- * That happens after the metadata are restored from an older copy.
+ * The request with which a node sends its own topology to the manager. The node does so if its topology has changes that the
+ * managers have lost, because their metadata were restored from an older copy.
  */
 export const reportTopologyRequestSchema = z.object({ topology: topologyDocumentSchema });
 export type ReportTopologyRequest = z.infer<typeof reportTopologyRequestSchema>;
 
-/** `epoch` is the first epoch whose topology includes the newer parts of the reported topology. */
+/** The reply to a node that has sent its topology. From `epoch` on, the cluster's topology includes the changes recovered from it. */
 export const reportTopologyReplySchema = z.object({ epoch: countSchema });
 
 /** The longest wait of a long poll. */
@@ -304,7 +323,7 @@ export const clusterSpecSchema = z.object({
   nodeConfig: nodeConfigSchema.optional(),
   /** An upper limit for the feature level. Without it, the level rises as soon as every process supports a higher one. */
   featureLevel: z.int().min(1).optional(),
-  /** Absent: Automatic, after two seconds. */
+  /** The failover settings. By default, failover is `Automatic`, with a detection time of two seconds. */
   failover: z
     .object({
       mode: z.enum(["Automatic", "Manual"]),
@@ -313,13 +332,16 @@ export const clusterSpecSchema = z.object({
       replaceAfterSeconds: replaceAfterSecondsSchema.optional(),
     })
     .optional(),
-  /** Absent: DEFAULT_PLACEMENT. */
+  /** The settings for rebalancing and moving replicas. The default is DEFAULT_PLACEMENT. */
   placement: clusterPlacementSchema.optional(),
   /** The zone of each machine, if known. Placement uses the zones from feature level 3 on. */
   machineZones: machineZonesSchema.optional(),
-  /** Absent: all clients are given the same addresses. It takes effect at feature level 3. */
+  /**
+   * The port and addresses for external clients, in effect from feature level 3 on.
+   * If absent, all clients get the same addresses.
+   */
   external: externalAccessSchema.optional(),
-  /** Absent: no table is archived. It takes effect at feature level 3. */
+  /** The backup settings, in effect from feature level 3 on. If absent, no table is archived. */
   backup: backupSpecSchema.optional(),
 });
 export type ClusterSpec = z.infer<typeof clusterSpecSchema>;
@@ -337,40 +359,46 @@ export const clusterReplySchema = z.object({
 export type ClusterReply = z.infer<typeof clusterReplySchema>;
 
 export const tableSpecSchema = z.object({
-  /** A power of two, or one more than there are `splitKeys`. */
+  /** The number of slots. In a Hash table it is a power of two. In a Range table it is the number of `splitKeys` plus one. */
   slots: anySlotCountSchema,
   /**
-   * null selects the default, which is 3 for a consistent table. Otherwise it is min(2, node count), but at least
-   * `minInSyncReplicas` + 1.
+   * The number of replicas of each slot, or null for the default. A consistent table defaults to 3.
+   * An asynchronous table defaults to min(2, node count), raised to `minInSyncReplicas` + 1 if that is higher.
    */
   replicas: replicaCountSchema.nullable(),
   consistency: consistencySchema,
   clientRouting: clientRoutingSchema,
   passwordHashes: passwordHashesSchema,
-  /** The default is 0. A higher value needs feature level 2. */
+  /** How many followers must have a write before it is acknowledged. The default is 0. A higher value needs feature level 2. */
   minInSyncReplicas: minInSyncSchema.optional(),
   /** `leaders` defaults to Spread, and `placement` to all nodes. Other values need feature level 2. */
   leaders: z.enum(["Spread", "Together"]).optional(),
   placement: tablePlacementSchema.optional(),
-  /** The table is created closed to clients, until a restore ends. It needs feature level 3. */
+  /** Creates the table as the target of a restore, so that it refuses clients until the restore ends. Needs feature level 3. */
   restore: z.literal(true).optional(),
-  /** The default is 7.0. Setting it needs feature level 3, as do `users`, `quota` and `clientRouting: Standalone`. */
+  /**
+   * The Redis version that the table reports, 7.0 by default.
+   * This field needs feature level 3. So do `users`, `quota` and `clientRouting: Standalone`.
+   */
   redisVersion: z.literal("7.4").optional(),
   /** The declared users. Changing them does not affect users that ACL SETUSER created. */
   users: specUsersSchema.optional(),
-  /** `quota.maxConnections` needs feature level 4. */
+  /** The table's limits. `quota.maxConnections` needs feature level 4. */
   quota: tableQuotaSchema.optional(),
-  /** Absent: Normal. It needs feature level 4. */
+  /** The table's priority when tables compete for a node's thread. The default is Normal. Other values need feature level 4. */
   priority: storedPrioritySchema.optional(),
-  /** Clients cannot write. It needs feature level 4. */
+  /** Makes the table refuse writes from clients. Needs feature level 4. */
   readOnly: z.literal(true).optional(),
   /** The modules that MODULE LIST, HELLO and INFO name. It needs feature level 4. */
   modules: tableModulesSchema.optional(),
   /** The table follows another table's archive. It is set only at creation, and needs feature level 4. */
   replicaOf: standbySpecSchema.optional(),
-  /** Every replica keeps an ordered index of its keys. Always set with `splitKeys`. Both need feature level 3. */
+  /**
+   * Makes every replica keep an ordered index of its keys. A table with `splitKeys` always has this set.
+   * Both fields need feature level 3.
+   */
   orderedKeys: z.literal(true).optional(),
-  /** Present exactly in a table with `distribution: Range`. They never change. */
+  /** The keys at which a Range table's ranges begin. They never change. Absent in a Hash table. */
   splitKeys: splitKeysSchema.optional(),
 });
 export type TableSpec = z.infer<typeof tableSpecSchema>;
@@ -379,14 +407,15 @@ export type TableSpec = z.infer<typeof tableSpecSchema>;
 const requestedSpecSchema = tableSpecSchema
   .extend({
     /**
-     * With `splitKeys`, this is ignored. Send 0, so that an older manager refuses the request instead of silently dropping
-     * `splitKeys`.
-     * With `replicaOf`, the fields `slots`, `splitKeys`, `distribution` and `leaders` are all ignored.
-     * For the same reason, send 0 and no `splitKeys`.
+     * The number of slots. The manager ignores it if the spec has `splitKeys` or `replicaOf`.
+     * Send the invalid value 0 in those cases. An older manager then refuses the request,
+     * instead of silently dropping a field that it does not know.
+     * With `replicaOf`, the manager also ignores `splitKeys`, `distribution` and `leaders`.
+     * Send no `splitKeys` then, because they would make an older manager accept the 0.
      */
     slots: z.int(),
     orderedKeys: z.boolean().optional(),
-    /** Absent: Range if there are `splitKeys`, else Hash. */
+    /** How keys are divided among the slots. The default is Range if the spec has `splitKeys`, and otherwise Hash. */
     distribution: z.enum(["Hash", "Range"]).optional(),
   })
   .refine((spec) => spec.replicaOf || spec.splitKeys || spec.distribution === "Range" || isSlotCount(spec.slots), {
@@ -428,9 +457,9 @@ const slotCountsSchema = z.object({
   lost: countSchema,
   /** Slots that have a leader, but fewer in-sync followers than `minInSyncReplicas`. Absent if there are none. */
   refusingWrites: countSchema.optional(),
-  /** Slots of a consistent table of which no majority of voters is alive; absent: none. */
+  /** The number of slots of consistent tables that lack a majority of live voters. Absent if there are none. */
   withoutMajority: countSchema.optional(),
-  /** Slots of which a replica is moving; absent: none. */
+  /** The number of slots with a move in progress. Absent if there are none. */
   migrating: countSchema.optional(),
 });
 export type SlotCounts = z.infer<typeof slotCountsSchema>;
@@ -461,17 +490,23 @@ export const tableReplySchema = z.object({
   misplaced: countSchema.optional(),
   /** Absent if no restore has begun. `isReady` is about the slots, and can be true during a restore. */
   restore: restoreStatusSchema.optional(),
-  /** As in the last PUT that had one, from feature level 4 on. */
+  /** What the table is restored from: the last `restoreSource` that a PUT has sent. Stored from feature level 4 on. */
   restoreSource: restoreSourceSchema.optional(),
-  /** Given if `spec` has a quota. `bytes` is what counts against `maxBytes`. It has no effect on `isReady`. */
+  /**
+   * The state of the table's quota, if `spec` has one. It has no effect on `isReady`.
+   * The size that is compared with `maxBytes` is this reply's `bytes`.
+   */
   quota: quotaStatusSchema.optional(),
   /** The table's highest share of a node's command thread. Absent if unknown, as with nodes before 0.4.0. */
   thread: threadShareSchema.optional(),
-  /** The unconfirmed quota from the last PUT. It has no effect on `isReady`. */
+  /** A quota that is not applied yet because a user must confirm it, as sent in the last PUT. It has no effect on `isReady`. */
   heldQuota: heldQuotaSchema.optional(),
-  /** Given if `spec` has `orderedKeys`: how far the index is built. It has no effect on `isReady`. */
+  /** The progress of building the ordered index. Present if `spec` has `orderedKeys`. It has no effect on `isReady`. */
   orderedKeys: orderedKeysStatusSchema.optional(),
-  /** Given if `spec` has `readOnly`, and while its removal reaches the nodes. It has no effect on `isReady`. */
+  /**
+   * Whether the nodes enforce `spec.readOnly` yet. It has no effect on `isReady`.
+   * Present while `spec.readOnly` is set, and after its removal until the nodes have learned of that.
+   */
   readOnly: readOnlyStatusSchema.optional(),
   /** Present for a standby, and kept after its promotion. It has no effect on `isReady`. A `Waiting` standby has no slots. */
   standby: standbyStatusSchema.optional(),
@@ -481,7 +516,7 @@ export const tableReplySchema = z.object({
   dynamicUsers: z.array(userNameSchema).max(MAX_USERS_OF_TABLE).optional(),
   /** What is wrong with the table or its nodes, the most harmful first. Absent from managers before 0.4.0. */
   findings: z.array(findingSchema).optional(),
-  /** Some of the findings as sentences, for readers before 0.4.0. */
+  /** Some of the findings as sentences, for API clients before 0.4.0, which do not know `findings`. */
   notes: z.array(z.string()),
   ...settlingSchema,
 });
@@ -492,7 +527,7 @@ const tableHoldingSchema = z.object({
   table: tableNameSchema,
   leads: countSchema,
   replicas: countSchema,
-  /** Slots of which no other member has a replica. */
+  /** The number of the table's slots that have no replica on any other member. */
   only: countSchema,
 });
 export type TableHolding = z.infer<typeof tableHoldingSchema>;
@@ -511,8 +546,9 @@ export const nodeReplySchema = z.object({
   isAlive: z.boolean(),
   isReady: z.boolean(),
   /**
-   * `up`, `starting`, `busy`, `down` or `unknown`. Unlike `isAlive`, it counts what the peers report.
-   * Given for members in the list of nodes, by managers from 0.4.0 on.
+   * The node's state: `up`, `starting`, `busy`, `down` or `unknown`.
+   * Unlike `isAlive`, this also considers what the node's peers report.
+   * Present only in the list of nodes, and only for members. Managers before 0.4.0 do not send it.
    */
   liveness: z.string().max(32).optional(),
   silentMs: countSchema.nullable(),
@@ -520,7 +556,10 @@ export const nodeReplySchema = z.object({
   leads: countSchema,
   replicas: countSchema,
   load: nodeLoadSchema.nullable(),
-  /** Absent if the node's disk is not filling, or if this manager has not watched it for long enough. */
+  /**
+   * An estimate of when the node's disk will be full. Absent if the disk is not filling,
+   * or if this manager has not watched it for long enough.
+   */
   diskForecast: diskForecastSchema.optional(),
   /**
    * The node's storage engine. Absent until the node has reported to this manager, and while its empty database has no engine
@@ -581,13 +620,13 @@ export const statusReplySchema = z.object({
   behind: z
     .object({ config: z.array(nodeNameSchema).max(MAX_NODES), credentials: z.array(nodeNameSchema).max(MAX_NODES) })
     .optional(),
-  /** For each failed node that still leads slots, what a person must do. These are among the notes, too. */
+  /** For each failed node that still leads slots, the manual action that its failover needs. `notes` contains these texts too. */
   failoverObstacles: z.array(z.string()).optional(),
-  /** Absent at feature level 1, where nothing moves, and while the manager is settling. */
+  /** A summary of the replica moves. Absent while `isSettling` is true, and at feature level 1, which has no moves. */
   moves: moveSummarySchema.optional(),
-  /** The nodes under load. Absent if `moves` is absent, while replicas are moving, and from managers before 0.4.0. */
+  /** The nodes under load. Present only if the reply has `moves` and no replica is moving. Managers before 0.4.0 do not send it. */
   pressure: z.array(nodePressureSchema).optional(),
-  /** Absent while no node reports a machine. */
+  /** How nodes and replicas are spread over machines and zones. Absent while no node reports its machine. */
   spread: replicaSpreadSchema.optional(),
   /** Absent unless the desired state has `backup`. It has no effect on `isReady`. */
   backup: backupStatusSchema.optional(),
@@ -601,7 +640,7 @@ export const statusReplySchema = z.object({
   isReady: z.boolean(),
   /** What is wrong, the most harmful first. Absent from managers before 0.4.0. */
   findings: z.array(findingSchema).optional(),
-  /** Some of the findings as sentences, for readers before 0.4.0. */
+  /** Some of the findings as sentences, for API clients before 0.4.0, which do not know `findings`. */
   notes: z.array(z.string()),
   ...settlingSchema,
 });
@@ -609,7 +648,7 @@ export type StatusReply = z.infer<typeof statusReplySchema>;
 
 export const restartSafetyReplySchema = z.object({
   isSafe: z.boolean(),
-  /** Slots that would take no writes, with the reason, at most 100 of them. */
+  /** The slots that could not take writes while the node restarts, each with the reason. At most 100 are listed. */
   blockers: z.array(z.object({ table: tableNameSchema, slot: countSchema, reason: z.string() })),
   blockerCount: countSchema,
 });

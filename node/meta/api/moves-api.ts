@@ -13,8 +13,8 @@ import {
 import { changedReplySchema } from "./leadership-api.ts";
 
 /**
- * With `rebalance: Manual`, replicas are rebalanced only on request.
- * Moves that the desired state requires still happen automatically.
+ * The cluster's settings for moving replicas. With `rebalance: Manual`, replicas are rebalanced only on request.
+ * Even then, moves that the desired state requires happen automatically.
  */
 export const clusterPlacementSchema = z.object({
   rebalance: z.enum(["Automatic", "Manual"]),
@@ -28,13 +28,16 @@ export const DEFAULT_PLACEMENT: ClusterPlacement = {
   bandwidthMiBps: 50,
 };
 
-/** A node may hold the table if it is in both lists. A list that is absent or empty allows all. */
+/**
+ * Restricts the nodes that may hold a table's replicas. A node must match both `zones` and `nodes`.
+ * An absent or empty list matches every node.
+ */
 export const tablePlacementSchema = z.object({
   zones: z.array(zoneSchema).max(16).optional(),
   nodes: z.array(z.string().max(253)).max(256).optional(),
 });
 
-/** `[replica id, bytes, commands a second since the last report]` of a replica that leads. */
+/** The load of a slot, as its leader reports it: `[replica id, size in bytes, commands per second since the last report]`. */
 export const slotLoadSchema = z.tuple([replicaIdSchema, countSchema, countSchema]);
 
 /** The progress of a replica that is receiving a copy of its slot. */
@@ -63,7 +66,10 @@ export const moveSummarySchema = z.object({
   pending: countSchema,
   /** The bytes that the running and pending moves still have to copy. */
   bytes: countSchema,
-  /** The progress of all moves since the last time that nothing moved, in steps of 5. It is 100 while nothing moves. */
+  /**
+   * The combined progress of the current series of moves, in steps of 5 %.
+   * A series ends when nothing moves, and the value is then 100.
+   */
   percent: countSchema,
   /** When a copy last made progress, in ms since 1970. Absent if this manager has seen no progress. */
   progressedMs: countSchema.optional(),
@@ -77,7 +83,7 @@ const shownMoveSchema = z.object({
   table: tableNameSchema,
   slot: countSchema,
   from: nodeNameSchema,
-  /** null: the replica is only removed. */
+  /** The node that gets the new replica, or null if the move only removes a replica. */
   to: nodeNameSchema.nullable(),
   bytes: countSchema,
   copiedBytes: countSchema,
@@ -87,7 +93,7 @@ export type ShownMove = z.infer<typeof shownMoveSchema>;
 
 const holdingSchema = z.object({ replicas: countSchema, bytes: countSchema });
 
-/** The moves that run, and then those that `pika rebalance` would add. */
+/** The reply to `GET /v1/moves`. It lists the running moves first, and then the moves that `pika rebalance` would start. */
 export const movesReplySchema = z.object({
   ...changedReplySchema.shape,
   summary: moveSummarySchema,

@@ -9,7 +9,7 @@ const stepSchema = { expectedEpoch: countSchema };
 
 export const drainRequestSchema = z.object({
   ...stepSchema,
-  /** false: the node takes replicas again. */
+  /** True starts the drain. False cancels it, so that the node can get replicas again. */
   isDraining: z.boolean().default(true),
   /** Who requests the drain. It is stored with the node, so that a caller can recognize its own drains. */
   owner: z.string().min(1).max(128),
@@ -20,12 +20,12 @@ export const retireRequestSchema = z.object({
   ...stepSchema,
   /** Retires a permanently lost node without draining it first. Its slots must have in-sync replicas on other nodes. */
   isForced: z.boolean().default(false),
-  /** Describes the damage if a node asks for its own replacement. The status shows it for an hour. */
+  /** Set when a node asks to be retired because its own files are damaged. The status shows this description for an hour. */
   damage: z.string().max(1000).optional(),
 });
 export type RetireRequest = z.infer<typeof retireRequestSchema>;
 
-/** The node after the step, with its tables. */
+/** The reply to an action on a node, such as a drain. `node` is the node's state afterwards, including its `tables`. */
 export const nodeStepReplySchema = z.object({
   clusterId: clusterIdSchema,
   epoch: countSchema,

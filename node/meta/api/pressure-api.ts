@@ -8,12 +8,13 @@ export const BUSY_PERCENT = 70;
 export const BUSY_MINUTES = 15;
 
 /**
- * Why more nodes would not relieve a node:
- * - `Together`: most of its load is from tables whose slots lead together.
- * - `OneSlot`: most of it is from one slot.
- * - `Placement`: most of it is from tables that name their nodes.
- * - `Everywhere`: most of it is from tables of which one more node would hold every slot too.
- * - `FewBusy`: at least half of the leaders of its main table are not busy.
+ * Why adding nodes would not reduce a node's load:
+ * - `Together`: most of the load is from `Together` tables, each of which is led by a single node.
+ * - `OneSlot`: most of the load is from a single slot.
+ * - `Placement`: most of the load is from tables that `placement.nodes` pins to certain nodes.
+ * - `Everywhere`: most of the load is from tables that want more replicas than they have nodes.
+ *   A new node would only get another copy.
+ * - `FewBusy`: the load is uneven. At least half of the nodes that lead slots of this node's main table are not busy.
  */
 export type ReliefBlockerKind = "Together" | "OneSlot" | "Placement" | "Everywhere" | "FewBusy";
 
@@ -21,7 +22,7 @@ const reliefBlockerSchema = z.object({
   /** A ReliefBlockerKind. Later versions may add others. */
   kind: z.string().max(32),
   table: tableNameSchema,
-  /** Present if `kind` is `OneSlot`. */
+  /** The slot that causes most of the load. Present if `kind` is `OneSlot`. */
   slot: countSchema.optional(),
 });
 export type ReliefBlocker = z.infer<typeof reliefBlockerSchema>;

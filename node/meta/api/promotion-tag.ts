@@ -8,7 +8,7 @@ import type { Promotion } from "./standby-api.ts";
 
 const MAX_PROMOTION_TAG = 0xffff;
 
-/** Returns a tag from 1 to MAX_PROMOTION_TAG. `acceptsLoss` does not affect it. */
+/** Hashes a promotion request to a number from 1 to MAX_PROMOTION_TAG. The request's `acceptsLoss` is not part of the hash. */
 export function tagOfPromotion({ backup = "", timeMs, expiries }: Promotion): number {
   const text = Buffer.from(`${backup} ${timeMs ?? ""}${expiries ?? ""}`);
   return 1 + ((crc32(text, 0, text.length) >>> 0) % MAX_PROMOTION_TAG);

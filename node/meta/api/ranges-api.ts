@@ -20,7 +20,10 @@ export type Measure = (typeof MEASURES)[number];
 export const UNEVEN_KINDS = ["RangeTooLarge", "RangeTooHot"] as const;
 export type UnevenKind = (typeof UNEVEN_KINDS)[number];
 
-/** `message` says what to do. It names no key, and has no measured figure, so it stays the same while the range is uneven. */
+/**
+ * A range that is far larger or hotter than the table's other ranges. `message` gives the remedy.
+ * It contains no keys or measurements, so that it stays the same from one reply to the next.
+ */
 export const unevenRangeSchema = z.object({
   /** An UnevenKind. Later versions may add others. */
   kind: z.string(),
@@ -31,13 +34,16 @@ export type UnevenRange = z.infer<typeof unevenRangeSchema>;
 
 const shownRangeSchema = z.object({
   slot: countSchema,
-  /** Escaped (base/text/escape-bytes.ts). The first range starts at "". */
+  /** The range's first key, escaped by base/text/escape-bytes.ts. It is "" for the first range. */
   firstKey: z.string(),
   /** The first key of the next range; null for the last. */
   endKey: z.string().nullable(),
-  /** null while no node leads it. */
+  /** The node that leads the range's slot, or null while the slot has no leader. */
   leader: nodeNameSchema.nullable(),
-  /** null where the leader did not answer. The other figures then come from its last heartbeats. */
+  /**
+   * The number of keys, or null if the leader did not answer.
+   * `bytes` and `opsPerSecond` then come from the leader's last heartbeats.
+   */
   keys: countSchema.nullable(),
   bytes: countSchema,
   opsPerSecond: z.number().min(0),
@@ -46,7 +52,7 @@ export type ShownRange = z.infer<typeof shownRangeSchema>;
 
 export const rangesReplySchema = z.object({
   table: tableNameSchema,
-  /** In the order of their keys. Empty for a table with hash distribution. */
+  /** The table's ranges in key order. Empty for a table with hash distribution. */
   ranges: z.array(shownRangeSchema),
   missing: missingSchema,
 });

@@ -1,12 +1,18 @@
-/** What the manager's HTTP API says about `failover.replaceAfterSeconds` (docs/decisions/0064-replacing-nodes.md). */
+/**
+ * The constants and schema for `failover.replaceAfterSeconds`, which makes the manager replace a node that stays down
+ * (docs/decisions/0064-replacing-nodes.md).
+ */
 
 import { z } from "zod";
 
 /** The feature level from which managers store `failover.replaceAfterSeconds`. */
 export const REPLACEMENT_LEVEL = 4;
 export const REPLACEMENT_FIELD = "failover.replaceAfterSeconds";
-/** `drainedBy` of a node that the manager drains because it stays down. */
+/** The value of a node's `drainedBy` when the manager itself drains the node, because the node has been down for too long. */
 export const REPLACEMENT_OWNER = REPLACEMENT_FIELD;
 
-/** The lower bound is above the time that a running node needs to find a newly elected manager. The upper one is 30 days. */
+/**
+ * How long a node may be down before it is replaced: from 10 seconds to 30 days.
+ * The minimum gives a healthy node enough time to find a newly elected manager.
+ */
 export const replaceAfterSecondsSchema = z.int().min(10).max(2_592_000);

@@ -8,10 +8,16 @@ import { anySlotCountSchema, clusterIdSchema, countSchema, splitKeysSchema, tabl
 import { backupNameSchema, MAX_PROBLEM_LENGTH } from "./backup-api.ts";
 
 export const STANDBY_REPORT_INTERVAL_MS = 500;
-/** Thirty days. The source's retention must be longer than the delay. */
+/**
+ * The highest `delaySeconds` of a standby, which is 30 days.
+ * The source's backup retention must be longer than the standby's delay.
+ */
 export const MAX_DELAY_SECONDS = 30 * 86_400;
 
-/** At most one of `backup` and `timeMs`. With neither, all that the archive has is applied. */
+/**
+ * The moment to which a standby is promoted: either a named `backup` or a time (`timeMs`).
+ * If neither is set, the promotion applies everything in the archive.
+ */
 export const promotionMomentSchema = z.object({ backup: backupNameSchema.optional(), timeMs: countSchema.optional() });
 export type PromotionMoment = z.infer<typeof promotionMomentSchema>;
 
@@ -56,7 +62,7 @@ const standbySourceSchema = z.object({
 });
 export type StandbySource = z.infer<typeof standbySourceSchema>;
 
-/** `reason` is CamelCase, for a condition. `message` has the cause and the remedy. */
+/** A standby's problem. `reason` is in CamelCase, for use in a Kubernetes condition. `message` gives the cause and the remedy. */
 const standbyProblemSchema = z.object({ reason: z.string().max(64), message: z.string().max(MAX_PROBLEM_LENGTH) });
 export type StandbyProblem = z.infer<typeof standbyProblemSchema>;
 
@@ -83,12 +89,22 @@ export const standbyReportSchema = z.object({
   run: z.string().regex(/^[0-9a-f]{16}$/),
   /** The replicator's claim on the slots, or 0. The manager ignores the report if it has recently seen a higher claim. */
   claim: countSchema,
-  /** The table whose slots the replicator has asked. A report about an earlier table of the same name is ignored. */
+  /**
+   * The id of the standby table that this report is about.
+   * It lets the manager ignore a report about a deleted table of the same name.
+   */
   tableId: countSchema.optional(),
   source: standbySourceSchema.optional(),
-  /** Whether the table has reached a cut and every slot still has its data. Absent until the replicator has asked the slots. */
+  /**
+   * Whether the standby has a full copy of the source: it has reached a cut, and no slot has lost its data since.
+   * Absent until the replicator has read the state of the slots.
+   */
   isFilled: z.boolean().optional(),
-  /** The source's moment at which the table can be promoted without the archive. Absent while there is none. */
+  /**
+   * The time in the source's history that the standby has reached.
+   * It can be promoted to this time even if the archive is unavailable.
+   * Absent while there is no such time.
+   */
   reachedMs: countSchema.optional(),
   /** The progress of copying slots, during the first fill or a repair. */
   copy: z
@@ -100,20 +116,23 @@ export const standbyReportSchema = z.object({
     })
     .optional(),
   problem: standbyProblemSchema.optional(),
-  /** Every slot is sealed. The manager opens the table for writes. */
+  /** The result of the promotion, sent once the replicator has sealed every slot. The manager then opens the table for writes. */
   promoted: promotedSchema.optional(),
-  /** With `promoted`: `tagOfPromotion` of the request for which the slots were sealed. Seals of 0.4.0 have none. */
+  /**
+   * Identifies the promotion request for which the slots were sealed (see `tagOfPromotion`).
+   * It is sent with `promoted`, unless release 0.4.0 sealed the slots.
+   */
   promotionTag: countSchema.optional(),
   /** The result of the `check` that the manager's previous reply requested. */
   checked: z.object({ moment: promotionMomentSchema, problem: standbyProblemSchema.optional() }).optional(),
-  /** The source's newest description says `readOnly`. */
+  /** Set if the source table is `readOnly`, according to its newest description in the archive. */
   isSourceReadOnly: z.literal(true).optional(),
 });
 export type StandbyReport = z.infer<typeof standbyReportSchema>;
 
 export const standbyReplySchema = z.object({
   epoch: countSchema,
-  /** Absent until the manager knows the source's slot layout. */
+  /** The standby table's id. Absent until the manager knows the source's slot layout. */
   tableId: countSchema.optional(),
   spec: standbySpecSchema,
   /**
@@ -125,14 +144,14 @@ export const standbyReplySchema = z.object({
   activeClaim: countSchema.optional(),
   /** Asks the replicator to check whether the table can be promoted to this moment. */
   check: promotionMomentSchema.optional(),
-  /** The replicator has nothing more to do. */
+  /** Whether the table has been promoted, which ends the replicator's work. */
   isPromoted: z.boolean(),
 });
 export type StandbyReply = z.infer<typeof standbyReplySchema>;
 
 /** `standby` of a table's status. */
 export const standbyStatusSchema = z.object({
-  /** `Waiting`: the source is not known yet. */
+  /** The standby's phase. `Waiting` means that the replicator has not reported the source table's layout yet. */
   state: z.enum(["Waiting", "Filling", "Following", "Repairing", "Promoting", "Promoted"]),
   reachedMs: countSchema.optional(),
   /** The time from `reachedMs` until now, which includes `delaySeconds`. Absent once the table is promoted. */
@@ -152,11 +171,14 @@ export const standbyStatusSchema = z.object({
 });
 export type StandbyStatus = z.infer<typeof standbyStatusSchema>;
 
-/** `standby` of a table's record. Metadata that were rebuilt from the nodes lack it. */
+/** The field `standby` of a table's record in the metadata store. It is lost if the metadata are rebuilt from the nodes. */
 export const storedStandbySchema = z.object({
-  /** The source is not known yet, so the table's shape is a placeholder and no topology has the table. */
+  /**
+   * Set until the replicator reports the source's slot layout. Meanwhile, the stored layout is a placeholder, and the table is
+   * left out of the topology.
+   */
   isWaiting: z.literal(true).optional(),
-  /** Only these fields of the source are stored here. The others, such as the slot count, equal the standby's own. */
+  /** The source table. Fields that equal the standby's own, such as the slot count, are not stored again here. */
   source: standbySourceSchema.pick({ clusterId: true, folder: true, leaders: true, orderedKeys: true }).optional(),
   promoted: promotedSchema.extend({ atMs: countSchema }).optional(),
 });

@@ -9,7 +9,7 @@ const userChangeSchema = z.discriminatedUnion("action", [
   z.object({
     action: z.literal("set"),
     name: userNameSchema,
-    /** Passwords are given as `#hash` and `!hash`. */
+    /** The rules of ACL SETUSER. Passwords are never in plain text: `#hash` adds one, and `!hash` removes one. */
     words: z.array(z.string().max(MAX_CHANGE_LENGTH)).max(MAX_USER_WORDS).readonly(),
   }),
   z.object({ action: z.literal("delete"), names: z.array(userNameSchema).max(MAX_USER_WORDS).readonly() }),
@@ -27,14 +27,14 @@ export const changeUsersRequestSchema = z.object({
 export type ChangeUsersRequest = z.infer<typeof changeUsersRequestSchema>;
 
 export const changeUsersReplySchema = z.object({
-  /** Topologies of this epoch and later ones have the change. */
+  /** The epoch from which the topology contains the change of users. */
   epoch: countSchema,
   deletedCount: countSchema,
 });
 export type ChangeUsersReply = z.infer<typeof changeUsersReplySchema>;
 
 export const usersReplySchema = z.object({
-  /** By name, without password hashes. `rules` are as ACL LIST shows them. */
+  /** The table's users, sorted by name, without their password hashes. `rules` has the format of ACL LIST. */
   users: z.array(z.object({ name: userNameSchema, rules: z.string(), isDeclared: z.boolean() })),
 });
 export type UsersReply = z.infer<typeof usersReplySchema>;

@@ -6,18 +6,18 @@
 import { z } from "zod";
 import { countSchema, nodeIdSchema, replicaIdSchema, startIdSchema, tableIdSchema } from "../schemas.ts";
 
-/** The feature level from which nodes poll for steps. */
+/** The feature level from which nodes poll the manager for the requests (steps) of `pika verify`. */
 export const VERIFY_LEVEL = 3;
 /** How long a manager holds a node's poll. */
 export const VERIFY_POLL_MS = 10_000;
-/** Steps that may be in flight to one node. */
+/** The most requests (steps) of `pika verify` that may be in flight to one node. */
 export const MAX_VERIFY_STEPS = 16;
 
 const positionSchema = z.object({ term: countSchema, index: countSchema, crc: z.int() });
 export type VerifyPosition = z.infer<typeof positionSchema>;
 
 export const verifyStepSchema = z.object({
-  /** Chosen by the caller: one job hashes one replica once. */
+  /** The id of the job that this step belongs to, chosen by the caller. A job computes one hash of one replica. */
   job: startIdSchema,
   table: tableIdSchema,
   slot: countSchema,
@@ -34,7 +34,7 @@ export const verifyStateSchema = z.discriminatedUnion("state", [
   z.object({ state: z.literal("done"), position: positionSchema, hash: z.string().max(64), keyCount: countSchema }),
   z.object({
     state: z.literal("failed"),
-    /** Only `interrupted` is worth another attempt. */
+    /** Why the job failed. A retry is useful only after `interrupted`. */
     cause: z.enum(["interrupted", "lagging", "damaged", "error"]),
     reason: z.string(),
   }),

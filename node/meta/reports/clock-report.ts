@@ -1,4 +1,4 @@
-/** What a node reports about its clock in each heartbeat. Nodes before 0.4.0 do not, and managers before 0.4.0 drop it. */
+/** The clock report in a node's heartbeat. It was added in 0.4.0: older nodes do not send it, and older managers ignore it. */
 
 import { z } from "zod";
 import { countSchema, MAX_TABLES, tableNameSchema } from "../schemas.ts";
@@ -10,12 +10,12 @@ import { countSchema, MAX_TABLES, tableNameSchema } from "../schemas.ts";
 export const MAX_CLOCK_OFFSET_MS = 5000;
 
 /**
- * A backup is failing while its newest time lies more than this in the future.
- * The limit is wider than MAX_CLOCK_OFFSET_MS, because it is checked against a single clock.
+ * How far in the future a table's restorable window may end before the backup is reported as failing.
+ * This is more lenient than MAX_CLOCK_OFFSET_MS, because the reference is the manager's clock alone, and not a median.
  */
 export const MAX_ARCHIVE_LEAD_MS = 60_000;
 
-/** With fewer machines, the median does not show which clock is the wrong one. */
+/** The fewest machines with which the median shows whose clock is wrong. If only two clocks disagree, either could be wrong. */
 const DECIDING_MACHINES = 3;
 
 export const clockReportSchema = z.object({
@@ -23,7 +23,10 @@ export const clockReportSchema = z.object({
   offsetMs: z.int(),
   /** The number of machines in the median, including the node's own. */
   machines: countSchema,
-  /** The offset is above MAX_CLOCK_OFFSET_MS, or was a moment ago. */
+  /**
+   * Whether the clock counts as wrong, because its offset exceeds MAX_CLOCK_OFFSET_MS.
+   * It stays true briefly after the clock recovers.
+   */
   isWrong: z.boolean(),
 });
 export type ClockReport = z.infer<typeof clockReportSchema>;
@@ -36,7 +39,7 @@ export const slotsAheadSchema = z
     z.object({
       table: tableNameSchema,
       count: countSchema,
-      /** The lowest numbers of the slots that are ahead. */
+      /** The first few slots whose time is ahead of the clock, by slot number. */
       slots: z.array(countSchema).max(MAX_NAMED_SLOTS),
       /** The most that any of these slots is ahead of the clock. */
       aheadMs: countSchema,

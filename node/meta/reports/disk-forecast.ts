@@ -19,7 +19,7 @@ export const diskForecastSchema = z.object({
 });
 export type DiskForecast = z.infer<typeof diskForecastSchema>;
 
-/** `12 days`, `30 hours`, `1 minute`. */
+/** Formats a duration in one rounded unit, such as `12 days`, `30 hours` or `1 minute`. */
 export function formatTimeLeft(seconds: number): string {
   const [unit, unitSeconds] =
     seconds >= 2 * DAY_SECONDS ? ["day", DAY_SECONDS] : seconds >= 7200 ? ["hour", 3600] : ["minute", 60];
@@ -27,7 +27,7 @@ export function formatTimeLeft(seconds: number): string {
   return `${count} ${unit}${count === 1 ? "" : "s"}`;
 }
 
-/** `full in 12 days`. Undefined without a forecast, and for a disk that is full already. */
+/** Returns a phrase such as `full in 12 days`. Returns undefined if there is no forecast, or if the disk is already full. */
 export function describeForecast(forecast: DiskForecast | undefined): string | undefined {
   return forecast?.fullInSeconds ? `full in ${formatTimeLeft(forecast.fullInSeconds)}` : undefined;
 }

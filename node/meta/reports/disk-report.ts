@@ -1,4 +1,4 @@
-/** What a node reports about its disk in each heartbeat. Nodes before 0.3.0 do not, and managers before 0.3.0 drop it. */
+/** The disk report in a node's heartbeat. It was added in 0.3.0: older nodes do not send it, and older managers ignore it. */
 
 import { z } from "zod";
 import { countSchema } from "../schemas.ts";
@@ -17,14 +17,17 @@ export type DiskReport = z.infer<typeof diskReportSchema>;
 
 /** The default watermark, as a share of `effectiveVolumeBytes`. */
 export const WATERMARK_SHARE = 1 / 20;
-/** A smaller effective size would leave no time between the warning and the first refused write. */
+/**
+ * The lower bound of `effectiveVolumeBytes`, unless the volume itself is smaller.
+ * Below this size, the low-space warning would come too shortly before the node refuses writes.
+ */
 const LEAST_EFFECTIVE_BYTES = 10 * 1024 ** 3;
 
 /**
  * Returns the volume size from which the default watermark and the low-space warning are derived.
- * On a shared disk, it excludes most of other programs' files.
- * `dataBytes` is doubled so that a dedicated volume counts in full.
- * That margin covers reserved blocks, deleted files that are still open, and writes since the last measurement.
+ * It is the free space plus twice the node's data, so most of other programs' files on a shared disk do not count.
+ * The factor of two lets a dedicated volume count in full, although `dataBytes` misses some of its used space: reserved blocks,
+ * deleted files that are still open, and writes since the last measurement.
  */
 export function effectiveVolumeBytes(
   dataBytes: number,
@@ -34,9 +37,9 @@ export function effectiveVolumeBytes(
 }
 
 /**
- * Returns the writable space below which a disk counts as low. That is the case if either rule applies:
- * - The node's data take 80 % of the space that the node can use.
- * - Less than 5 % of the effective volume size is left. This covers volumes that other programs fill.
+ * Returns the threshold of the low-space warning, in bytes that the node can still write. It is the higher of two values:
+ * - A quarter of the node's data. At that point, the data take 80 % of the space that the node can use.
+ * - 5 % of the effective volume size. This catches a volume that other programs are filling.
  */
 export function lowRoomBytes(dataBytes: number, volumeBytes: number): number {
   return Math.max(dataBytes / 4, volumeBytes / 20);

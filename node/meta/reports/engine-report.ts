@@ -1,4 +1,7 @@
-/** What a node reports about its storage engine in each heartbeat. Nodes before 0.3.0 do not, and managers before 0.3.0 drop it. */
+/**
+ * The storage engine report in a node's heartbeat. It was added in 0.3.0: older nodes do not send it,
+ * and older managers ignore it.
+ */
 
 import { z } from "zod";
 import { STORAGE_ENGINES, type StorageReport } from "../storage-engine.ts";
@@ -31,7 +34,10 @@ export function makeEngineReport(storage: StorageReport | undefined, option: str
   };
 }
 
-/** The engine of a node, by its last heartbeat. A heartbeat without a report comes from a release that has only LevelDB. */
+/**
+ * Returns a node's storage engine, from the `load` of its last heartbeat.
+ * A heartbeat without `storage` comes from an old release that supports only LevelDB.
+ */
 export function engineOf(load: { readonly storage?: EngineReport | undefined } | null | undefined): string | undefined {
   if (!load) return undefined;
   return load.storage === undefined ? "LevelDB" : load.storage.engine;

@@ -1,4 +1,7 @@
-/** What a node reports about followers whose copies keep failing. Nodes before 0.6.0 do not, and managers before 0.6.0 drop it. */
+/**
+ * A node's report on followers that repeatedly fail to copy their slot from the leader.
+ * It was added in 0.6.0: older nodes do not send it, and older managers ignore it.
+ */
 
 import { z } from "zod";
 import { countSchema, MAX_TABLES, tableNameSchema } from "../schemas.ts";

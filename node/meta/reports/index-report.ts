@@ -1,8 +1,14 @@
-/** What a node reports about the memory of RocksDB's indexes and filters. Nodes before 0.6.0 do not, and managers before 0.6.0 drop it. */
+/**
+ * A node's report on the memory that RocksDB's indexes and filters need.
+ * It was added in 0.6.0: older nodes do not send it, and older managers ignore it.
+ */
 
 import { z } from "zod";
 
-/** From this share of the limit on, the node's log and a finding ask for more memory. The alert PikaIndexMemoryLow has the same share. */
+/**
+ * When indexes and filters need more than this share of their memory limit, the node logs a warning and a finding is raised.
+ * The alert PikaIndexMemoryLow uses the same threshold.
+ */
 const INDEX_WARNING_SHARE = 0.7;
 /** The warning ends below this share, so that compactions do not turn it on and off. */
 const WARNING_END_SHARE = 0.6;

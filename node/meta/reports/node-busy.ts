@@ -9,13 +9,13 @@ const commandNameSchema = z.string().regex(/^[A-Z0-9_. -]{1,64}$/);
 const commandShape = {
   /** The running command. Absent while the thread is committing a log entry. */
   command: commandNameSchema.optional(),
-  /** EXEC, or the script command that has called `command`. */
+  /** The outer command, if `command` runs inside a transaction or a script. For example, EXEC or EVAL. */
   within: commandNameSchema.optional(),
-  /** The node executes an entry of its log, as a follower or before it leads. */
+  /** Whether the command is being replayed from the log, by a follower or by a replica that is about to lead. */
   isReplay: z.boolean().optional(),
 };
 
-/** `table` is the table's id. */
+/** The command that a node's blocked thread is executing. `table` is the table's id. */
 export const runningCommandSchema = z.object({ table: countSchema, ...commandShape });
 export type RunningCommand = z.infer<typeof runningCommandSchema>;
 
@@ -32,12 +32,15 @@ export const nodeBusySchema = z.object({
 });
 export type NodeBusy = z.infer<typeof nodeBusySchema>;
 
-/** For example `blocked for 4 s by LTRIM (in EXEC) on table orders`. */
+/** Describes a blocked node, for example as `blocked for 4 s by LTRIM (in EXEC) on table orders`. */
 export function describeBusy(busy: NodeBusy): string {
   return `blocked for ${Math.max(1, Math.round(busy.durationMs / 1000))} s${describeBusyCause(busy)}`;
 }
 
-/** For example ` by LTRIM on table orders`, with its leading space. Empty if the cause is unknown. */
+/**
+ * Returns what blocks the node, as a suffix with a leading space, such as ` by LTRIM on table orders`.
+ * Returns "" if the cause is unknown.
+ */
 export function describeBusyCause({ table, command, within, isReplay, isWritingLog }: NodeBusy): string {
   if (isWritingLog) return " by a write to the binlog";
   const named = within === undefined ? command : `${command} (in ${within})`;

@@ -5,12 +5,15 @@ import { countSchema, replicaIdSchema, tableIdSchema } from "../schemas.ts";
 
 export const MAX_LISTED_UNREADY = 64;
 
-/** One node's replicas of a table with ordered keys. */
+/** One node's report on the ordered indexes of its replicas of a table. */
 export const orderedKeysReportSchema = z.object({
   table: tableIdSchema,
   /** Replicas whose index is complete. */
   readyReplicas: countSchema,
-  /** Each replica that the node holds with an id up to this one has a complete index, unless it is in `unready`. */
+  /**
+   * The highest replica id that this report covers. A covered replica on this node has a complete index unless `unready` lists
+   * it.
+   */
   knownUpTo: countSchema,
   /** The lowest ids of the replicas whose index is incomplete. Absent if there are none. */
   unready: z.array(replicaIdSchema).max(MAX_LISTED_UNREADY).optional(),
@@ -24,13 +27,16 @@ export type OrderedKeysReport = z.infer<typeof orderedKeysReportSchema>;
 export const orderedKeysStatusSchema = z.object({
   /** Every replica has confirmed that its index is complete. Learners, which serve nobody yet, do not count here. */
   isReady: z.boolean(),
-  /** The indexed share of the keys of all replicas. It is 100 only if `isReady`. */
+  /** The percentage of keys that are indexed, over all replicas. It reaches 100 only when `isReady` is true. */
   percent: z.int().min(0).max(100),
   readyReplicas: countSchema,
   replicas: countSchema,
-  /** Names of the nodes that have replicas and report nothing about them, at most 10; absent: none. */
+  /**
+   * The names of up to 10 nodes that hold replicas of the table, but have not reported on their indexes.
+   * Absent if there are none.
+   */
   silentNodes: z.array(z.string()).optional(),
-  /** Names of the nodes whose build waits for disk space, at most 10; absent: none. */
+  /** The names of up to 10 nodes on which the index build is waiting for disk space. Absent if there are none. */
   fullNodes: z.array(z.string()).optional(),
 });
 export type OrderedKeysStatus = z.infer<typeof orderedKeysStatusSchema>;

@@ -1,4 +1,7 @@
-/** What nodes report about tables with a quota, and what the managers make of it (docs/formats/metadata.md, "Quotas"). */
+/**
+ * The nodes' reports on tables with a quota, and the status into
+ * which the manager combines them (docs/formats/metadata.md, "Quotas").
+ */
 
 import { z } from "zod";
 import { countSchema, tableIdSchema } from "../schemas.ts";
@@ -9,7 +12,7 @@ const quotaStateShape = {
   isFull: z.boolean(),
   /** Commands were delayed in the last few seconds. */
   isThrottled: z.boolean(),
-  /** The commands that count against `maxOpsPerSecond`; 0 without that limit. */
+  /** The rate of the commands that count against `maxOpsPerSecond`. It is 0 if the table has no such limit. */
   opsPerSecond: z.number().min(0),
 };
 
@@ -17,15 +20,24 @@ const quotaStateShape = {
 export const quotaReportSchema = z.object({ table: tableIdSchema, ...quotaStateShape, evictedKeys: countSchema });
 export type QuotaReport = z.infer<typeof quotaReportSchema>;
 
-/** The quota's state on all live nodes. `evictedKeys` is their sum, so it falls when a node restarts. */
+/**
+ * A table's quota status, combined from the reports of all live nodes.
+ * `evictedKeys` is the sum of the nodes' counters, so it falls when a restart resets one of them.
+ */
 export const quotaStatusSchema = z.object({
   ...quotaStateShape,
   evictedKeys: countSchema,
-  /** When this manager saw the current evictions start, ms since 1970. Absent after an hour without any, and before 0.4.0. */
+  /**
+   * When this manager saw the table begin to evict keys, in ms since 1970. It is cleared after an hour without evictions.
+   * Managers before 0.4.0 do not send it.
+   */
   evictionStartMs: countSchema.optional(),
 });
 export type QuotaStatus = z.infer<typeof quotaStatusSchema>;
 
-/** A limit and a policy that a table's owner withholds until a person confirms them. */
+/**
+ * A size limit and eviction policy that await a user's confirmation.
+ * Until then, the table's owner (such as the operator) does not apply them.
+ */
 export const heldQuotaSchema = z.object({ maxBytes: z.int().min(1), evictionPolicy: z.enum(EVICTION_POLICIES) });
 export type HeldQuota = z.infer<typeof heldQuotaSchema>;

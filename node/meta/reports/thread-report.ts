@@ -8,13 +8,13 @@ const percentSchema = z.number().min(0);
 export const MAX_LED_SHARES = 256;
 
 export const threadReportSchema = z.object({
-  /** The part of the last minute in which the thread worked. */
+  /** The percentage of the last minute in which the command thread was busy. */
   busyPercent: countSchema,
   /** The table that uses more than half of all tables' thread time. Nodes before 0.4.0 go by command counts instead. */
   mainTable: tableIdSchema.optional(),
   /**
-   * `[table id, percent of the last five to ten seconds]`, the highest first. A table that rounds to 0.0 is left out.
-   * Absent before 0.4.0, and until there is a time to measure over.
+   * Each table's share of the thread over the last five to ten seconds, as `[table id, percent]`, highest first.
+   * A share that rounds to 0.0 is left out. Absent until the node's first measurement, and from nodes before 0.4.0.
    */
   tables: z
     .array(z.tuple([tableIdSchema, percentSchema]))
@@ -27,7 +27,10 @@ export const threadReportSchema = z.object({
   led: z
     .object({
       percent: percentSchema,
-      /** `[table id, slot, percent]` of the busiest ones. Slot 0 stands for all slots of a `Together` table. */
+      /**
+       * The busiest slots that the node leads, as `[table id, slot, percent]`.
+       * A `Together` table's total is reported under slot 0.
+       */
       slots: z.array(z.tuple([tableIdSchema, countSchema, percentSchema])).max(MAX_LED_SHARES),
     })
     .optional(),
@@ -37,9 +40,9 @@ export type ThreadReport = z.infer<typeof threadReportSchema>;
 /** A table's highest share of the command thread on any live node. */
 export const threadShareSchema = z.object({
   percent: percentSchema,
-  /** The node with that share. Absent if `percent` is 0. */
+  /** The node on which the table uses `percent` of the thread. Absent if `percent` is 0. */
   node: nodeNameSchema.optional(),
-  /** A live node reports no shares, so the table may take more there. */
+  /** Set if some live node does not report its thread usage by table. The true maximum may then be higher than `percent`. */
   isPartial: z.literal(true).optional(),
 });
 export type ThreadShare = z.infer<typeof threadShareSchema>;

@@ -10,7 +10,7 @@ import { OperatingError } from "../../base/errors.ts";
 export interface Victim {
   /** The name that the user must pass to `--overwrite`. */
   readonly name: string;
-  /** Equal for all addresses and logins of the same data. */
+  /** Identifies the data, whichever address or login reaches them. It is used to detect that source and target are the same. */
   readonly identity?: string | undefined;
   readonly clusterId?: string | undefined;
   readonly keyCount?: number | undefined;
@@ -18,7 +18,7 @@ export interface Victim {
   readonly writes?: string | false | undefined;
   /** Why watching the victim could not rule out writes by other clients. */
   readonly doubt?: string | undefined;
-  /** Evidence that the victim has been replaced since an earlier run of this step filled it. */
+  /** Set if the target is no longer the one that an earlier run of this import filled. The text gives the evidence. */
   readonly replacement?: string | undefined;
 }
 
@@ -39,9 +39,9 @@ export interface StepPlan {
   readonly effect: string;
   readonly victim: Victim;
   readonly source: PlanSource;
-  /** The evidence that this request was already carried out. */
+  /** Set if this request was already carried out, so that repeating it would be a mistake. The text gives the evidence. */
   readonly spent?: string | undefined;
-  /** Why the step would fail after it has destroyed the victim, with the remedy. */
+  /** Set if the step would destroy the existing data (`victim`) and then fail. The text gives the cause and the remedy. */
   readonly blocker?: string | undefined;
   /** Set if the archive is expected to have all of the victim's writes, but this could not be verified. */
   readonly unarchived?: Pick<Mistake, "evidence" | "remedy"> | undefined;
@@ -51,7 +51,7 @@ export interface StepPlan {
 
 export interface Mistake {
   readonly evidence: string;
-  /** What the user most likely wants instead. */
+  /** Advice on what to do instead of the refused step. */
   readonly remedy: string;
   /** Whether `--overwrite` can force the step. False if the step could never be useful. */
   readonly canOverride: boolean;
@@ -92,8 +92,10 @@ export function judgePlan({ step, victim, source, spent, blocker, unarchived }: 
 }
 
 /**
+ * Refuses a plan in which `judgePlan` finds a mistake.
+ * The user can override some mistakes by passing the target's name to `--overwrite`.
  * @param overwritten the value of `--overwrite`.
- * @throws OperatingError `Unfit` for an evident mistake, unless the user has named its victim.
+ * @throws OperatingError `Unfit` if the plan is refused, or if `--overwrite` names another target.
  */
 export function refuseMistake(plan: StepPlan, overwritten?: string): void {
   const { name } = plan.victim;

@@ -5,7 +5,7 @@
 
 export interface Check {
   readonly result: "passed" | "failed" | "notMade";
-  /** Phrases for the user. A failed check has none if the command has already printed them. */
+  /** Why the check has not passed, as phrases for the user. Empty if the command has already printed the failures. */
   readonly reasons: readonly string[];
 }
 
@@ -15,12 +15,12 @@ export const PASSED: Check = { result: "passed", reasons: [] };
 
 const PREFIXES = { passed: "", failed: "not copied: ", notMade: "not checked: " } as const;
 
-/** Passed if nothing is missing. */
+/** Returns a passed check if `missing` is empty, and otherwise a failed check with `missing` as its reasons. */
 export function checkNone(missing: readonly string[]): Check {
   return missing.length === 0 ? PASSED : { result: "failed", reasons: missing };
 }
 
-/** For a check whose failures were printed when they happened. */
+/** Returns a passed or failed check without reasons. Use it if the command has already printed each failure. */
 export function checkThat(isPassed: boolean): Check {
   return isPassed ? PASSED : { result: "failed", reasons: [] };
 }
@@ -33,7 +33,7 @@ export function isComplete(verdict: CopyVerdict<string>): boolean {
   return Object.values(verdict).every(({ result }) => result === "passed");
 }
 
-/** A line for each reason, in the order of the checks. */
+/** Returns the lines to print for the checks that have not passed: one for each reason, in the order of the checks. */
 export function describeVerdict(verdict: CopyVerdict<string>): string[] {
   return Object.values(verdict).flatMap(({ result, reasons }) => reasons.map((reason) => PREFIXES[result] + reason));
 }

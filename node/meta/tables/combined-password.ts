@@ -1,11 +1,15 @@
 /**
- * A combined password, `pika~<login>~<password>`, carries a whole login for a client that has no setting for a user name. Pure.
+ * A combined password, `pika~<login>~<password>`, lets a client log in although it has no setting for a user name. Pure.
  *
- * An open table `default` accepts any password, so only the marker tells a mistyped login from a password for `default`.
+ * The prefix `pika~` (the marker) is needed because a table `default` without a password accepts any password.
+ * Without the marker, a mistyped login would look like a plain password, and the client would end up in `default`.
  * No login contains `~`, but the password may: `pika~orders_app~a~b` is the user `orders_app` with the password `a~b`.
  */
 
-/** From this feature level on, every node knows combined passwords. An older node would let such a client into an open `default`. */
+/**
+ * The feature level from which every node understands combined passwords.
+ * An older node would treat one as a plain password, and log the client in to the table `default` if that has no password.
+ */
 export const COMBINED_PASSWORD_LEVEL = 6;
 
 const SEPARATOR = "~";
@@ -20,7 +24,7 @@ export function hasCombinedMarker(text: Buffer | string): boolean {
   return (typeof text === "string" ? text : text.toString("latin1", 0, MARKER.length)).startsWith(MARKER);
 }
 
-/** Returns undefined if the marker or the second `~` is missing. */
+/** Splits `pika~<login>~<password>` into the login and the password. Returns undefined if the text does not have that form. */
 export function splitPassword(combined: Buffer): { readonly user: string; readonly password: Buffer } | undefined {
   const end = hasCombinedMarker(combined) ? combined.indexOf(SEPARATOR, MARKER.length) : -1;
   if (end < 0) return undefined;

@@ -9,7 +9,7 @@ export const DATABASE_COUNT = 16;
  */
 export const INTERNAL_DATABASE = 16;
 
-/** Keys of different databases are different keys. */
+/** A key with the number of its database. Both are needed, because each database can have a key of the same name. */
 export interface DatabaseKey {
   readonly database: number;
   readonly key: Buffer;
@@ -37,11 +37,11 @@ export interface DatabaseState {
 /** The state of a slot's databases. It exists only once the slot has used a database other than 0. */
 export interface SlotDatabases {
   readonly nextKeyspace: Keyspace;
-  /** Indexed by database number. The internal database is last. */
+  /** The state of each database, indexed by its number. INTERNAL_DATABASE is last. */
   readonly states: readonly DatabaseState[];
 }
 
-/** Sets of databases as bits, with database 0 in the lowest. */
+/** The databases that were flushed or swapped. Each field is a bit mask in which bit n stands for database n. */
 export interface ReplacedDatabases {
   readonly flushed: number;
   readonly swapped: number;

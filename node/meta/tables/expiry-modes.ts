@@ -16,11 +16,11 @@ export const RETIMING_LEVEL = 5;
 /** Counts the keys and hash fields that the mode `keep` omits, because they have expired since the restored moment. */
 export interface ExpiredCounts {
   readonly keyCount: number;
-  /** Expired fields in hashes that still exist. */
+  /** The number of expired hash fields. Only fields of hashes that still exist are counted. */
   readonly fieldCount: number;
 }
 
-/** Such as "2 keys and 1 hash field". Undefined if there are none. */
+/** Formats the counts, for example as "2 keys and 1 hash field". Returns undefined if both are 0. */
 export function formatExpired({ keyCount, fieldCount }: ExpiredCounts): string | undefined {
   const format = (count: number, noun: string): string[] =>
     count === 0 ? [] : [`${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`];

@@ -18,15 +18,15 @@ export interface KeyRange {
 }
 
 export class KeyRanges {
-  /** In key order. */
+  /** All ranges, in key order. */
   readonly all: readonly KeyRange[];
-  /** All first keys, concatenated in key order. The key of a rank is at `#bytes[#offsets[rank], #offsets[rank + 1])`. */
+  /** The first keys of all ranges, concatenated in key order. The i-th key runs from `#offsets[i]` up to `#offsets[i + 1]`. */
   readonly #bytes: Uint8Array;
   readonly #offsets: Int32Array;
   readonly #slotByRank: Uint16Array;
   readonly #rankBySlot: Uint16Array;
 
-  /** @param firstKeys by slot number. */
+  /** @param firstKeys the first key of each slot's range, indexed by slot number. */
   constructor(firstKeys: readonly Buffer[]) {
     const sorted = firstKeys
       .map((firstKey, slot) => ({ slot, firstKey }))
@@ -53,7 +53,7 @@ export class KeyRanges {
     return this.all[this.#rankBySlot[slot] as number] as KeyRange;
   }
 
-  /** The slots whose ranges meet `from <= key < to`, in key order. Without `to` there is no upper bound. */
+  /** Returns the slots whose ranges overlap `from <= key < to`, in key order. Without `to` there is no upper bound. */
   slotsBetween(from: Uint8Array, to: Uint8Array | undefined): number[] {
     if (to !== undefined && Buffer.compare(from, to) >= 0) return [];
     let last = to === undefined ? this.all.length - 1 : this.#findRank(to, 0, to.length);
@@ -61,15 +61,15 @@ export class KeyRanges {
     return Array.from(this.#slotByRank.subarray(this.#findRank(from, 0, from.length), last + 1));
   }
 
-  /** The last rank whose first key is not above the key. */
+  /** Finds the range that contains the key at `buf[start, end)` by binary search. Returns its rank, which is its index in `all`. */
   #findRank(buf: Uint8Array, start: number, end: number): number {
     const bytes = this.#bytes;
     const offsets = this.#offsets;
     const keyBytes = end - start;
     let low = 0;
     let high = offsets.length - 1;
-    // Track how long a prefix the key shares with each bound of the search.
-    // All first keys in between share the shorter prefix, so comparisons skip it.
+    // `sharedLow` and `sharedHigh` count the leading bytes that the key has in common with the first keys at `low` and `high`.
+    // Every first key in between matches at least the smaller number of bytes, so a comparison can skip those bytes.
     let sharedLow = 0;
     let sharedHigh = 0;
     while (high - low > 1) {

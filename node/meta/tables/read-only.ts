@@ -17,8 +17,10 @@ export function refusesWrites({ readOnly, isRestoring, standby }: TopologyTable)
 
 export const readOnlyStatusSchema = z.object({
   /**
-   * `Applying`: a node may still take writes, or a follower may lack some. `Enforced`: neither can happen any more.
-   * `Lifting`: the table is no longer read-only, and a node may still refuse writes.
+   * How far a change of `readOnly` has taken effect.
+   * - `Applying`: some node may still accept writes, or some follower may lack the last writes.
+   * - `Enforced`: no node accepts writes, and the followers have all earlier writes.
+   * - `Lifting`: `readOnly` was removed, but some node may still refuse writes.
    */
   state: z.enum(["Applying", "Enforced", "Lifting"]),
   /** When the state became `Enforced`, in ms since 1970. */
@@ -28,7 +30,7 @@ export const readOnlyStatusSchema = z.object({
 });
 export type ReadOnlyStatus = z.infer<typeof readOnlyStatusSchema>;
 
-/** For example `becoming read-only: waiting for demo-nodes-1 to store the change`. */
+/** Describes the status, for example as `becoming read-only: waiting for demo-nodes-1 to store the change`. */
 export function describeReadOnly({ state, waitsFor }: ReadOnlyStatus): string {
   if (state === "Enforced") return "read-only";
   return `becoming ${state === "Applying" ? "read-only" : "writable"}: waiting for ${waitsFor}`;

@@ -14,14 +14,14 @@ export const RESTORE_COPY_LEVEL = 5;
 
 export const PAGE_TAG = 0xff;
 
-/** What a table must share with its source, so that the source's records and pages are valid in it. */
+/** The settings that must be equal in a restore's source and target, so that records and pages can be copied unchanged. */
 export type CopyShape = Pick<TopologyTable, "slots" | "hashSeed">;
 
 /**
- * Returns why the table must be restored with ordinary writes, or undefined if slot copies are allowed.
- * The text follows "the table".
- * A copy bypasses consensus, the quota and the ordered index. It also leaves each follower out of sync until that has received a
- * snapshot.
+ * Returns why a restore must fill the table with ordinary writes, or undefined if it may copy whole slots.
+ * The reason completes a sentence that begins with "the table".
+ * Slot copies would bypass consensus, the quota and the ordered index.
+ * They also conflict with `minInSyncReplicas`, because each follower is out of sync until it has received a snapshot.
  */
 export function findCopyBlocker(table: TopologyTable, { slots, hashSeed }: CopyShape): string | undefined {
   if (!table.isRestoring) return "is not being restored";

@@ -14,14 +14,14 @@ export const SORT_REMEDY = "sort the keys by their UTF-8 bytes, as LC_ALL=C sort
 export interface SplitKeyFault {
   /** The index of the invalid key. Absent if the error concerns the whole list. */
   readonly index?: number;
-  /** Follows the name of the field or of its element: `splitKeys.2: may not be empty…`. */
+  /** The error text. It is printed after the field's path, as in `splitKeys.2: may not be empty…`. */
   readonly message: string;
 }
 
-/** With the flag `u`, a well-formed pair is one code point and does not match. */
+/** Matches an unpaired UTF-16 surrogate. A valid pair does not match, because the flag `u` treats it as one code point. */
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
-/** The first reason why `keys` cannot be a table's split keys. */
+/** Validates a table's split keys. Returns the first error, or undefined if they are valid. */
 export function findSplitKeyFault(keys: readonly string[]): SplitKeyFault | undefined {
   if (keys.length === 0) return { message: "needs at least one key: n keys make n + 1 ranges" };
   if (keys.length > MAX_SPLIT_KEYS) return { message: `has ${keys.length} keys, and the limit is ${MAX_SPLIT_KEYS}` };
@@ -47,7 +47,10 @@ function findOrderFault(previous: string, key: string): string | undefined {
   return `must come before ${JSON.stringify(previous)}: ${SORT_REMEDY}`;
 }
 
-/** `TopologyTable.firstKeys` of a new table: `["g", "n"]` gives `["", "Zw==", "bg=="]`. */
+/**
+ * Converts split keys to `TopologyTable.firstKeys`: the empty key, followed by each split key in base64.
+ * For example, `["g", "n"]` gives `["", "Zw==", "bg=="]`.
+ */
 export function firstKeysOf(splitKeys: readonly string[]): string[] {
   return ["", ...splitKeys.map((key) => Buffer.from(key).toString("base64"))];
 }

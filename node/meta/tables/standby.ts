@@ -1,4 +1,4 @@
-/** What a slot of a standby table knows about its source, as nodes store it and a replicator asks for it. */
+/** The types that describe how far a standby's slot has followed its source. Nodes store this state, and the replicator reads it. */
 
 /** The feature level from which a table can be a standby. */
 export const STANDBY_LEVEL = 4;
@@ -22,18 +22,21 @@ export interface SourcePosition {
  * The mark is small enough to store in every slot.
  */
 export interface CutMark {
-  /** Grows with each cut of the table. */
+  /** The cut's sequence number. A later cut of the table has a higher number. */
   readonly number: number;
-  /** The source's time at the cut. It is 0 for an intermediate cut of the first fill, which matches no real state of the source. */
+  /**
+   * The source's time at the cut. It is 0 for the intermediate cuts that are made while the standby is first filled, because the
+   * source was never in the state of such a cut.
+   */
   readonly timeMs: number;
   /** A hash of the positions of all slots, 16 bytes. */
   readonly digest: Buffer;
 }
 
-/** A slot's part of a cut that has been received, and is applied when the replicator requests it. */
+/** The data that bring one slot up to a cut. The slot has received them, but applies them only when the replicator asks it to. */
 export interface StagedPart {
   readonly cut: CutMark;
-  /** The slot's position in that cut. */
+  /** The position in the source's log that the slot reaches by applying this part. */
   readonly last: SourcePosition;
   /**
    * Staged `entries` are stored in the slot's data on all replicas. A staged `copy` exists only on the leader, and is lost if the
@@ -47,9 +50,12 @@ export interface StandbySlotStatus {
   readonly claim: number;
   /** The last source entry that the data contain. Undefined before the slot is filled. */
   readonly applied: SourcePosition | undefined;
-  /** The last cut of which this slot has applied its whole part. */
+  /** The last cut that this slot has fully applied. */
   readonly cut: CutMark | undefined;
-  /** The staged part is kept until it is fully applied, so `applied` may point into it. */
+  /**
+   * The received data for the next cut. They stay here until all are applied,
+   * so `applied` may be a position in the middle of them.
+   */
   readonly staged: StagedPart | undefined;
   /** The cut at which the table was promoted. Once it is set, the slot never stages or applies anything again. */
   readonly sealed: CutMark | undefined;

@@ -6,7 +6,10 @@ export const PRIORITY_LEVEL = 4;
 export const TABLE_PRIORITIES = ["Low", "Normal", "High"] as const;
 export type TablePriority = (typeof TABLE_PRIORITIES)[number];
 
-/** Specs and topologies leave Normal out, so a table that names it needs no feature level. */
+/**
+ * A priority as specs and topologies store it. Normal is stored by omitting the field,
+ * so `priority: Normal` works at any feature level.
+ */
 export type StoredPriority = Exclude<TablePriority, "Normal">;
 
 export const DEFAULT_WEIGHT = 4;

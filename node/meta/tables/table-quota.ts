@@ -20,17 +20,23 @@ export const EVICTION_POLICIES = [
 export type EvictionPolicy = (typeof EVICTION_POLICIES)[number];
 
 export interface TableQuota {
-  /** Keys and values of one replica of all slots, uncompressed. Absent: no limit. */
+  /**
+   * The limit on the uncompressed size of the table's keys and values, counting one replica of each slot.
+   * If absent, there is no limit.
+   */
   readonly maxBytes?: number | undefined;
-  /** Commands of all clients at all nodes. Absent: no limit. */
+  /** The limit on the table's commands per second, summed over all clients and nodes. If absent, there is no limit. */
   readonly maxOpsPerSecond?: number | undefined;
-  /** What happens at `maxBytes`. Absent: noeviction. */
+  /** Which keys are evicted when the table reaches `maxBytes`. The default is `noeviction`. */
   readonly evictionPolicy?: EvictionPolicy | undefined;
-  /** Client connections at each node. Absent: no limit of its own. */
+  /** The limit on the table's client connections at each node. If absent, only the node's overall limit applies. */
   readonly maxConnections?: number | undefined;
 }
 
-/** Whether the nodes must count the table's size or commands. A limit on connections alone costs its commands nothing. */
+/**
+ * Whether the nodes must track the table's size or command rate.
+ * False for a quota with only `maxConnections`, which therefore adds no overhead to commands.
+ */
 export function isMetered(quota: TableQuota | undefined): boolean {
   return quota?.maxBytes !== undefined || quota?.maxOpsPerSecond !== undefined;
 }

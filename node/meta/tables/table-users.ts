@@ -49,7 +49,7 @@ export function listDynamic(users: readonly TableUser[] = []): TableUser[] {
   return users.filter(({ isDeclared }) => !isDeclared);
 }
 
-/** The users as a cluster below `READ_FROM_LEVEL` can store them. */
+/** Returns the users without their `readFrom` field, which a cluster below `READ_FROM_LEVEL` cannot store. */
 export function withoutReadFrom(users: readonly TableUser[]): TableUser[] {
   return users.map(({ readFrom: _readFrom, ...user }) => user);
 }
@@ -59,7 +59,7 @@ export function sortUsers(users: readonly TableUser[]): readonly TableUser[] | u
   return users.length === 0 ? undefined : users.toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** The bytes that users take in a record or a topology. */
+/** Returns the size of the users as JSON, which is the space that they take in a table's record or a topology. */
 export function measureUsers(users: readonly TableUser[]): number {
   return users.length === 0 ? 0 : Buffer.byteLength(JSON.stringify(users));
 }

@@ -37,7 +37,7 @@ export interface ChangeContext {
 
 type UsersOfTable = Pick<TopologyTable, "name" | "users">;
 
-/** The users after a change, or the error for the client, without `ERR `. */
+/** Applies ACL SETUSER or DELUSER. Returns the table's users afterwards, or the client's error text without the prefix `ERR `. */
 export function changeUsers(table: UsersOfTable, change: UserChange, context: ChangeContext): ChangedUsers | string {
   const names = new Set(change.action === "set" ? [change.name] : change.names);
   const named = table.users?.filter(({ name }) => names.has(name)) ?? [];

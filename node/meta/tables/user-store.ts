@@ -18,6 +18,6 @@ export interface UserStore {
    * @param words the rules of ACL SETUSER, with passwords as `#hash` and `!hash` only.
    */
   setUser(table: string, name: string, words: readonly string[]): Promise<void>;
-  /** Resolves with the number of users that existed. If one of them is declared, none is deleted. */
+  /** Deletes the named users, and resolves with how many of them existed. If any is a declared user, it rejects and deletes none. */
   deleteUsers(table: string, names: readonly string[]): Promise<number>;
 }

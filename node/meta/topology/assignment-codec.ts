@@ -1,14 +1,15 @@
 /**
- * A table's assignment as one compact value (docs/formats/metadata.md, "The assignment value").
- * Grammar, all integers big-endian, varint = LEB128, zigzag maps 0, −1, 1, −2 … to 0, 1, 2, 3 …:
+ * Encodes a table's assignment, which is the replicas, leader and term of each slot, as one compact binary value
+ * (docs/formats/metadata.md, "The assignment value").
+ * In the grammar, integers are big-endian, varint is LEB128, and zigzag maps 0, −1, 1, −2 … to 0, 1, 2, 3 …:
  *
  *   value   = u8 version, u8 flags, varint slots, varint nodes, node id (16 bytes)*, slot*, u32 crc
  *   slot    = u8 (leader + 1) << 4 | replicas, varint term, replica*, in version 2 varint marks (slot-marks.ts)
- *   replica = varint node index, varint zigzag(id − id before)
+ *   replica = varint node index, varint zigzag(id − previous id)
  *
- * A change has the flags 1 and only some slots, each behind a varint with its number.
+ * A value with flags = 1 is a change. It contains only some slots, each preceded by its slot number as a varint.
  * Example: one slot, term 1, led by replica 1 on node 00…0a: 01 00 01 01 00×15 0a 11 01 00 02 <crc>.
- * Refuses what is not exactly that: another version, a wrong checksum, bytes too many or too few, an index out of range.
+ * Decoding refuses an unknown version, a wrong checksum, missing or extra bytes, and an index out of range.
  */
 
 import { assert, present } from "../../base/assert.ts";
@@ -22,8 +23,9 @@ import { marksOf, withMarks } from "./slot-marks.ts";
 import type { Replica, SlotAssignment } from "./topology.ts";
 
 /**
- * The version that has slot marks. A table without marks is still written as version 1, so version 2 appears only once the
- * feature level allows marks.
+ * The newest format version. It adds each slot's optional fields, such as its successor and learners (slot-marks.ts).
+ * A whole assignment without such fields is still written as version 1.
+ * So version 2 appears only once the feature level allows them.
  */
 const VERSION = 2;
 const IS_CHANGE = 1;

@@ -51,7 +51,10 @@ const slotChangeSchema = z.tuple([
   countSchema.optional(),
 ]);
 
-/** A Range table's `firstKeys` can be large, so they are sent only when they are new. */
+/**
+ * A new or changed table in a delta. A Range table's `firstKeys` can be large,
+ * so `keepsFirstKeys` replaces them if they are unchanged.
+ */
 const tableChangeSchema = tableFieldsSchema.extend({ keepsFirstKeys: z.literal(true).optional() });
 type TableChange = z.infer<typeof tableChangeSchema>;
 

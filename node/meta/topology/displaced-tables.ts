@@ -29,7 +29,10 @@ export function displacedIds({ tables }: Topology): ReadonlySet<TableId> {
   return new Set([...tables.values()].filter(isDisplaced).map(({ id }) => id));
 }
 
-/** Returns the original names of the displaced tables of which the node holds replicas. */
+/**
+ * Returns the original names of the displaced tables that have replicas on this node.
+ * A table is displaced if another table has reused its id.
+ */
 export function listDisplaced({ tables, assignments }: Topology): string[] {
   const held = [...tables.values()].filter((table) => isDisplaced(table) && assignments.has(table.id));
   return held.map(formerNameOf);
@@ -47,7 +50,8 @@ export function listFormerTables({ tables }: Topology): TopologyTable[] {
 }
 
 /**
- * Returns `next`, adjusted so that each table of `known` whose id was reused stays as a displaced table.
+ * Protects the tables of the node's current topology (`known`) whose ids belong to different tables in `next`.
+ * Returns a copy of `next` in which the old tables keep those ids, renamed and without leaders.
  * Returns `next` itself if no id was reused.
  */
 export function keepDisplaced(known: Topology | undefined, next: Topology, self: NodeId): Topology {
@@ -78,8 +82,8 @@ function heldSlots(
 }
 
 /**
- * Drops the displaced tables of which the node holds no replicas. It is for startup, when no client of such a table is connected
- * any more.
+ * Returns the topology without the displaced tables that have no replica on this node.
+ * Call it only at startup, when no client of such a table can still be connected.
  */
 export function forgetUnheld(topology: Topology): Topology {
   const gone = [...topology.tables.values()].filter(

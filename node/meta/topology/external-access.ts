@@ -16,7 +16,10 @@ export type ClientAddress = z.infer<typeof addressSchema>;
 export const externalAccessSchema = z.object({
   /** Every node also listens for clients on this port. */
   port: portSchema,
-  /** By node name, so an address outlives its node's volume. A node is missing until it has an address. */
+  /**
+   * The external address of each node that has one. The key is the node's name and not its id,
+   * so the address stays when the node gets a new volume.
+   */
   addresses: z
     .record(nodeNameSchema, addressSchema)
     .refine((addresses) => Object.keys(addresses).length <= MAX_NODES, `may have at most ${MAX_NODES} entries`),

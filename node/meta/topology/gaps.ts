@@ -1,10 +1,13 @@
 /**
- * Gaps are the ranges of epochs and table ids that the metadata have skipped (docs/operations/metadata.md).
- * A newly elected manager continues above all numbers that may have been assigned before. If the metadata were restored from an
- * older copy, the skipped range covers the lost changes. So a node that knows a number in a gap has state that the metadata lack.
- * Invariants: gaps are sorted, do not overlap, and number at most MAX_GAPS.
- * Beyond that limit, the two oldest gaps are merged. The numbers between them then count as lost, so nodes' reports about them
- * are compared again.
+ * Gaps are the ranges of epochs and table ids that the managers have skipped (docs/operations/metadata.md).
+ *
+ * A newly elected manager skips all numbers that an earlier manager may have assigned. Normally, no skipped number was ever used.
+ * But if the metadata were restored from an older copy, the numbers of the lost changes fall into the gap.
+ * So a node that knows a number in a gap has state that the metadata have lost.
+ *
+ * Invariants: gaps are sorted and do not overlap. There are at most MAX_GAPS.
+ * Beyond that limit, the two oldest gaps are merged. The numbers between them then look lost too, so the manager compares the
+ * nodes' reports about them with its metadata again.
  */
 
 /** An inclusive range of skipped numbers. */
@@ -16,7 +19,10 @@ export interface Gaps {
   readonly tables: readonly Gap[];
 }
 
-/** Enough for years of monthly manager elections, or months of daily ones. A gap takes 30 bytes. */
+/**
+ * The most gaps that are kept, at 30 bytes each. A manager election adds a gap,
+ * so this covers years of monthly elections, or months of daily ones.
+ */
 export const MAX_GAPS = 100;
 
 export const NO_GAPS: Gaps = { epochs: [], tables: [] };

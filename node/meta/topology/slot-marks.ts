@@ -1,11 +1,16 @@
 /**
- * The marks of a slot as one number, as version 2 of the assignment and deltas have them (docs/formats/metadata.md).
+ * Packs the optional fields of a `SlotAssignment`, called its marks, into one number.
+ * Topology deltas and version 2 of the encoded assignment use this form (docs/formats/metadata.md).
+ * An index refers to `replicas`.
  *
- *   bits 0–3  the successor's index + 1, or 0        bit 4  acceptsLoss        bit 5 + i  replica i is a learner
- *   bits 20–23, 24–27  the index + 1 of a move's `from` and `to`, or 0
+ *   bits 0–3    the index + 1 of `successor`, or 0
+ *   bit 4       `acceptsLoss`
+ *   bit 5 + i   replica i is a learner
+ *   bits 20–23  the index + 1 of `move.from`, or 0
+ *   bits 24–27  the index + 1 of `move.to`, or 0
  *   bits 28–29  `consensus`: 0 none, 1 joining, 2 on, 3 leaving. From feature level 3 on
  *
- * Example: a slot that is handed to its second replica and whose third is a learner has 2 + 128 = 130.
+ * Example: if the second replica is the successor and the third is a learner, the number is 2 + 128 = 130.
  */
 
 import type { SlotAssignment } from "./topology.ts";
@@ -30,8 +35,8 @@ export function marksOf({ replicas, successor, acceptsLoss, move, consensus }: S
 }
 
 /**
- * Returns `slot`, which must have no marks yet, with `marks` applied.
- * Returns undefined if they name a replica that the slot lacks.
+ * The inverse of `marksOf`: returns `slot` with the optional fields that `marks` encodes. `slot` must not have any of them yet.
+ * Returns undefined if `marks` refers to a replica that the slot lacks.
  */
 export function withMarks(slot: SlotAssignment, marks: number): SlotAssignment | undefined {
   if (marks === 0) return slot;

@@ -1,8 +1,9 @@
 /**
- * Interprets a slot's move, for nodes and managers alike (docs/decisions/0032-moves.md). Pure. A move has two phases:
- *
- *   copying   `to` is a learner. It may be dropped at any time, so its acknowledgements do not count.
- *   leaving   `to` is in sync, or there is none. `from` is about to be dropped, so its acknowledgements do not count.
+ * Decides whose acknowledgements count while a slot moves from the replica `from` to the replica `to`
+ * (docs/decisions/0032-moves.md).
+ * Nodes and managers share these rules. Pure. A move has two phases:
+ * - Copying: `to` is still a learner. It may be dropped at any time, so its acknowledgements do not count.
+ * - Leaving: `to` is in sync, or the move has no `to`. Now `from` is about to be dropped, so its acknowledgements do not count.
  */
 
 import type { ReplicaId } from "../ids.ts";
@@ -13,7 +14,10 @@ export function joiningOf({ move, replicas }: SlotAssignment): ReplicaId | undef
   return move && replicas.find(({ id, isLearner }) => isLearner && id === move.to)?.id;
 }
 
-/** The replica that neither WAIT nor `minInSyncReplicas` counts. */
+/**
+ * Returns the replica whose acknowledgements do not count for WAIT and `minInSyncReplicas`, because a move may drop it.
+ * That is the move's target while it is a learner, and afterwards the move's source. Returns undefined if the slot is not moving.
+ */
 export function uncountedOf(slot: SlotAssignment): ReplicaId | undefined {
   return joiningOf(slot) ?? slot.move?.from;
 }

@@ -1,6 +1,6 @@
 /**
- * The port by which the parts of a node see the cluster. The manager's agent implements it (member/manager-agent.ts).
- * Invariants: the epoch of `current` never goes back; listeners are called after `current` changed, in order.
+ * The interface through which the parts of a node get the topology. The manager agent implements it (member/manager-agent.ts).
+ * Invariants: the epoch of `current` never decreases. Listeners are called in order, after `current` has changed.
  */
 
 import type { Topology } from "./topology.ts";
@@ -9,8 +9,9 @@ export interface TopologySource {
   /** Returns the newest known topology, from a manager or from the node's disk. Returns undefined if there is none yet. */
   current(): Topology | undefined;
   /**
-   * Whether `current` contains the new terms that a manager assigned after this process started.
-   * Until then, no replica may lead in the topology's terms, because a restarted replica must lead in a new term.
+   * Whether a manager has confirmed the topology since this process started, by assigning new terms to the node's leaders.
+   * While this is false, no replica may lead in the term that `current` shows,
+   * because it may have used that term before the restart.
    */
   readonly isConfirmed: boolean;
   /** Calls `changed` after each change of `current` or `isConfirmed`. Returns a function that unsubscribes. */

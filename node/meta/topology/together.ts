@@ -1,13 +1,14 @@
-/** Whether one transaction may have keys of all slots of a table. */
+/** Decides whether a table currently allows transactions that span its slots. */
 
 import type { TableId } from "../ids.ts";
 import { NEW_COMMANDS_LEVEL } from "../protocol-version.ts";
 import type { SlotAssignment, Topology } from "./topology.ts";
 
 /**
- * Whether the table has `leaders: Together` and all its slots are on the same nodes.
- * Only then does a failover give them all one successor.
- * The slots' leaders may differ briefly during a hand-over. A transaction then waits for the hand-over to finish.
+ * Whether the table has `leaders: Together` and all its slots have their replicas on the same nodes.
+ * Transactions across slots need this, because only then can a failover move all slots to the same new leader.
+ * The result stays true while a hand-over briefly gives the slots different leaders.
+ * A transaction waits for that hand-over to finish.
  */
 export function isTogether({ tables, assignments, featureLevel }: Topology, table: TableId): boolean {
   if (tables.get(table)?.leaders !== "Together" || featureLevel < NEW_COMMANDS_LEVEL) return false;

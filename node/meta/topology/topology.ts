@@ -16,41 +16,53 @@ export type NodeState = "active" | "draining" | "retired";
 
 export interface TopologyNode {
   readonly id: NodeId;
-  /** Host name of the pod or process, for people: `demo-nodes-0`. */
+  /** The host name of the pod or process, such as `demo-nodes-0`. It is the name that users see. */
   readonly name: string;
-  /** Stable name or address, resolved at each dial. */
+  /** The node's stable host name or IP address. A name is resolved again for each new connection. */
   readonly host: string;
   readonly peerPort: number;
   readonly httpPort: number;
   /** The address that is advertised to clients, as in CLUSTER SLOTS and MOVED. */
   readonly announceHost: string;
   readonly announcePort: number;
-  /** "" where the cluster has no zones. */
+  /** The node's zone, or "" if the cluster has no zones. */
   readonly zone: string;
   readonly state: NodeState;
 }
 
 export type Consistency = "Asynchronous" | "Consistent";
-/** `Standalone` forwards, and describes the table as one Redis without cluster support. */
+/**
+ * How a node handles a command for a slot that another node leads. `Forward` relays the command, and `Redirect` answers MOVED.
+ * `Standalone` relays it too, and also presents the table to clients as a single Redis without cluster support.
+ */
 export type ClientRouting = "Forward" | "Redirect" | "Standalone";
 
 export interface TopologyTable {
   readonly id: TableId;
   readonly name: string;
-  /** A power of two, 1 … 16384, or the number of `firstKeys`; never changes. */
+  /**
+   * The number of slots, which never changes. In a Hash table it is a power of two up to 16384.
+   * In a Range table it is the number of `firstKeys`.
+   */
   readonly slots: number;
   /** Wanted number of replicas of each slot. */
   readonly replicas: number;
   /** The desired consistency. `SlotAssignment.consensus` shows the one in effect. */
   readonly consistency: Consistency;
   readonly clientRouting: ClientRouting;
-  /** Key of the hash that orders records and elements: 16 hex digits, two big-endian 32-bit words k0, k1. Never changes. */
+  /**
+   * The seed of the hash function by which the table's records and collection elements are ordered. It never changes.
+   * Its 16 hex digits are two big-endian 32-bit words, k0 and k1.
+   */
   readonly hashSeed: string;
-  /** SHA-256 (hex) of each accepted password; empty: no password wanted. Two during a rotation. */
+  /** The SHA-256 hash (hex) of each accepted password. There are two during a rotation, and none if the table needs no password. */
   readonly passwordHashes: readonly string[];
   /** The reply to a write waits until this many followers have its entry. The default is 0. */
   readonly minInSyncReplicas?: number | undefined;
-  /** All slots are to have the same nodes and one leader. Absent: they are spread. */
+  /**
+   * With `Together`, the manager puts all slots on the same nodes, and lets one node lead them all.
+   * If absent, it spreads them over the nodes.
+   */
   readonly leaders?: "Together" | undefined;
   /** An archiver reads the table's log, so every replica retains the log for it. */
   readonly isArchived?: true | undefined;
@@ -58,10 +70,10 @@ export interface TopologyTable {
   readonly isRestoring?: true | undefined;
   /** The version that the table reports, and whose reply forms it uses. Absent: 7.0. */
   readonly redisVersion?: "7.4" | undefined;
-  /** In the order of their names. Absent: none. */
+  /** The table's users, sorted by name. Absent if there are none. */
   readonly users?: readonly TableUser[] | undefined;
   readonly quota?: TableQuota | undefined;
-  /** Absent: Normal. */
+  /** The table's priority when tables compete for a node's thread. The default is Normal. */
   readonly priority?: StoredPriority | undefined;
   /** The table refuses writes from clients. */
   readonly readOnly?: true | undefined;
@@ -71,11 +83,12 @@ export interface TopologyTable {
   readonly standby?: StandbyState | undefined;
   /** The table was a standby. Nodes do not act on this, but store it so that restored or rebuilt metadata learn of the promotion. */
   readonly isPromoted?: true | undefined;
-  /** Every replica keeps an ordered index of its keys, or is building one. Always set with `firstKeys`. */
+  /** Set if every replica keeps an ordered index of its keys, or is building one. A Range table always has this set. */
   readonly orderedKeys?: true | undefined;
   /**
-   * Present exactly in a table with `distribution: Range`: each slot's first key in base64, by slot number (split-keys.ts).
-   * One is the empty key, and they need not ascend. A delta that does not change them keeps the same array.
+   * The first key of each slot of a Range table, in base64, indexed by slot number (split-keys.ts). Absent in a Hash table.
+   * One of the keys is empty. The array need not be sorted.
+   * Applying a delta reuses the same array object if the keys are unchanged.
    */
   readonly firstKeys?: readonly string[] | undefined;
 }
@@ -96,7 +109,7 @@ export interface SlotMove {
 
 /** The limits for copying slots to learners. */
 export interface CopyLimits {
-  /** For all nodes together. */
+  /** The bandwidth limit for slot copies, shared by all nodes of the cluster. */
   readonly bandwidthMiBps: number;
   readonly maxConcurrentMoves: number;
 }
@@ -111,7 +124,7 @@ export type Consensus = "joining" | "on" | "leaving";
 
 /** One slot's replication group. */
 export interface SlotAssignment {
-  /** Version of the leadership; only grows. */
+  /** The version of the slot's leadership. It never decreases. */
   readonly term: number;
   /** Index into `replicas`, or -1 while no replica leads. */
   readonly leader: number;
@@ -129,11 +142,12 @@ export interface SlotAssignment {
 }
 
 /**
- * Records which epochs and table ids the metadata have assigned. It reveals diverged topologies after the metadata are restored
- * from an older copy.
+ * Records which epochs and table ids the managers have assigned.
+ * After their metadata are restored from an older copy,
+ * this shows whether a node's topology has changes that the metadata have lost.
  */
 export interface TopologyHistory extends Gaps {
-  /** The id for the next table. All lower ids have been assigned, except those in a gap. */
+  /** The id that the next new table gets. Every lower id was either assigned, or skipped and recorded in `tables`. */
   readonly nextTable: number;
 }
 
@@ -145,13 +159,13 @@ export interface TopologyExternal {
 
 export interface Topology {
   readonly clusterId: ClusterId;
-  /** Only grows; each change of the topology is one epoch. */
+  /** The version of the topology. Each change raises it, and it never decreases. */
   readonly epoch: number;
   readonly nodes: ReadonlyMap<NodeId, TopologyNode>;
   readonly tables: ReadonlyMap<TableId, TopologyTable>;
   /** For each table, one assignment per slot, by slot number. */
   readonly assignments: ReadonlyMap<TableId, readonly SlotAssignment[]>;
-  /** SHA-256 (hex) of the admin passwords; empty: none is set (the local default). */
+  /** The SHA-256 hash (hex) of each admin password. Empty if no admin password is set, which is the default for a local cluster. */
   readonly adminPasswordHashes: readonly string[];
   /** The live options for all nodes, by name. An option that is not listed has the value with which the node was started. */
   readonly nodeConfig: Readonly<Record<string, string>>;
@@ -159,11 +173,11 @@ export interface Topology {
   readonly featureLevel: number;
   /** The base URLs of the managers. The order does not show which one leads. */
   readonly managers: readonly string[];
-  /** Absent from managers of 0.1.0 and older. */
+  /** The epochs and table ids that the managers have assigned. Managers up to 0.1.0 do not send it. */
   readonly history?: TopologyHistory | undefined;
-  /** Absent at feature level 1, where leaders need no lease. */
+  /** The lease voters and revoked leases. Absent at feature level 1, where leaders need no lease. */
   readonly leases?: LeaseRules | undefined;
-  /** Absent at feature level 1, which has no learners. */
+  /** The limits for copying slots to learners. Absent at feature level 1, which has no learners. */
   readonly copyLimits?: CopyLimits | undefined;
   /** Absent unless clients outside the cluster's network get addresses of their own. */
   readonly external?: TopologyExternal | undefined;

@@ -3,7 +3,10 @@
 import type { TableId } from "../ids.ts";
 import type { Replica, SlotAssignment, Topology } from "./topology.ts";
 
-/** When a person accepts a loss, the slot's term rises by more than this. A returning replica learns of the loss from that. */
+/**
+ * When an administrator accepts data loss in a consistent slot, the manager raises the slot's term by more than this.
+ * A replica that returns later recognizes from such a jump that a loss was accepted.
+ */
 export const MIN_TERM_LEAP = 500;
 
 /** Whether the table's replicas elect their leaders now, whatever its `consistency` asks for. */
