@@ -1,11 +1,12 @@
 /**
- * Serves archivers: log entries on request, and snapshots as base copies (docs/decisions/0038-backup.md).
+ * Serves archivers: sends them log entries on request, and snapshots as base copies (docs/decisions/0038-backup.md).
  *
  * Invariants
- * 1. An archiver is no replica. No reply, commit, flush or election waits for it.
- * 2. Of a consistent table it gets only committed entries.
- * 3. Only a serving leader states a slot's time, since a deposed one cannot know that nothing was written since.
- * 4. A base copy has no ordered index. It is derived from the records, and the target of a restore makes its own.
+ * 1. An archiver is not a replica. No reply, commit, flush or election waits for it.
+ * 2. From a consistent table, an archiver gets only committed entries.
+ * 3. Only a serving leader reports a slot's current time.
+ *    A deposed leader cannot know whether its log is complete up to that time.
+ * 4. A base copy leaves out the ordered index, because the target of a restore rebuilds the index from the records.
  */
 
 import { assert } from "../base/assert.ts";
@@ -28,7 +29,7 @@ import type { ArchiveEnds } from "./stop/archive-ends.ts";
 /** One answer ends after this many bytes of entries, or after reading this many slots' logs: a few milliseconds of work. */
 const ANSWER_BYTES = 512 * 1024;
 const ANSWER_READS = 64;
-/** An archiver takes two copies from a node at once, and there may be two archivers. */
+/** The most base copies that this node sends at once. It allows for two archivers, each of which requests two at a time. */
 const MAX_COPIES = 4;
 const MAX_OPEN_COPIES = 64;
 
@@ -63,7 +64,7 @@ export class ArchiveSource {
     snapshotAbort: (channel: Channel, id: number): void => this.#copies.get(channel)?.get(id)?.cancel(),
   };
 
-  /** Whether the snapshots on this link are base copies. */
+  /** Whether an archiver has requested base copies on this link. If so, the link's snapshot messages belong to this class. */
   copiesOn(channel: Channel): boolean {
     return this.#copies.has(channel);
   }
@@ -108,7 +109,8 @@ export class ArchiveSource {
   #copy(channel: Channel, id: number, ask: ArchiveCopy): void {
     const senders = this.#copies.getOrInsertComputed(channel, () => new Map());
     if (senders.has(id) || senders.size >= MAX_OPEN_COPIES) throw protocolError("more base copies than are allowed");
-    // An older archiver would label the copy as level 5, and a node of 0.5.0 would accept its long records and corrupt them.
+    // Refuse an archiver older than 0.6.0 once the data may contain long records. It would label the copy as feature level 5.
+    // A node of 0.5.0 would then accept the copy, and corrupt the long records in it.
     const isOlder = channel.version !== undefined && channel.version < LONG_RECORDS_VERSION;
     if (isOlder && (this.#topology()?.featureLevel ?? 0) >= LONG_RECORDS_LEVEL) {
       const text = `base copies of feature level ${LONG_RECORDS_LEVEL} need an archiver of 0.6.0 or later: upgrade it`;

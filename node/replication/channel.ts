@@ -9,16 +9,16 @@ import type { MessageName, MessageOf } from "../wire/messages.ts";
 export interface Channel {
   /** The node at the other side; known once it is open. */
   readonly peer: NodeId | undefined;
-  /** The protocol version of the link. Absent: the newest. */
+  /** The peer protocol version that the link uses. If absent, the newest version is assumed. */
   readonly version?: number;
   readonly isOpen: boolean;
   /** Whether the link has room for more bulk data. The listener's `onDrain` is called when there is room again. */
   readonly hasBulkRoom: boolean;
-  /** Counts the messages sent, except those that an idle link also carries. */
+  /** The number of messages sent, not counting routine ones such as heartbeats. The link is idle while this number stays the same. */
   readonly workCount?: number;
   /** Skips the next ping. Call it after sending a message that the peer answers at once. */
   skipPing?(): void;
-  /** Sends in order, at the end of the turn; does nothing where the channel is closed. */
+  /** Queues a message. Queued messages are sent in order at the end of the turn. Does nothing if the channel is closed. */
   send<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void;
   /** Like `send`, but ahead of all queued messages. */
   sendUrgent<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void;

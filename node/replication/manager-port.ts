@@ -1,4 +1,4 @@
-/** What leases and hand-overs need of the managers. member/leadership-calls.ts implements it. */
+/** The interface through which leases and hand-overs call the managers. member/leadership-calls.ts implements it. */
 
 import type { HandedSlot } from "../meta/api/leadership-api.ts";
 import type { Topology } from "../meta/topology/topology.ts";

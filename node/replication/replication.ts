@@ -53,14 +53,17 @@ export interface ReplicationDeps
   /** A number in [0, 1), for jitter. */
   readonly random: () => number;
   readonly source: TopologySource;
-  /** `source` with the elected leaders, which calls are routed by. Absent where nothing is routed. */
+  /**
+   * The topology by which commands are routed: `source`, updated with the results of elections.
+   * Omit it if no commands are routed.
+   */
   readonly routes?: ElectedTopology;
   readonly host: ReplicaHost;
   readonly manager: ManagerPort;
   /** The disk's health. If absent, the disk counts as healthy. */
   readonly disk?: Pick<DiskHealth, "report">;
   readonly syncMark?: SyncMark | undefined;
-  /** Enables stop records. It has the data directory, and the id under which this process registers. */
+  /** Enables stop records. `directory` is the node's data directory, and `startId` identifies this process to the manager. */
   readonly stopRecords?: { readonly files: FileSystem; readonly directory: string; readonly startId: string };
   /** Called when entries were saved as lost writes, because the new leader does not have them. `path` is their file. */
   readonly onLostWrites: (log: ReplicaLog, count: number, path: string | undefined) => void;
@@ -73,7 +76,7 @@ const REPORT_ROLES_MS = 60;
 /** Learners that catch up within this time are reported to the manager in one heartbeat. */
 const REPORT_LEARNERS_MS = 20;
 
-/** The handler of a message that is never meant for a node. */
+/** Returns a handler that throws a protocol error. It is used for messages that only archivers and replicators should receive. */
 function refuse(what: string): () => never {
   return () => {
     throw protocolError(what);
@@ -187,8 +190,9 @@ export class Replication {
   }
 
   /**
-   * Returns the replicas that may have lost acknowledged entries. A consistent replica is listed only if its volume was restored,
-   * because its acknowledgements count only after a sync.
+   * Returns the replicas that may have lost entries that they acknowledged.
+   * A power cut cannot cause that in a consistent table, where only synced entries count.
+   * So its replicas are listed only if the volume was restored from an older copy.
    */
   listSuspects(): ReplicaId[] {
     const { consensus } = this;
@@ -198,7 +202,7 @@ export class Replication {
     return [...suspects.filter((replica) => !consistent.has(replica)), ...consensus.listAbstaining()];
   }
 
-  /** For the links that this node dials. */
+  /** All of replication's message handlers and listeners for this node's outgoing links. */
   get dialled() {
     const { follower, grants } = this;
     const consensus = this.consensus.dialled;
@@ -231,7 +235,7 @@ export class Replication {
     };
   }
 
-  /** For the links that this node accepts. */
+  /** All of replication's message handlers and listeners for incoming links. */
   get accepted() {
     const { leader, granter } = this;
     const consensus = this.consensus.accepted;
@@ -325,7 +329,10 @@ export class Replication {
   }
 }
 
-/** Whether the table's entries can form groups over several slots. A standby's do not: its replicator keeps the slots at one cut. */
+/**
+ * Whether the table's logs can contain transactions that span several slots (groups).
+ * A standby's logs never do, because its replicator keeps the slots in step by itself.
+ */
 function hasGroups(table: TopologyTable | undefined): boolean {
   return table?.leaders === "Together" && table.standby === undefined;
 }

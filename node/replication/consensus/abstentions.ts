@@ -18,8 +18,8 @@ export class Abstentions {
   readonly #logger: Logger;
   #replicas = new Set<ReplicaId>();
   /**
-   * Whether `#replicas` is complete. Until a manager has confirmed a topology, every voter on this node is added, because the
-   * restored volume may not know all of them.
+   * Whether `#replicas` is complete, which it is once a manager has confirmed the topology.
+   * Until then, `update` adds all of this node's voters, because the old topology on the restored volume may lack some.
    */
   #isListed: boolean;
 
@@ -48,7 +48,10 @@ export class Abstentions {
     this.#store(true);
   }
 
-  /** @param isConfirmed whether `kept` is the newest topology that a manager has given to this process. */
+  /**
+   * Recomputes which replicas must not vote, from the topology on this node's disk (`kept`).
+   * @param isConfirmed whether `kept` is the newest topology that a manager has given to this process.
+   */
   update(kept: Topology | undefined, isConfirmed: boolean): void {
     if (this.#isListed && this.#replicas.size === 0) return;
     const voters = [...(kept?.assignments.values() ?? [])]

@@ -1,22 +1,23 @@
 /**
- * The peers that are silent because a command blocks their thread. Voters wait for such a leader, and a leader waits for such
- * voters. Waiting only postpones an election or a step-down: it extends no grant, so a wrong answer cannot affect safety.
+ * Tracks the peers that are silent only because a long command blocks their thread.
+ * Voters postpone an election while their leader is blocked. A leader postpones its step-down while its voters are blocked.
+ * Neither extends a lease, so misjudging a peer cannot affect safety.
  *
- * Time is counted in rounds, so a stall of this node itself neither makes a peer silent nor ends the wait for one.
+ * Time is counted in heartbeat rounds and not by the clock, so a stall of this node does not count against its peers.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
 import { RENEW_MS } from "../../meta/lease-rules.ts";
 
 /**
- * The silent rounds before the first liveness probe. The probe can then be answered within the shortest detection time, so
- * probing does not delay replacing a dead peer.
+ * A peer gets its first liveness probe after this many heartbeat rounds of silence.
+ * That is early enough for the result to arrive within the shortest failure detection time, so probing delays no failover.
  */
 const PROBE_FROM_ROUNDS = 3;
 const PROBE_EVERY_ROUNDS = 2;
 /**
- * How long a peer counts as blocked after a probe has said so. This lasts until the next answer, even if one probe in between
- * times out.
+ * For how many heartbeat rounds a peer counts as blocked after a liveness probe has reported that.
+ * This is long enough to reach the next successful probe, even if one probe in between times out.
  */
 const BLOCKED_FOR_ROUNDS = 14;
 
@@ -27,7 +28,10 @@ interface Silence {
 }
 
 export class BlockedPeers {
-  /** Asks the node's liveness probe whether a command explains that much silence. Never rejects. Set by the owner of the links. */
+  /**
+   * Calls the node's liveness probe. Resolves with whether a blocking command explains the node's `silentMs` of silence.
+   * Never rejects. The code that owns the peer links replaces this default.
+   */
   probe: (node: NodeId, silentMs: number) => Promise<boolean> = async () => false;
   readonly #silences = new Map<NodeId, Silence>();
 
@@ -36,7 +40,10 @@ export class BlockedPeers {
     return silence !== undefined && silence.rounds < silence.blockedUntilRound;
   }
 
-  /** To be called once a round for each peer that has a link. */
+  /**
+   * Counts one more round of the peer's silence, and probes the peer when that is due.
+   * Call it in each heartbeat round for each connected peer.
+   */
   noteRound(node: NodeId): void {
     const silence = this.#silences.get(node) ?? { rounds: 0, blockedUntilRound: 0, isProbing: false };
     this.#silences.set(node, silence);
@@ -44,7 +51,7 @@ export class BlockedPeers {
     if (sinceFirstProbe >= 0 && sinceFirstProbe % PROBE_EVERY_ROUNDS === 0) void this.#probe(node, silence);
   }
 
-  /** The node has answered a heartbeat, or its link has closed. */
+  /** Resets the count of the node's silence. Call it when the node answers a heartbeat, or its link closes. */
   forget(node: NodeId): void {
     this.#silences.delete(node);
   }

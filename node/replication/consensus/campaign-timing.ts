@@ -7,7 +7,10 @@ import type { GroupWorld } from "./group-world.ts";
 
 /** The interval between the campaigns of successive voters, so that usually only one campaigns. */
 const STAGGER_MS = 150;
-/** An extra wait after this voter's grants expire, because the other voters' grants may expire slightly later. */
+/**
+ * How long a voter still waits to campaign after its lease votes for the old leader have expired.
+ * The other voters cannot vote until theirs have expired too, which may be slightly later.
+ */
 const BOUND_MARGIN_MS = 15;
 /** The backoff after a lost campaign. The wait doubles each time, and jitter adds up to 100 %. */
 const RETRY = { initialMs: 40, maxMs: 640 };

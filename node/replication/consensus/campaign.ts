@@ -26,7 +26,7 @@ export interface Candidacy {
   readonly logs: readonly ReplicaLog[];
   readonly electorate: Electorate;
   readonly term: number;
-  /** Whether the candidate may give up if it would need a snapshot from another voter. */
+  /** Whether the candidate may leave the election to another voter if its own log is so far behind that it would need a snapshot. */
   readonly mayYield: boolean;
 }
 
@@ -41,7 +41,7 @@ interface Round {
 
 export class Campaign {
   readonly candidacy: Candidacy;
-  /** The highest term that a voter has named. */
+  /** The highest term in any voter's answer. The next campaign must use a higher one. */
   seenTerm = 0;
   /** Whether the trial vote is over, and the candidate asks for binding promises. */
   isBinding = false;
@@ -55,8 +55,9 @@ export class Campaign {
   }
 
   /**
-   * @param promise makes this node's own promise durable.
-   * @throws where the log cannot take the promise or cannot be read.
+   * Runs the campaign: a trial vote, a binding vote, and then the fetch of missing entries.
+   * @param promise durably stores this node's binding vote for itself.
+   * @throws if that vote cannot be stored, or a log cannot be read.
    */
   async run(promise: (term: number, vote: ReplicaId) => Promise<void>): Promise<CampaignResult> {
     const { self, counts, announcements } = this.#world;

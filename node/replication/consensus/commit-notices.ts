@@ -10,7 +10,7 @@ import type { ReplicationLeader } from "../streams/leader.ts";
 import type { LeaderStream } from "../streams/leader-stream.ts";
 
 const GATHER_MS = 10;
-/** Keeps a message within one frame. A notice takes 12 bytes. */
+/** The most commit notices in one message. At 12 bytes each, they fit in one frame of the peer protocol. */
 const MAX_NOTICES_PER_MESSAGE = 50_000;
 
 export class CommitNotices {

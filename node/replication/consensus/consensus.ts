@@ -89,8 +89,8 @@ export class Consensus {
   #tables = new Set<TableId>();
   readonly #startedMs: number;
   /**
-   * For each group that was stopped because its local replicas changed, the time at which its grants expire.
-   * The group that replaces it must honour them.
+   * When the lease votes of each stopped `Group` expire, in monotonic ms. A `Group` is replaced when its local replicas change.
+   * The new `Group` must not vote before this time, because the leader may still rely on those lease votes.
    */
   readonly #boundUntilMs = new Map<number, number>();
   #rounds: Timer | undefined;
@@ -137,7 +137,7 @@ export class Consensus {
     };
   }
 
-  /** For the links that this node dials. */
+  /** The message handlers and link callbacks for this node's outgoing links. */
   readonly dialled = {
     handlers: {
       voteAnswer: (channel: Channel, id: number, answer: VoteAnswer): void =>
@@ -161,7 +161,7 @@ export class Consensus {
     onDrain(): void {},
   };
 
-  /** For the links that this node accepts. */
+  /** The message handlers and link callbacks for incoming links from peers. */
   readonly accepted = {
     handlers: {
       voteAsk: (channel: Channel, id: number, ask: VoteAsk): void => {
@@ -222,7 +222,10 @@ export class Consensus {
     return finishSteps(this.measure(() => {}));
   }
 
-  /** `statistics` in steps. It calls `onUncommitted` for each group led here that waits for a majority. */
+  /**
+   * Computes the result of `statistics` in steps, so that many groups do not block the thread.
+   * It also calls `onUncommitted` for each group that this node leads and that has uncommitted entries.
+   */
   *measure(onUncommitted: (table: TableId, entryCount: number, lagMs: number) => void): Steps<ConsensusStatistics> {
     const sums = { groupCount: 0, ledCount: 0, leaderlessCount: 0, uncommittedEntries: 0, uncommittedBytes: 0 };
     let commitLagMs = 0;
@@ -248,7 +251,7 @@ export class Consensus {
     if (this.#rounds !== undefined && dialled.to(node)) announcements.recheckPeer(node);
   }
 
-  /** The topology on the disk has changed. */
+  /** Updates the voters of all groups. Call it when a new topology has been stored on this node's disk. */
   noteKept(): void {
     const { manager, source } = this.#deps;
     const isConfirmed = source.isConfirmed && manager.kept?.epoch === source.current()?.epoch;

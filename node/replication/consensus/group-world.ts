@@ -19,7 +19,7 @@ import type { StreamGrants } from "./stream-grants.ts";
 
 /** Election statistics since the process started. */
 export interface ElectionCounts {
-  /** Times that a replica here asked for promises, except in hand-overs. */
+  /** The number of elections that this node has started. Trial votes and the elections of hand-overs are not counted. */
   electionCount: number;
   wonCount: number;
   stepDownCount: number;
@@ -48,7 +48,7 @@ export interface GroupWorld {
   readonly counts: ElectionCounts;
   /** For each table, how long turns have waited for a majority while this node led. Counted since the process started. */
   readonly commitDurations: Map<TableId, DurationHistogram>;
-  /** Leaders that wait for a grant. */
+  /** The groups that this node leads and that lack a majority of lease votes. Each is rechecked when a vote arrives. */
   readonly ungranted: Set<{ advance(): void }>;
   /** Returns an id for a round of vote requests, unique within this process. */
   newBallot(): number;

@@ -36,7 +36,10 @@ export interface GroupStart {
   readonly name: GroupName;
   /** This node's replicas of the group, in slot order. A learner may not have every slot. */
   readonly logs: readonly ReplicaLog[];
-  /** The time until which grants of an earlier process or `Group` may last, in monotonic ms. The node must not vote before then. */
+  /**
+   * The earliest time at which the node may vote, in monotonic ms.
+   * Until then, a leader may rely on lease votes from this node's previous process, or from a previous `Group` object.
+   */
   readonly boundUntilMs: number;
 }
 
@@ -46,7 +49,10 @@ interface Ask {
   readonly ask: VoteAsk;
 }
 
-/** The reason why the leader must step down. With `isPlanned`, it first waits for its held replies to be sent. */
+/**
+ * A pending step-down of the leader. If `isPlanned` is set,
+ * the leader first tries to commit its pending writes and send their replies.
+ */
 interface Ending {
   readonly reason: string;
   readonly isPlanned?: boolean;
@@ -66,8 +72,8 @@ export class Group {
   #kept: Topology | undefined;
   #role = LEADERLESS;
   /**
-   * The term of the leader that this node followed last, and when the grants to that leader expire.
-   * Grants to earlier leaders no longer matter, because a majority has voted since.
+   * The term of the last leader that this node followed, and when this node's lease votes for that leader expire.
+   * Earlier leaders need no tracking, because a majority had stopped supporting them when it elected this one.
    */
   #bound = { term: 0, untilMs: Number.NEGATIVE_INFINITY };
   #campaigning: Promise<void> = Promise.resolve();
@@ -109,7 +115,10 @@ export class Group {
     this.led?.useFollowers(wanted);
   }
 
-  /** The topology on the disk has changed. A leader counts the new voters from this call on. */
+  /**
+   * Reloads the group's voters. Call it when a new topology has been stored on this node's disk.
+   * If this node leads the group, it counts majorities among the new voters from then on.
+   */
   noteKept(): void {
     const { kept } = this.#world.manager;
     // Reuse the electorate if it is unchanged. An epoch changes few slots, and a node of a large cluster has hundreds of groups.
@@ -123,7 +132,8 @@ export class Group {
     this.#kept = kept;
     if (isSame && this.#followed !== undefined && !this.#abstains) return;
     const { led } = this;
-    // A leader must not adopt the voters of a later term, because old acknowledgements could form a majority among them.
+    // Adopt the new voters only if the topology shows no term above this leader's. Otherwise, step down.
+    // A deposed leader's old acknowledgements could form a majority among a later term's voters, and so commit entries wrongly.
     if (electorate !== undefined && this.#isVoter && electorate.term <= (led?.term ?? 0))
       led?.useElectorate(electorate);
     else if (led !== undefined) {
@@ -165,8 +175,9 @@ export class Group {
   }
 
   /**
-   * Stops the group permanently.
-   * @param staysLeader whether this node, as the leader of `term`, goes on leading the table after it becomes asynchronous.
+   * Stops the group permanently. If this node is the leader, it steps down, unless `staysLeader` returns true.
+   * @param staysLeader gets the leader's current term.
+   * It returns true if the table has become asynchronous and keeps this node as its leader.
    */
   async stop(staysLeader: (term: number) => boolean): Promise<void> {
     this.#isStopped = true;
@@ -208,7 +219,10 @@ export class Group {
     return own !== undefined && hasReplicas(own, this.logs) && !this.#abstains;
   }
 
-  /** The time until which this node's grants forbid it to vote, in monotonic ms. */
+  /**
+   * The earliest time at which this node may vote in an election, in monotonic ms.
+   * Until then, the old leader may rely on its lease votes.
+   */
   get #boundUntilMs(): number {
     const { term, untilMs } = this.#bound;
     const isReleased = this.#world.announcements.endedOf(this.name).term >= term;
@@ -355,8 +369,9 @@ export class Group {
   }
 
   /**
-   * Whether this node is the table's former asynchronous leader and has a suspect log. It then votes only for itself in the first
-   * election, because another candidate would assume that this log is complete (core/ballot.ts).
+   * Whether this node led the table while it was asynchronous, and may have lost log entries in a power cut.
+   * Such a node votes only for itself in the table's first election.
+   * Another candidate would take its vote as proof that no acknowledged write is missing (core/ballot.ts).
    */
   #isSuspectFormerLeader({ leader, term, minInSync }: Electorate): boolean {
     const { self, syncMark } = this.#world;
@@ -364,8 +379,10 @@ export class Group {
   }
 
   /**
-   * Whether this node abandons its campaign for another candidate's. A binding request always wins.
-   * Between two trial votes, the voter that is first in the campaign order continues.
+   * Whether this node should abandon its own campaign, because `candidate` has asked for its vote.
+   * It always does so for a binding vote.
+   * For a trial vote, it does so only if its own campaign is also still a trial,
+   * and `candidate` is earlier in the campaign order.
    */
   #givesWay(candidate: NodeId, ask: VoteAsk): boolean {
     if (ask.isBinding) return true;
@@ -432,8 +449,8 @@ export class Group {
 
   async #checkLeadership(led: LedGroup): Promise<void> {
     const { announcements } = this.#world;
-    // Any mismatch means that there is a newer term. Even if that term has already ended, its end has removed this node's
-    // announcement.
+    // Step down if there is a newer term. Either its leader is announced now, or no leader is announced at all.
+    // The second case arises when the newer term has already ended, which removes this node's older announcement too.
     if (announcements.leaderOf(this.name)?.term !== led.term || this.#term > led.term)
       this.#ending = { reason: "there is a newer term" };
     if (this.#ending !== undefined) await this.#stepDown(led, this.#ending);

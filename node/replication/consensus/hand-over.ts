@@ -1,4 +1,7 @@
-/** Prepares an elected leader to end its term without an error for any client: catch up → fence → commit. */
+/**
+ * Prepares an elected leader's hand-over, so that no client sees an error.
+ * The successor catches up, the leader stops taking commands (the fence), and the pending writes are committed.
+ */
 
 import { delay, nextTurn } from "../../base/clock.ts";
 import type { Voter } from "./core/electorate.ts";
@@ -7,7 +10,10 @@ import type { LedGroup } from "./led-group.ts";
 
 /** Before the leader is fenced, the successor must reach the leader's current index within this time. */
 const CATCH_UP_MS = 1000;
-/** The timeout of each wait behind the fence. It limits how long a failed hand-over stalls clients. */
+/**
+ * How long a fenced leader waits for its last commits, and then again for its successor.
+ * It limits how long a failed hand-over stalls clients.
+ */
 const FENCE_MS = 300;
 const POLL_MS = 2;
 

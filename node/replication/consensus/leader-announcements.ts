@@ -12,7 +12,7 @@ import type { GroupName } from "./core/electorate.ts";
 import type { ElectedLeader, ElectedTopology } from "./elected-topology.ts";
 import type { Links } from "./links.ts";
 
-/** Keeps a message within one frame. An announcement takes 23 bytes. */
+/** The most announcements in one message. At 23 bytes each, they fit in one frame of the peer protocol. */
 const MAX_PER_MESSAGE = 20_000;
 
 export interface LeaderAnnouncementsDeps {
@@ -23,10 +23,10 @@ export interface LeaderAnnouncementsDeps {
   readonly onChange: (group: GroupName) => void;
 }
 
-/** A term whose leader has stopped serving. Grants to that leader no longer keep any node from voting. */
+/** A term whose leader has stepped down. Voters may elect a new leader at once, without waiting for their lease votes to expire. */
 export interface EndedTerm {
   readonly term: number;
-  /** See LeaderAnnouncement. */
+  /** The id of the replica that the former leader has chosen to campaign first, or 0 if it chose none. */
   readonly successor: number;
 }
 
@@ -95,8 +95,8 @@ export class LeaderAnnouncements {
   }
 
   /**
-   * Records that a term has ended, and drops the announcements up to that term.
-   * Leaders of earlier terms have no valid grants either, because a majority has voted in the ended term.
+   * Records that a term has ended, and drops the leader announcements of that term and all earlier ones.
+   * The earlier leaders cannot be serving either, because a majority had stopped supporting them when it voted in the ended term.
    */
   noteEnded(ended: GroupTerm, successor: number): void {
     if (ended.term <= this.endedOf(ended).term) return;
@@ -106,7 +106,7 @@ export class LeaderAnnouncements {
     });
   }
 
-  /** The link to the node has closed. */
+  /** Drops all announcements from the node. Call it when the link to the node has closed. */
   forget(node: NodeId): void {
     this.#missed.delete(node);
     for (const group of this.#groups.values()) if (group.terms.delete(node)) this.#notify(group.name);

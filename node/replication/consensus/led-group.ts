@@ -46,7 +46,10 @@ export class LedGroup implements Leadership {
   readonly logs: readonly ReplicaLog[];
   readonly queue = new CommitQueue();
   isOpen = false;
-  /** See REPLICA_SETTLED. */
+  /**
+   * Whether the last change of voters is complete: a majority of the new voters knows of it, and has synced the log up to it.
+   * The node reports this to the manager as REPLICA_SETTLED.
+   */
   isEstablished = false;
   readonly #world: GroupWorld;
   readonly #commitDurations: DurationHistogram;
@@ -56,12 +59,15 @@ export class LedGroup implements Leadership {
   readonly #subscriptions: (() => void)[];
   #electorate: Electorate;
   #others: readonly Voter[] = [];
-  /** The epoch at which this leader adopted the current voters, and the last index of each log at that time. */
+  /**
+   * The epoch in which this leader adopted the current voters. `indexes` are the ends of its logs shortly afterwards.
+   * The change of voters is complete when a majority has stored both that epoch and those entries.
+   */
   #adopted: { readonly epoch: number; indexes?: readonly number[] };
   #grantedUntilMs = Number.NEGATIVE_INFINITY;
   #lastEntry: GroupLink | undefined;
   #ungrantedRounds = 0;
-  /** The number of rounds in which turns have waited without any commit. */
+  /** For how many heartbeat rounds entries have been waiting without any commit. */
   #waitedRounds = 0;
   #isStalled = false;
   #wasRefusing = true;
@@ -135,7 +141,7 @@ export class LedGroup implements Leadership {
     return false;
   }
 
-  /** No command runs until each fence is lifted. */
+  /** Stops the group from running commands. Fences nest, so each call needs its own call of `lift`. */
   fence(): void {
     this.#fenceCount++;
   }
@@ -215,9 +221,11 @@ export class LedGroup implements Leadership {
   }
 
   /**
-   * Checks once a round for a lost majority or a stalled commit. Time is counted in rounds, so that the leader's own stall is not
-   * blamed on the voters. A round does not count while the majority depends on blocked voters, which may be replaying this
-   * leader's own command.
+   * Call this in each heartbeat round. It makes the leader step down if no majority answers,
+   * and fails the waiting replies if commits have stalled.
+   * Both timeouts count rounds and not clock time, so that a stall of this node is not blamed on the voters.
+   * A round is not counted if the majority is missing only because some voters' threads are blocked.
+   * They may be replaying a long command from this leader.
    */
   noteRound(nowMs: number, detectionMs: number): void {
     const { queue } = this;
@@ -236,7 +244,10 @@ export class LedGroup implements Leadership {
     if (this.isOpen && !this.isEstablished && !this.#isEnded) this.#checkEstablished();
   }
 
-  /** Whether a voter follows in every slot, knows the present voters, and has the logs up to `indexes`. */
+  /**
+   * Whether the voter is up to date. It must have stored a topology with the current voters.
+   * In each slot, it must also be streaming from this leader, and have synced the log up to the slot's element of `indexes`.
+   */
   isKeptBy(voter: Voter, indexes: readonly number[]): boolean {
     if ((this.#grantOf(voter)?.keptEpoch ?? 0) < this.#adopted.epoch) return false;
     return this.logs.every(({ slot }, i) => {
@@ -245,13 +256,17 @@ export class LedGroup implements Leadership {
     });
   }
 
-  /** Ends the term. The held replies are sent if `isKept`, and fail otherwise. No reply is held afterwards. */
+  /**
+   * Ends the term. Replies that are waiting for a commit are sent if `isKept` is true, and otherwise fail.
+   * Any later reply fails at once.
+   */
   end(isKept: boolean): void {
     const { host, ungranted } = this.#world;
     this.#isEnded = true;
     for (const forget of this.#subscriptions) forget();
     for (const log of this.logs) log.leadUnder(undefined);
-    // Stay in `unsettled` until the next turn, so that messages published in this turn still learn that their commit failed.
+    // Leave `unsettled` only in the next turn. Pub/sub messages of this turn must still find this group there,
+    // to learn that their commit failed.
     void nextTurn().then(() => host.leaderships.unsettled.delete(this));
     ungranted.delete(this);
     this.queue.settleAll(isKept);

@@ -1,6 +1,6 @@
 /**
- * Completes the logs of a candidate that has a majority's promises.
- * It fetches the best log of each slot, and truncates entries with broken links (core/broken-links.ts).
+ * Brings the logs of an election's winner up to date before it leads. It fetches each slot's most up-to-date log from the voters.
+ * Then it truncates the entries that depend on a missing entry of another slot (core/broken-links.ts).
  */
 
 import { assert } from "../../base/assert.ts";
@@ -16,7 +16,7 @@ import type { GroupWorld } from "./group-world.ts";
 const POLL_MS = 2;
 /** A fetch is abandoned after this long without progress. */
 const STALL_MS = 2000;
-/** How many bytes of entries are searched for links in one turn. */
+/** The most log bytes that `readTail` reads in one turn, so that it does not block the thread. */
 const SLICE_BYTES = 1024 * 1024;
 
 export interface Gathering {
@@ -26,7 +26,10 @@ export interface Gathering {
   readonly signal: AbortSignal;
 }
 
-/** False where a log could not be fetched, or the signal has aborted. */
+/**
+ * Fetches the entries that the candidate lacks, and truncates incomplete transactions.
+ * Returns false if a fetch stalls or the signal aborts.
+ */
 export async function gatherLogs(world: GroupWorld, gathering: Gathering): Promise<boolean> {
   const { logs, best, signal } = gathering;
   try {

@@ -11,13 +11,13 @@ import type { LogMark } from "../../wire/replication/consensus.ts";
 import type { Channel } from "../channel.ts";
 
 /**
- * How many processes of each node are remembered. One is not enough, because a `logMark` of an ended process may still be in
- * flight.
+ * How many successive processes of each peer are remembered.
+ * One is not enough, because a `logMark` message from before the peer's restart may still be in flight.
  */
 const MAX_PROCESSES = 4;
 
 interface Witnessed {
-  /** The highest durable log position that a trusted process of the node has reported. */
+  /** The highest durable log position that the peer has reported. If the peer restarts with a shorter log, it has lost entries. */
   durable: LogMark["durable"];
   /** Whether each process is trusted, keyed by its `LogMark.start`. */
   readonly processes: Map<number, boolean>;

@@ -1,12 +1,12 @@
 /**
- * The grants (lease votes) that let an elected leader answer reads. The leader asks each node that follows it.
- * One grant covers all streams of the link, so an idle group needs no messages of its own.
+ * The lease votes (grants) that let an elected leader answer reads. The leader requests them from each node that follows it.
+ * One vote covers all replication streams on the link to that node, so an idle group needs no messages of its own.
  * A large cluster skips some requests on idle links (core/idle-links.ts).
  *
  * Invariants
- * 1. A grant's lifetime starts when its request was sent. A grant arrives after the BinlogSyncClose of any stream that it does
- *    not cover.
- * 2. A replica that stops following does not vote until BOUND_MS after its node's last grant to that leader.
+ * 1. A vote's lifetime starts when its request was sent. If the follower has closed a stream, its BinlogSyncClose arrives before
+ *    its next vote. So the leader never counts that vote for the closed stream.
+ * 2. A replica that stops following takes part in no election until BOUND_MS after its node's last lease vote for that leader.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -18,7 +18,7 @@ import type { Channel } from "../channel.ts";
 import { IdleSchedule, maySkipOn } from "../core/idle-links.ts";
 import type { Links } from "./links.ts";
 
-/** How many requests keep their send time. A grant for an older request would already have expired. */
+/** The number of recent requests whose send times are kept. A lease vote in reply to an older request would already have expired. */
 const MAX_REMEMBERED = 2 * (GRANT_MS / RENEW_MS) + 4;
 
 export interface StreamGrantsDeps {
@@ -56,18 +56,24 @@ export class StreamGrants {
     this.#deps = deps;
   }
 
-  /** The newest grant that covers a stream which is open here. */
+  /**
+   * Returns the follower's newest lease vote for an open stream.
+   * Returns undefined if the follower has not voted since it opened the stream.
+   */
   find({ channel, id }: { readonly channel: Channel; readonly id: number }): Grant | undefined {
     const grant = this.#asked.get(channel)?.grant;
     return grant !== undefined && id <= grant.lastStream ? grant : undefined;
   }
 
-  /** Returns the time until which this node's grants to `leader` forbid its replicas to vote, in monotonic ms. */
+  /**
+   * Returns when this node's last lease vote for `leader` expires, in monotonic ms.
+   * Replicas that followed it must not vote in an election before then.
+   */
   boundUntilMs(leader: NodeId): number {
     return (this.#givenMs.get(leader) ?? Number.NEGATIVE_INFINITY) + BOUND_MS;
   }
 
-  /** To be called once a round while a group is led here. */
+  /** Requests new lease votes from the peers. Call it in each heartbeat round while this node leads a consensus group. */
   renew(): void {
     const { accepted, isLarge, lease } = this.#deps;
     const nowMs = lease.nowMs();

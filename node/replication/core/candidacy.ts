@@ -3,12 +3,13 @@
  * The input is what the other replicas have reported. Pure.
  *
  * Invariants
- * 1. The new leader continues the log with the highest {term, index}. An empty log never wins, and neither does a log that
- *    a snapshot is replacing.
- * 2. A replica never leads in a term that an entry of any known log already has, or that its own log has passed.
- * 3. A replica leads in a term that it chose itself only after every other replica has promised that term.
- * 4. If replies wait for w followers, w + 1 replicas have each acknowledged write. So at most w replicas may be unheard.
- *    A suspect replica counts as unheard, even if it is the candidate, because it may have lost writes that it acknowledged.
+ * 1. The new leader continues the log with the highest {term, index}.
+ *    Empty logs are ignored, and so are logs that a snapshot is replacing.
+ * 2. A replica never leads in a term that is already used by an entry of any known log, or that is below its own log's term.
+ * 3. A replica may choose its own term. It then leads only after every other replica has promised that term to it.
+ * 4. With `minInSyncReplicas` = w, every acknowledged write is on w + 1 replicas.
+ *    So the candidate may lack the answers of at most w.
+ *    A suspect replica may have lost such writes, so it counts as not having answered. That includes the candidate itself.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -36,16 +37,19 @@ export interface OtherReplica {
 export interface CandidateView {
   /** The term in which the candidate wants to lead. */
   readonly term: number;
-  /** Whether all other replicas must promise `term`, because no manager has assigned it. */
+  /**
+   * True if the candidate chose `term` itself, because no manager has assigned one.
+   * Every other replica must then agree to that term.
+   */
   readonly needsAll: boolean;
   /** The highest term that the candidate has seen. */
   readonly seenTerm: number;
   /** The position of the candidate's last log entry. */
   readonly last: LogPosition;
   readonly others: readonly OtherReplica[];
-  /** See WantedReplica. */
+  /** The table's `minInSyncReplicas`, or 0 if an administrator has accepted data loss in this slot. */
   readonly minInSync: number;
-  /** See suspect-replicas.ts. */
+  /** Whether the candidate's own log may have lost acknowledged writes in a power cut (replicas/suspect-replicas.ts). */
   readonly isSuspect?: boolean;
 }
 

@@ -10,7 +10,10 @@ import { canDecide, MAX_CLOCK_OFFSET_MS } from "../../meta/reports/clock-report.
 /** A clock reading with a longer round trip is discarded, because one of the two nodes or their link has stalled. */
 const MAX_ROUND_TRIP_MS = 1000;
 
-/** A peer read its wall clock at some moment between two readings of this node's monotonic clock. */
+/**
+ * A peer's wall clock time (`wallMs`) from a heartbeat reply.
+ * The peer read it between `sentMs` and `receivedMs` on this node's monotonic clock.
+ */
 export interface ClockReading {
   readonly wallMs: number;
   readonly sentMs: number;
@@ -18,7 +21,9 @@ export interface ClockReading {
 }
 
 /**
- * Returns the skew that fits the reading and is nearest to `knownMs`. A slow reply therefore does not disturb a good estimate.
+ * Updates the estimate `knownMs` of a peer's skew, which is the peer's wall clock minus this node's monotonic clock.
+ * A reading only confines the skew to an interval as wide as the round trip.
+ * The estimate moves just enough to lie in that interval, so a slow reply does not spoil a good estimate.
  * Returns undefined if the round trip was too long.
  */
 export function refineSkew(knownMs: number | undefined, reading: ClockReading): number | undefined {
@@ -36,9 +41,10 @@ export interface ClockMedian {
 }
 
 /**
- * With an even number of machines, the median is halfway between the two in the middle.
- * @param skews one for each machine.
- * @param unknownCount nodes whose clocks are not known. Each may be on a machine that disagrees.
+ * Returns the median of the machines' clocks, and whether a majority is close to it.
+ * With an even count, the two middle values are averaged.
+ * @param skews each machine's wall clock minus this node's monotonic clock.
+ * @param unknownCount the number of nodes with unknown clocks. Each counts as a machine that disagrees.
  */
 export function findMedian(skews: readonly number[], unknownCount: number): ClockMedian {
   assert(skews.length > 0, "a node knows its own clock");

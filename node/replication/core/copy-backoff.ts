@@ -1,18 +1,19 @@
 /**
- * Decides when a leader sends another snapshot to a replica whose last copy was outrun. A copy is outrun if the leader
- * logs more during the copy than it retains, so that the replica cannot continue from the snapshot. Pure.
+ * Decides how long a leader pauses before it retries a snapshot copy that was outrun. Pure.
+ * A copy is outrun if the leader logs more during the copy than it retains.
+ * The entries that follow the snapshot are then gone, so the replica needs another snapshot.
  *
  * Invariants
- * 1. The first failure causes no pause. Neither does a failure during which much less was logged than during the previous one,
- *    which is typical of a resumed copy.
- * 2. Every other failure doubles the pause, up to a limit.
- * 3. A pause ends early when its cause has ended: an option was raised, the node logs much less, or the slot takes no writes.
+ * 1. The first failure causes no pause. A later one causes none if much less was logged than during the previous attempt.
+ *    That is typical of a resumed copy.
+ * 2. Each remaining failure doubles the pause, up to a limit.
+ * 3. A pause ends early if `copyLogBytes` or the bandwidth is raised, the node logs much less, or the slot takes no writes.
  *    The last case includes a slot that cannot commit without this replica.
  */
 
 /** The leader's state at one moment. */
 export interface LogSample {
-  /** Monotonic. */
+  /** When the sample was taken, in monotonic ms. */
   readonly atMs: number;
   /** The bytes that the node has logged for all slots. */
   readonly writtenBytes: number;
@@ -26,7 +27,7 @@ const FIRST_PAUSE_MS = 10_000;
 const MAX_PAUSE_MS = 300_000;
 /** A pause is at least this many times as long as the failed copy, even beyond `MAX_PAUSE_MS`. */
 const PAUSE_PER_COPY = 2;
-/** The rate of writes is measured over this time. */
+/** During a pause, the node's write rate is measured over periods of this length. */
 const WINDOW_MS = 5000;
 /** The node logs "much less" if it logs under this fraction of the bytes that it logged during the failed copy. */
 const IMPROVED_SHARE = 0.75;
@@ -47,7 +48,11 @@ export class CopyBackoff {
     this.#start = now;
   }
 
-  /** Counts the last copy as outrun, at most once. Returns whether the next copy must wait. */
+  /**
+   * Records that the last copy failed because the log entries after its snapshot were deleted.
+   * Returns whether the next copy must wait.
+   * A second call for the same copy does nothing, and returns false.
+   */
   noteOutrun(end: LogSample): boolean {
     const [start, previous] = [this.#start, this.#failure];
     if (start === undefined) return false;
@@ -62,8 +67,8 @@ export class CopyBackoff {
   }
 
   /**
-   * Returns and clears the pause before the next copy. The pause applies to one stream, so a replica that reconnects during it is
-   * copied at once.
+   * Returns the pause that must precede the next copy, if any, and clears it.
+   * Only the calling stream waits. If the replica reconnects during the pause, its new stream starts the copy at once.
    */
   takePause(): CopyPause | undefined {
     const pause = this.#pause;

@@ -6,15 +6,15 @@ import type { CopyReport } from "../../meta/api/moves-api.ts";
 const MAX_REASON_LENGTH = 500;
 
 /**
- * Returns the failure reason for a copy that the leader's log has outrun.
- * It suggests more bandwidth only for a learner, because other copies are not throttled.
+ * Returns the error text for a copy that failed because the leader has deleted the log entries after the snapshot.
+ * The text suggests more bandwidth only for a learner, because other copies are not throttled.
  */
 export function logOutrunText(isLearner: boolean): string {
   const other = isLearner ? "placement.bandwidthMiBps" : "write less until the copy has ended";
   return `the source logged more during the copy than it keeps: raise its option copyLogBytes, or ${other}`;
 }
 
-/** The totals of all replicas of a node since its start. */
+/** Counters for the slot copies that this node has received since it started, summed over all replicas. */
 export class CopyTotals {
   receivedBytes = 0;
   resumedBytes = 0;

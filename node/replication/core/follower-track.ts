@@ -9,7 +9,7 @@
 import { assert } from "../../base/assert.ts";
 
 export type FollowerMode =
-  /** No stream. */
+  /** The follower has no open stream. */
   | "disconnected"
   /** The two replicas are searching for the index at which their logs diverge. */
   | "probing"

@@ -1,22 +1,27 @@
 /**
- * When a large cluster skips a heartbeat or a request for a read grant on an idle link (docs/decisions/0067-idle-links.md). Pure.
- * Skipping a request can only shorten a lease, so no rule here affects safety.
+ * Decides when a node in a large cluster may skip a heartbeat or a request for a lease vote on an idle link
+ * (docs/decisions/0067-idle-links.md). Pure.
+ * Skipping a request can only shorten a lease, so no rule here affects safety. A round is one heartbeat interval (RENEW_MS).
  *
- * Invariant: a link is asked at least every IDLE_ROUNDS rounds, and in every round while it carries work or owes an answer.
+ * Invariant: each link gets a request at least every IDLE_ROUNDS rounds.
+ * It gets one in every round while it carries other traffic, or while the last request is unanswered.
  */
 
 import { GRANT_MS, RENEW_MS } from "../../meta/lease-rules.ts";
 import { IDLE_LINKS_VERSION } from "../../wire/protocol-version.ts";
 import type { Channel } from "../channel.ts";
 
-/** A cluster of at most this many nodes skips nothing. */
+/** A cluster with at most this many nodes never skips heartbeats, even on idle links. */
 export const FULL_RATE_NODES = 12;
 /**
- * The most rounds between two requests on an idle link. A grant is then still renewed before it expires, and before the manager
- * considers the peer quiet.
+ * An idle link gets a request at least once in this many heartbeat rounds.
+ * That is often enough to renew a lease vote before it expires, and to keep the manager from suspecting the peer.
  */
 export const IDLE_ROUNDS = GRANT_MS / RENEW_MS - 1;
-/** A request is repeated at this age regardless of the round count, because rounds run late on a busy thread. */
+/**
+ * A request is not skipped if the previous one is this old. Counting rounds is not enough,
+ * because rounds run late on a busy thread.
+ */
 const MAX_AGE_MS = (IDLE_ROUNDS - 1) * RENEW_MS + RENEW_MS / 3;
 
 export function maySkipOn(channel: Pick<Channel, "version">): boolean {
@@ -31,12 +36,12 @@ export class IdleSchedule {
   #isAnswered = false;
   #isWanted = false;
 
-  /** @param phase links with consecutive phases are asked in different rounds. */
+  /** @param phase staggers the requests. Give each link the next number, so that idle links do not all send in the same round. */
   constructor(phase: number) {
     this.#round = phase;
   }
 
-  /** Whether this round may skip the request. To be called once in each round. */
+  /** Advances the schedule by one heartbeat round. Returns whether this round's request may be skipped. */
   nextRound(channel: Pick<Channel, "version" | "workCount">, nowMs: number): boolean {
     const isIdle = channel.workCount === this.#workCount && !this.#isWanted;
     const isDue = ++this.#round % IDLE_ROUNDS === 0 || nowMs - this.#askedMs >= MAX_AGE_MS;
@@ -50,7 +55,7 @@ export class IdleSchedule {
     this.#isAnswered = false;
   }
 
-  /** The latest request was answered. */
+  /** Records that the peer has answered the latest request. Until then, no request is skipped. */
   noteAnswered(): void {
     this.#isAnswered = true;
   }

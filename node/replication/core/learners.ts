@@ -4,13 +4,16 @@ import type { ReplicaId, TableId } from "../../meta/ids.ts";
 import type { Topology } from "../../meta/topology/topology.ts";
 
 const MIB = 1024 * 1024;
-/** Up to these sizes a log is replayed in less time than the flush and the syncs of a snapshot take. */
+/**
+ * A learner gets a slot from the log if the slot has at most this many entries and bytes.
+ * Replaying so little is faster than the flush and the disk syncs that a snapshot needs.
+ */
 const REPLAYED_ENTRIES = 1000;
 const REPLAYED_BYTES = 256 * 1024;
 
 /**
- * Whether an empty learner gets a snapshot although the log has every entry. Executing the whole history again takes
- * many times the CPU of copying the pages that it made.
+ * Whether to send an empty learner a snapshot, even though the leader's log still has every entry.
+ * Except in a tiny slot, replaying all commands takes many times more CPU than copying the resulting data.
  */
 export function isSnapshotCheaper(slot: { readonly entryCount: number; readonly sizeBytes: number }): boolean {
   return slot.entryCount > REPLAYED_ENTRIES || slot.sizeBytes > REPLAYED_BYTES;

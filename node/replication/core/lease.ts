@@ -1,4 +1,4 @@
-/** Computes how long the lease votes (grants) of its peers let a node serve (meta/lease-rules.ts). Pure. */
+/** Computes when a node's lease expires, from the lease votes (grants) of its peers (meta/lease-rules.ts). Pure. */
 
 import { countNeededGrants } from "../../meta/lease-rules.ts";
 

@@ -15,17 +15,18 @@ export interface LogView {
   /** The lowest index that the log still holds; `last.index + 1` where it holds none. */
   readonly firstIndex: number;
   /**
-   * Whether the log belongs to a consistent table. Only entries that are proven to differ are then truncated, because others may
-   * be the last copies of committed entries.
+   * Whether the log belongs to a consistent table. If so,
+   * an entry is truncated only if it provably differs from the leader's log.
+   * An entry that cannot be compared may be the last copy of a committed write.
    */
   readonly isConsistent?: boolean;
   positionAt(index: number): LogPosition | undefined;
-  /** Returns the previous entry's CRC, as stored in the entry at `index`. Returns undefined if the log lacks the entry at `index`. */
+  /** Returns the CRC of entry `index - 1`, which is stored in entry `index`. Returns undefined if the log lacks entry `index`. */
   previousCrcAt(index: number): number | undefined;
 }
 
 export type Comparison =
-  /** Both agree up to the follower's last entry: send from `from` on. */
+  /** The follower's log is a prefix of the leader's. Stream the entries, starting at the index `from`. */
   | { readonly kind: "stream"; readonly from: number }
   /** The follower has entries that the leader lacks. Send it the leader's positions between these indexes. */
   | { readonly kind: "probe"; readonly firstIndex: number; readonly lastIndex: number }
@@ -75,7 +76,7 @@ export function probePositions(log: LogView, firstIndex: number, lastIndex: numb
  */
 export interface ProbeBounds {
   readonly common: LogPosition | undefined;
-  /** The lowest index known to differ, or Infinity if none is known. */
+  /** The lowest index at which the two logs are known to differ, or Infinity if no difference is known yet. */
   readonly differentIndex: number;
 }
 
@@ -87,7 +88,10 @@ export type ProbeStep =
   | { readonly kind: "ask"; readonly firstIndex: number; readonly lastIndex: number; readonly bounds: ProbeBounds }
   | { readonly kind: "snapshot" };
 
-/** Takes positions of the leader's log and says what the follower does next. */
+/**
+ * Compares sample `positions` of the leader's log with the follower's `log`, to find where the logs diverge.
+ * Returns the follower's next step: truncate its log, ask for more positions, or request a snapshot.
+ */
 export function resolveProbe(log: LogView, bounds: ProbeBounds, positions: readonly LogPosition[]): ProbeStep {
   let { common, differentIndex } = bounds;
   for (const theirs of positions) {
@@ -99,8 +103,9 @@ export function resolveProbe(log: LogView, bounds: ProbeBounds, positions: reado
     } else if (theirs.index < differentIndex) differentIndex = theirs.index;
   }
   if (common === undefined) {
-    // The point of divergence can no longer be found. Entries that are known to differ are saved as lost writes before a snapshot
-    // replaces them. If the leader's log ends before this log's first entry, all entries differ.
+    // No position matches, so the logs diverge at an entry that is no longer retained, and the follower will need a snapshot.
+    // First truncate the entries that are known to differ, which saves them as lost writes.
+    // If the leader's log ends before this log's first entry, that means all entries.
     const endsBefore = (positions.at(-1)?.index ?? log.firstIndex) < log.firstIndex;
     const from = endsBefore ? log.firstIndex : differentIndex;
     const isHeld = from >= log.firstIndex && from <= log.last.index;

@@ -26,15 +26,15 @@ export interface WantedReplica {
   readonly others: readonly Replica[];
   /** The other replica that the slot is to be handed over to. */
   readonly successor: Replica | undefined;
-  /** See node/meta/topology/slot-moves.ts. */
+  /** The target replica of the slot's move, while it is still a learner (meta/topology/slot-moves.ts). */
   readonly joining?: ReplicaId | undefined;
-  /** The number of followers that have each acknowledged write. 0 if an administrator has accepted a loss. */
+  /** The table's `minInSyncReplicas`, or 0 if an administrator has accepted data loss in this slot. */
   readonly minInSync: number;
   /** Set if elections decide the replica's role (consensus/). A plan then only creates and drops the replica. */
   readonly isConsistent?: true;
 }
 
-/** A promise that the replica here has made: see ReplicaLog. */
+/** A local replica's durable promise to accept only the replica `vote` as the leader in `term` (see `ReplicaLog.promised`). */
 export interface MadePromise {
   readonly term: number;
   readonly vote: ReplicaId;
@@ -46,7 +46,7 @@ export interface PresentReplica {
   readonly slot: number;
   readonly replica: ReplicaId;
   readonly role: "recovering" | "leader" | "follower";
-  /** The highest term that it has seen. */
+  /** The highest term that the replica has seen. */
   readonly term: number;
 }
 
@@ -58,13 +58,13 @@ export interface RolePlan {
   /** Replicas that will lead in a term that they chose themselves, and that all other replicas have promised. */
   readonly leadRaised: readonly WantedReplica[];
   /**
-   * Replicas that must get a higher term promised by all other replicas, because no manager has assigned one since the node
-   * started.
+   * Replicas that should lead, but have got no new term from a manager since the node started.
+   * Each must choose a higher term itself, and get all other replicas of its slot to agree.
    */
   readonly raise: readonly WantedReplica[];
   /**
-   * Replicas that will be followers, even if their slot has no leader.
-   * Each uses the topology's term, or a higher term that it has seen.
+   * Replicas that become or stay followers, including those whose slot has no leader.
+   * Each takes the topology's term, unless it has already seen a higher one.
    */
   readonly follow: readonly WantedReplica[];
 }
@@ -95,9 +95,10 @@ export function wantedReplicas(topology: Topology, self: NodeId): WantedReplica[
 }
 
 /**
- * Returns a test for whether a table that is missing from a confirmed topology was really deleted. The managers' metadata may
- * have been restored from a backup that predates the table. So a table does not count as deleted if its id is above all ids in
- * the topology, or if this metadata never issued the id.
+ * Returns a predicate for whether a table was deleted, given a topology that a manager has confirmed.
+ * Being absent from the topology is not enough, because the managers' metadata may have been restored from a backup
+ * that predates the table.
+ * So the table's id must also be below the highest id in the topology, and must not be one that the managers have skipped.
  */
 export function deletedTables({
   tables,
@@ -108,8 +109,8 @@ export function deletedTables({
 }
 
 /**
- * Applies a promise whose term is newer than the topology's. Returns `wanted` with the promised term, and with the replica that
- * got the promise as the leader.
+ * Overrides the topology's term and leader if the local replica has promised a newer term to a candidate.
+ * That happens when a leader restarts while no manager is reachable. Without such a promise, it returns `wanted` unchanged.
  */
 export function heedPromise(wanted: WantedReplica, self: NodeId, promise: MadePromise | undefined): WantedReplica {
   if (promise === undefined || wanted.isConsistent || promise.term <= wanted.term) return wanted;
@@ -128,7 +129,7 @@ export function planRoles(
   present: {
     readonly all: Iterable<PresentReplica>;
     readonly isConfirmed: boolean;
-    /** The term that a replica has raised since the start and may lead in. */
+    /** Returns the new term in which the replica's candidacy has cleared it to lead, or undefined if there is none yet. */
     readonly raisedTerm: (replica: ReplicaId) => number | undefined;
   },
 ): RolePlan {
@@ -144,16 +145,17 @@ export function planRoles(
     const own = here?.replica === replica.replica ? here : undefined;
     // A replica of this slot with another id is still here. It must be dropped first, which needs a confirmed topology.
     if (here !== undefined && own === undefined && !present.isConfirmed) continue;
-    // Create a consistent replica only from a confirmed topology. An old topology may name a voter that was dropped since, which
-    // would then vote without its former data.
+    // Create a consistent table's replica only after a manager has confirmed the topology.
+    // An outdated topology may list a voter that this node has since dropped.
+    // If it were created again, it would vote with an empty log.
     if (own === undefined && (present.isConfirmed || !replica.isConsistent)) create.push(replica);
     if (replica.isConsistent) continue;
     if (replica.leader?.id !== replica.replica) follow.push(replica);
     else if (own?.role === "leader" && own.term >= replica.term) continue;
     else if (own !== undefined && isRaised(own, replica, present.raisedTerm))
       leadRaised.push({ ...replica, term: own.term });
-    // Do not raise the term during a hand-over. An earlier process of this node may have reported to the manager that it stepped
-    // down.
+    // Without a manager, the replica normally chooses a new term itself. It must not if the topology names a successor.
+    // Before the restart, this node may have reported its step-down, so the manager may have let the successor lead.
     else if (!present.isConfirmed) (replica.successor === undefined ? raise : follow).push(replica);
     else if (replica.term > (own?.term ?? 0)) lead.push(replica);
     else follow.push(replica);

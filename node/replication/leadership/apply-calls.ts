@@ -23,10 +23,10 @@ export class ApplyCalls {
     this.#follower = follower;
   }
 
-  /** For the links that this node dialled. */
+  /** The message handlers for this node's outgoing links. */
   readonly clientHandlers = { applied: (_channel: Channel, id: number): void => this.#waiting.get(id)?.() };
 
-  /** For the links that this node accepted. */
+  /** The message handlers for incoming links from peers. */
   readonly serverHandlers = {
     applyAsk: (channel: Channel, id: number, { slots }: ApplyAsk): void => {
       if (slots.length > MAX_HANDED_SLOTS) throw protocolError(`an ApplyAsk of more than ${MAX_HANDED_SLOTS} slots`);

@@ -32,11 +32,11 @@ export interface CandidaciesDeps {
   /** Whether a node is known to be down. Candidates do not wait for such a node. */
   readonly hasLeft: (node: NodeId) => boolean;
   readonly isSuspect: (replica: ReplicaId) => boolean;
-  /** Some replicas may lead now: `termOf` says which. */
+  /** Called when at least one candidate has become ready to lead. `termOf` returns a term for each that is ready. */
   readonly onMayLead: () => void;
 }
 
-/** A replica that is to lead. */
+/** A request to prepare a local replica for leading its slot. */
 export interface CandidacyRequest {
   readonly wanted: WantedReplica;
   readonly log: ReplicaLog;
@@ -50,7 +50,10 @@ const WAIT_MS = 3000;
 const MANAGER_WAIT_MS = 1000;
 /** The interval at which a replica is asked again after an inconclusive answer. */
 const ASK_AGAIN_MS = 100;
-/** The intervals at which candidates are polled: normally, during a fetch, and when only a new link can unblock them. */
+/**
+ * The intervals at which candidates are polled. `FETCH_POLL_MS` applies while one is fetching entries.
+ * `IDLE_POLL_MS` applies when all are past their deadlines, and only wait for a peer to connect.
+ */
 const POLL_MS = 100;
 const FETCH_POLL_MS = 20;
 const IDLE_POLL_MS = 1000;
@@ -93,7 +96,7 @@ export class Candidacies {
   #timer: Timer | undefined;
   #waiting: (() => void)[] = [];
   #hasChanges = false;
-  /** The fetches and raised terms since `#logCounts` last logged them. */
+  /** How many candidates have fetched entries, and how many have chosen their own term, since the last call of `#logCounts`. */
   #fetchedCount = 0;
   #raisedCount = 0;
 
@@ -153,7 +156,7 @@ export class Candidacies {
     this.#wakeSettled();
   }
 
-  /** Begins those candidacies that are not under way. */
+  /** Starts a candidacy for each request whose slot does not have one yet. */
   async pursue(requests: readonly CandidacyRequest[]): Promise<void> {
     for (const request of requests) {
       const { table, slot } = request.wanted;
@@ -169,7 +172,7 @@ export class Candidacies {
     this.#poll();
   }
 
-  /** Candidates stop waiting for this node at once, instead of at their next poll. */
+  /** Call this when a node has stopped answering. Candidates then stop waiting for it at once, instead of at their next poll. */
   noteMissed(node: NodeId): void {
     for (const candidate of this.#candidates.values())
       if (candidate.others.some((other) => other.node === node)) this.#decide(candidate);
@@ -200,9 +203,9 @@ export class Candidacies {
         askedMs: Number.NEGATIVE_INFINITY,
         isGivenUp: false,
       })),
-      // Unlinked nodes are waited for only just after startup. The replica's role cannot indicate startup, because it may already
-      // be a follower without a leader. Later, a node without a link is known to be down, and whoever promotes the replica has
-      // already checked the positions.
+      // Wait for unconnected nodes only during the first WAIT_MS after startup, while links are still opening.
+      // Later, such a node is known to be down, and the failover that chose this replica has already compared the log positions.
+      // Startup is recognized by time and not by the replica's role, which may already be "follower".
       unlinkedUntilMs: this.#startedMs + WAIT_MS,
       untilMs: nowMs + WAIT_MS,
       fetch: undefined,
@@ -333,13 +336,14 @@ export class Candidacies {
     const { isInSync, state } = stream;
     const isMoving = state === "streaming" || state === "copying" || state === "probing" || state === "cutting";
     if (isMoving && (stream.held.isEmpty || log.last.index > fetch.index)) fetch.stalledSinceMs = nowMs;
-    // The fetch has not stalled while a slot of the same table gets a snapshot from the same node.
-    // The snapshot holds parts of transactions, and the other slots wait for it before they fetch their parts.
+    // Do not count the fetch as stalled while another slot of the table receives a snapshot from the same node.
+    // This slot may be waiting at a transaction whose other part is in that snapshot.
     if (copiedSources.has(sourceOf(candidate))) fetch.stalledSinceMs = nowMs;
     fetch.index = log.last.index;
     const isAtDeadEnd = this.#deps.follower.gate.isAtDeadEnd(stream);
     if (!isInSync && !isAtDeadEnd && nowMs < fetch.stalledSinceMs + WAIT_MS) return;
-    // The remaining entries start with part of a transaction that was lost, so they cannot be fetched either.
+    // At a dead end, the next entry belongs to a transaction whose other part is lost.
+    // No later entry can be appended, so give up on this source.
     if (isAtDeadEnd) fetch.other.isGivenUp = true;
     else if (!isInSync) {
       const { table, slot } = log;
@@ -348,7 +352,8 @@ export class Candidacies {
         "could not fetch missing entries from another replica",
       );
       fetch.other.isGivenUp = !needsAll && candidate.wanted.minInSync === 0;
-      // With `minInSyncReplicas`, the source counts as unheard until it answers again.
+      // With `minInSyncReplicas`, the unfetched entries may be acknowledged writes.
+      // Discard the source's answer, so that it is asked again and counts as missing meanwhile.
       if (candidate.wanted.minInSync > 0) Object.assign(fetch.other, { standing: undefined, askedTerm: 0 });
     } else fetch.other.standing = afterFetch(fetch.other.standing, log.last);
     this.#occupy(candidate, async () => {
@@ -449,8 +454,9 @@ export class Candidacies {
 }
 
 /**
- * Returns the source's standing after a completed fetch. A suspect source stays suspect.
- * The result is undefined if the source has reconnected meanwhile, so that its new answer is awaited.
+ * Updates the stored answer of a replica after all its entries were fetched, so that it ends at `last`.
+ * A suspect replica stays suspect.
+ * Returns undefined if a reconnect has discarded the answer. The candidate then waits for a new one.
  */
 function afterFetch(standing: Standing | undefined, last: Standing["last"]): Standing | undefined {
   return standing && { kind: standing.kind === "suspect" ? "suspect" : "standing", term: standing.term, last };
@@ -464,7 +470,7 @@ function sourceOf({ log, fetch }: Candidate): string {
 function isSameRequest(a: CandidacyRequest, b: CandidacyRequest): boolean {
   if (a.log !== b.log || a.needsAll !== b.needsAll || a.wanted.replica !== b.wanted.replica) return false;
   if (a.wanted.minInSync !== b.wanted.minInSync) return false;
-  // The topology's term does not matter to a candidate that chooses its own term.
+  // Compare the terms only if a manager assigned them. With `needsAll`, the candidate chooses its own term.
   if (!a.needsAll && a.wanted.term !== b.wanted.term) return false;
   const others = new Set(a.wanted.others.map(({ id }) => id));
   return others.size === b.wanted.others.length && b.wanted.others.every(({ id }) => others.has(id));

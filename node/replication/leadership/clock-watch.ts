@@ -18,14 +18,15 @@ import { findMedian, refineSkew } from "../core/clock-median.ts";
 
 /**
  * How long the offset must persist before the clock counts as wrong.
- * When all clocks jump together, as after a laptop's sleep, each node sees its own jump first.
+ * The delay avoids a false alarm when all clocks jump together, as after a laptop's sleep.
+ * Each node then sees its own jump before it hears of the others'.
  */
 const WRONG_AFTER_MS = 1000;
 const RIGHT_BELOW_MS = MAX_CLOCK_OFFSET_MS - 1000;
 const RIGHT_AFTER_MS = 10_000;
 /**
- * How long a silent peer's clock still counts, although the estimate drifts.
- * This keeps a majority when one of three machines fails.
+ * How long the last reading of a silent peer's clock still counts towards the median, even though it drifts.
+ * So if one of three machines fails, there are still enough clocks to identify a wrong one.
  */
 const REMEMBERED_MS = 3_600_000;
 /** A change of a peer's clock above this is evaluated at once. A smaller change waits for the next round. */
@@ -44,18 +45,21 @@ export interface ClockWatchDeps {
 interface KnownClock {
   readonly machine: number;
   readonly skewMs: number;
-  /** Monotonic ms. */
+  /** When the peer last reported its clock, in monotonic ms. */
   readonly heardMs: number;
 }
 
 export class ClockWatch {
-  /** Undefined while no other machine's clock is known. */
+  /** The latest comparison of this node's clock with the median. Undefined while no other machine's clock is known. */
   report: ClockReport | undefined;
   readonly #deps: ClockWatchDeps;
   readonly #machine: number;
   readonly #peers = new Map<NodeId, KnownClock>();
   #others: ReadonlySet<NodeId> = new Set();
-  /** The monotonic time at which the offset began to contradict `report.isWrong`. */
+  /**
+   * When the offset crossed the threshold for changing `report.isWrong`, in monotonic ms.
+   * The flag changes only if the offset stays there.
+   */
   #doubtSinceMs: number | undefined;
 
   constructor(deps: ClockWatchDeps) {
@@ -64,14 +68,15 @@ export class ClockWatch {
   }
 
   /**
-   * Returns the clock reading that this node reports to peers. It is uncorrected, because a wrong majority's time could otherwise
-   * persist after those clocks are gone.
+   * Returns the clock reading that this node reports to peers. It is the raw wall clock, and not the node's corrected time.
+   * Otherwise, nodes that had adopted a wrong majority's time would keep confirming it to each other after the wrong clocks were
+   * gone.
    */
   read(): PeerClock {
     return { wallMs: Math.max(0, Math.floor(this.#deps.clock.wallMs())), machine: this.#machine };
   }
 
-  /** Takes a peer's reply to the heartbeat that was sent at `sentMs`, by the monotonic clock. */
+  /** Records the clock reading in a peer's heartbeat reply. `sentMs` is when this node sent the heartbeat, in monotonic ms. */
   take(node: NodeId, { wallMs, machine }: PeerClock, sentMs: number): void {
     const receivedMs = this.#deps.clock.monotonicMs();
     const knownMs = this.#peers.get(node)?.skewMs;
@@ -82,13 +87,16 @@ export class ClockWatch {
     if (knownMs === undefined || Math.abs(skewMs - knownMs) > CLOCK_JUMP_MS) this.judge();
   }
 
-  /** Takes the other members of the cluster, and forgets the clocks of nodes that have left it. */
+  /** Sets the peers whose clocks count, and forgets the clocks of nodes that have left the cluster. */
   useMembers(others: ReadonlySet<NodeId>): void {
     this.#others = others;
     for (const node of this.#peers.keys()) if (!others.has(node)) this.#peers.delete(node);
   }
 
-  /** To be called with each round of heartbeats. */
+  /**
+   * Compares this node's clock with the median of all machines, updates `report`, and corrects the node's time.
+   * Call it in each heartbeat round.
+   */
   judge(): void {
     const { clock, time } = this.#deps;
     const [wallMs, nowMs] = [clock.wallMs(), clock.monotonicMs()];

@@ -33,7 +33,8 @@ export class Granter {
 
   /** The message handlers for the links that this node accepts. */
   readonly handlers = {
-    // Ignored. A node of protocol 3 lists the slots that it leads in this message, but it serves them without lease votes.
+    // Old nodes with peer protocol 3 send this message to list the slots that they lead.
+    // Ignore it, because they serve without lease votes.
     grantSet: (): void => {},
     heartbeat: (channel: Channel, _id: number, message: Heartbeat): void => this.#answer(channel, message),
   };

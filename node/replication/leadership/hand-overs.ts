@@ -1,12 +1,14 @@
 /**
- * Hands over the slots for which the topology names a successor: catch up → fence → step down → notify the manager.
+ * Hands over the slots for which the topology names a successor.
+ * The leader waits for the successor to catch up, fences the slot, steps down, and notifies the manager.
  *
  * Invariants
- * 1. A leader steps down only when its successor has every entry, and the topology that names the successor is on this node's
- *    disk.
- *    A replica that starts with such a topology does not raise its own term. So a late report of the step-down is still true.
- * 2. A fence ends by itself at a deadline. After a step-down, only a new term gives the slot a leader.
- * 3. A fence begins only right after the manager has answered, so a manager outage leaves no slot without a leader.
+ * 1. A leader steps down only when the successor has every entry,
+ *    and the topology that names the successor is on this node's disk.
+ *    After a restart, that topology keeps the replica from leading again on its own.
+ *    So a delayed report of the step-down is still true.
+ * 2. A fence ends by itself at a deadline. After a step-down, the slot has no leader until it gets a new term.
+ * 3. A fence begins only right after the manager has answered. So no leader steps down while no manager could assign that term.
  * 4. In a `Together` table, all slots that have a successor step down in one turn, or none does.
  */
 
@@ -41,7 +43,7 @@ export interface HandOversDeps {
  * The limit doubles with each round, to allow for slow machines.
  */
 const NEAR_MS = 5;
-/** The longest round of catching up. */
+/** The timeout of each wait for the successor to catch up, before the slot is fenced. */
 const CATCH_UP_MS = 1000;
 /** How long a fenced leader waits for its successor. It limits how long a failed hand-over stalls clients. */
 const FENCE_MS = 300;
@@ -62,7 +64,7 @@ export class HandOvers {
     this.#deps = deps;
   }
 
-  /** No fence begins and no leader steps down from now on. */
+  /** Stops all hand-overs: after this call, they fence no more slots and make no leader step down. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -112,8 +114,8 @@ export class HandOvers {
   }
 
   /**
-   * Returns `slots` without the incomplete `Together` tables. A table is incomplete if it has more slots to hand to the same node
-   * than `slots` contains.
+   * Filters `slots`, so that a `Together` table is handed over completely or not at all.
+   * If `slots` lacks any of the table's slots that are due to go to the same node, all of the table's slots are removed.
    */
   #wholeTables(slots: readonly Handed[]): Handed[] {
     const node = slots[0]?.successor?.node;

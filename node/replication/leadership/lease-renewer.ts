@@ -33,26 +33,34 @@ export interface LeaseRenewerDeps {
   readonly clocks: Pick<ClockWatch, "take" | "useMembers" | "judge">;
   /** Replaces FULL_RATE_NODES, so that a small simulated cluster can behave like a large one. */
   readonly fullRateNodes?: number | undefined;
-  /** A heartbeat was skipped on this link. Its peer owes no answer, so it must not count as silent. */
+  /**
+   * Called when the heartbeat to `node` is skipped because its link is idle.
+   * No answer is due, so the node must not be counted as silent.
+   */
   readonly onSkipped?: ((node: NodeId) => void) | undefined;
-  /** `isMissed` has become true for this node. */
+  /** Called when `node` has been silent for the failure detection time. */
   readonly onMissed?: ((node: NodeId) => void) | undefined;
 }
 
-/** How many heartbeats keep their send time. A vote for an older heartbeat would already have expired. */
+/**
+ * The number of recent heartbeats whose send times are kept.
+ * A lease vote in reply to an older heartbeat would already have expired.
+ */
 const MAX_REMEMBERED = GRANT_MS / RENEW_MS + 4;
 /** The manager is asked for a vote when the peers' votes expire within this time. */
 const SHORT_MS = 2 * RENEW_MS;
 /**
- * Replaces `SHORT_MS` while heartbeats are being skipped. It is lower, because a healthy majority's votes are then one round
- * older, and timers fire a little late.
+ * Replaces `SHORT_MS` while idle links skip heartbeats. Even healthy peers' votes are then one round closer to expiring, and
+ * timers fire a little late.
+ * With `SHORT_MS`, the node would ask the manager for a vote needlessly.
  */
 const SHORT_WHEN_IDLE_MS = 1.5 * RENEW_MS;
 /** After the peers' votes have nearly expired, no heartbeat is skipped for this many rounds. */
 const FULL_RATE_ROUNDS = 20;
 /**
- * The silent rounds after which the manager considers a peer quiet, and probes it. With a detection time below the default, the
- * node reports this at once. A probe that began at the next regular report would time out too late.
+ * After a peer has been silent for this many heartbeat rounds, the manager sends it a liveness probe.
+ * If the failure detection time is below the default, this node reports the silence at once.
+ * Waiting for the next regular report would start the probe too late for it to time out within the detection time.
  */
 const QUIET_ROUNDS = GRANT_MS / RENEW_MS + 1;
 
@@ -64,7 +72,7 @@ interface Peer {
   readonly sent: Map<number, { readonly leaseMs: number; readonly monotonicMs: number }>;
   /** When the peer's vote expires, on the clock of `Lease.nowMs`. */
   untilMs: number;
-  /** When it last answered, monotonic ms. */
+  /** When the peer last answered a heartbeat, in monotonic ms. */
   heardMs: number | undefined;
   /** The peer's topology epoch in its last answer. */
   epoch?: number;
@@ -75,7 +83,7 @@ interface Peer {
   silentRounds: number;
   /** How many of the silent rounds sent no heartbeat. */
   skippedRounds: number;
-  /** The silence since the last round. It is counted only where the detection time ends between two rounds. */
+  /** Silence in addition to the whole `silentRounds`. It is 0, except when the peer reaches the detection time between two rounds. */
   extraSilenceMs: number;
 }
 
@@ -83,7 +91,10 @@ function silenceMsOf(peer: Peer): number {
   return peer.silentRounds * RENEW_MS + peer.extraSilenceMs;
 }
 
-/** See `isReportedMissed`. */
+/**
+ * Returns the peer's silence for reports to the manager.
+ * It counts at most one round in which the heartbeat was skipped (see `isReportedMissed`).
+ */
 function reportedSilenceMsOf(peer: Peer): number {
   return silenceMsOf(peer) - Math.max(0, peer.skippedRounds - 1) * RENEW_MS;
 }
@@ -95,8 +106,8 @@ export class LeaseRenewer {
   #managerUntilMs = Number.NEGATIVE_INFINITY;
   #peersUntilMs = Number.NEGATIVE_INFINITY;
   /**
-   * How many more peers must extend their votes past `#peersUntilMs` before that time can advance.
-   * Counting them avoids a sort for each reply.
+   * How many more peers must renew their votes before the lease can extend past `#peersUntilMs`.
+   * The lease is recomputed when this reaches 0, which avoids sorting all votes after every reply.
    */
   #lackingVotes = 0;
   #fullRateRounds = 0;
@@ -159,7 +170,10 @@ export class LeaseRenewer {
     return (source.current()?.leases?.granters.length ?? 0) > fullRateNodes;
   }
 
-  /** As `heardMs`, for a caller that needs recent answers: the next round sends the node a heartbeat. */
+  /**
+   * Returns when the node last answered, like `heardMs`. It also keeps that time fresh,
+   * by forcing a heartbeat in the next round even on an idle link.
+   */
   watch(node: NodeId): number | undefined {
     const peer = this.#peers.get(node);
     peer?.schedule.want();
@@ -183,8 +197,10 @@ export class LeaseRenewer {
   }
 
   /**
-   * Like `isMissed`, but for reports to the manager. Of two skipped rounds, only one counts as silence, because the peer may have
-   * been alive during both. The loss window assumes that a dead node is reported at most two rounds early.
+   * Whether to report the node to the manager as silent for the detection time.
+   * This can become true one round later than `isMissed`.
+   * An idle link may skip two heartbeats, during which the peer may still have been alive. Only one of those rounds counts here.
+   * So a dead node is reported at most two rounds early, which the loss window assumes.
    */
   isReportedMissed(node: NodeId): boolean {
     const peer = this.#peers.get(node);
@@ -238,8 +254,8 @@ export class LeaseRenewer {
   }
 
   /**
-   * Sets a timer for peers whose silence reaches the detection time before the next round.
-   * The detection time need not be a multiple of a round.
+   * Sets a timer if a silent peer will reach the failure detection time between this heartbeat round and the next.
+   * Without it, the failure would be noticed only in the next round.
    */
   #watchDetection(detectionMs: number): void {
     const { clock, manager, onMissed } = this.#deps;

@@ -18,7 +18,7 @@ export interface PositionClientDeps {
 
 /** Receives the answers and link events of a `PositionClient`. */
 export interface PositionListener {
-  /** There is a link to the node: it can be asked. */
+  /** Called when a link to the node has opened, so that requests can be sent to it. */
   onLinked(node: NodeId): void;
   /** The link to the node has closed. Its open requests will never be answered. */
   onUnlinked(node: NodeId): void;
@@ -27,7 +27,7 @@ export interface PositionListener {
   onAnswered(): void;
 }
 
-/** Keeps a message within one frame. A slot takes 42 bytes. */
+/** The most slots in one request. At 42 bytes each, they fit in one frame of the peer protocol. */
 const MAX_SLOTS_PER_MESSAGE = 20_000;
 
 interface Peer {
@@ -77,7 +77,10 @@ export class PositionClient {
     return this.#peers.has(node);
   }
 
-  /** Asks a node for one slot, together with all others of this turn. Does nothing where there is no link. */
+  /**
+   * Asks a node where its log of one slot ends. The requests of one turn are sent together.
+   * Does nothing if the node is not connected.
+   */
   ask(node: NodeId, slot: AskedSlot, wantsPromise: boolean): void {
     const peer = this.#peers.get(node);
     if (peer === undefined) return;

@@ -1,11 +1,13 @@
 /**
- * Answers candidates: reports where the local replicas' logs end, and promises terms (docs/formats/peer-wire.md, Positions).
+ * Answers candidates, which are replicas on other nodes that are about to lead (docs/formats/peer-wire.md, Positions).
+ * It reports where the local logs end. On request, it also promises to accept the candidate as the only leader of a new term.
  *
  * Invariants
- * 1. A promise is answered only after it is durable, and the replica has stopped following in any older term.
- * 2. A term is promised to one replica only, and only if it is higher than every term seen.
- * 3. An answer includes every entry that was executed or received before the request arrived.
- * 4. A node that may have only part of a transaction offers no snapshot, because the candidate could not leave that part out.
+ * 1. A promise is sent only after it is on disk, and after the local replica has stopped following leaders of older terms.
+ * 2. A term is promised to one candidate only, and only if it is higher than every term that the local replica has seen.
+ * 3. A reported position includes every entry that was executed or received before the request arrived.
+ * 4. A node that may have only part of a transaction offers no snapshot,
+ *    because the candidate could not remove that part from it.
  */
 
 import { nextTurn } from "../../base/clock.ts";
@@ -53,7 +55,7 @@ export class PositionServer {
 
   onClose(): void {}
 
-  /** Resolves when no promise is being made. */
+  /** Waits until all pending requests to promise a term have been answered. */
   stop(): Promise<void> {
     return this.#promising;
   }
@@ -81,7 +83,8 @@ export class PositionServer {
     if (!isMade && (log.term >= asked.term || this.#isLedByAnother(asked, epoch))) return false;
     try {
       await log.promise(asked.term, vote);
-      // A newer term arrived while the promise was being written. Do not stop the replica from following in that term.
+      // If the replica has moved to a newer term during the write, refuse the candidate.
+      // Return before `unfollow`, which would cut it off from the newer leader.
       if (log.term !== asked.term) return false;
       await follower.unfollow(log.table, log.slot);
       return log.term === asked.term;
@@ -95,8 +98,8 @@ export class PositionServer {
   }
 
   /**
-   * Whether this node's topology does not name the asking replica as the leader.
-   * False if this topology is older than the candidate's `epoch`.
+   * Whether this node's topology contradicts the candidate, by naming another leader for the slot or none.
+   * Returns false if the candidate has a newer topology (`epoch`) than this node.
    */
   #isLedByAnother(asked: AskedSlot, epoch: number): boolean {
     const topology = this.#deps.source.current();
@@ -140,8 +143,8 @@ export class PositionServer {
   }
 
   /**
-   * Whether this node may have only part of a transaction of the table.
-   * That includes a node that is a learner of only some slots, because transactions over all slots continue without it.
+   * Whether this node may have only part of one of the table's multi-slot transactions.
+   * This is also true while the node is a learner that lacks some of the table's slots, because it misses those slots' parts.
    */
   #isTorn(table: TableId): boolean {
     const { host, follower, source } = this.#deps;
@@ -154,8 +157,9 @@ export class PositionServer {
 }
 
 /**
- * Whether the candidate would need a snapshot to fetch from `log`. False for an empty candidate, for which even a torn snapshot
- * is better than no data.
+ * Whether the candidate is too far behind to catch up from `log`, and would need a snapshot.
+ * A torn node withholds such a snapshot.
+ * Returns false for an empty candidate, because a snapshot with a partial transaction is better than no data.
  */
 function needsSnapshot({ last }: AskedSlot, log: ReplicaLog): boolean {
   return last.index > 0 && compareLogs(viewLog(log), last).kind === "snapshot";

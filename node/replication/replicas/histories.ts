@@ -1,6 +1,7 @@
 /**
- * Asks leaders for the histories of their slots, and answers for the slots that are led here (shard/replica/term-history.ts).
- * Invariants: every question is settled, at the latest when its link closes. Only a leader answers with a history.
+ * Sends and answers requests for a slot's term history, which records where each term ended in the leader's log
+ * (shard/replica/term-history.ts).
+ * Invariants: every request resolves, at the latest when its link closes. Only the slot's leader answers with a history.
  */
 
 import { type NodeId, tableId } from "../../meta/ids.ts";

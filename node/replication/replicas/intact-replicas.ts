@@ -1,12 +1,15 @@
 /**
- * Tracks which followers of tables with `minInSyncReplicas` are intact. An intact follower may replace a leader that is down,
- * even if the follower has restarted since it last followed. In these cases a replica is not intact until it has caught up again:
- * - Its table's `minInSyncReplicas` rises or begins to apply. Earlier writes may have reached fewer followers. The same holds
- *   for the writes of a leader that does not know of the change yet, so catching up with such a leader does not count.
- * - It begins to receive a snapshot.
- * - Its table is `Together`, and one slot may lack its part of a transaction (group-gate.ts).
+ * Tracks which followers are intact, in tables with `minInSyncReplicas`.
+ * An intact follower may replace a leader that is down, even if the follower has restarted since it last heard from that leader.
  *
- * Invariant: in the first and the last case, the sync mark says "suspect" on disk, so a restart forgets neither.
+ * After any of these events, a replica is not intact until it has caught up again:
+ * - The table's `minInSyncReplicas` rises or begins to apply. Earlier writes may have reached too few followers.
+ *   The replica must catch up with a leader that knows the new value, because any other leader still uses the old one.
+ * - The replica begins to receive a snapshot.
+ * - In a `Together` table, one local slot may have missed its part of a transaction (streams/group-gate.ts).
+ *
+ * Invariant: the first and the third event mark the log as suspect on disk (binlog/sync-mark.ts),
+ * so they are remembered after a restart.
  */
 
 import { type Clock, every, type Timer } from "../../base/clock.ts";
@@ -33,20 +36,30 @@ export interface IntactReplicasDeps {
 
 export class IntactReplicas {
   readonly #deps: IntactReplicasDeps;
-  /** The replicas that are not intact, and whether a restart must remember that. */
+  /** The replicas that must catch up before they count as intact again. The value is true if this state must survive a restart. */
   readonly #doubted = new Map<ReplicaLog, boolean>();
-  /** The tables whose local replicas are all in `#doubted`, with a mark that survives a restart. */
+  /**
+   * The tables for which `#doubtTable` has nothing to do,
+   * because all their local replicas are already durably marked in `#doubted`.
+   */
   readonly #doubtedTables = new Set<TableId>();
-  /** For each table whose `minInSyncReplicas` has risen, an epoch that has the new value. */
+  /**
+   * For each table whose `minInSyncReplicas` has risen, the epoch in which this node saw the rise.
+   * Catching up with a leader counts only if that leader knows this epoch.
+   */
   readonly #raisedEpochs = new Map<TableId, number>();
   #tables: Topology["tables"] | undefined;
   #unsubscribe: (() => void) | undefined;
   #timer: Timer | undefined;
 
-  /** Call this while `deps.source` still has the topology with which the node started. */
+  /**
+   * `deps.source` must still have the topology with which the node started.
+   * It is the baseline for detecting a rise of `minInSyncReplicas`.
+   */
   constructor(deps: IntactReplicasDeps) {
     this.#deps = deps;
-    // The sync mark does not record why a log is suspect, so assume that `minInSyncReplicas` has risen in every table.
+    // The mark on disk does not say why the log is suspect, so assume the worst.
+    // With `#tables` undefined, `#compareTables` treats `minInSyncReplicas` as having risen in every table.
     this.#tables = deps.syncMark?.isSuspect ? undefined : deps.source.current()?.tables;
   }
 
@@ -72,7 +85,7 @@ export class IntactReplicas {
     if (this.#isRelevant(log)) this.#doubtTable(log.table);
   }
 
-  /** The intact followers that have no link to their leader. */
+  /** Returns the followers that are disconnected from their leader, but are intact and so may replace it. */
   list(): ReplicaId[] {
     const { host, follower } = this.#deps;
     if (this.#unsubscribe === undefined || !this.#tables?.values().some((table) => table.minInSyncReplicas)) return [];
@@ -94,7 +107,8 @@ export class IntactReplicas {
     this.#tables = tables;
     if (before === tables) return;
     for (const [id, table] of this.#tables ?? []) {
-      // If `before` is unknown, any `minInSyncReplicas` counts as raised, because the local replicas may predate the setting.
+      // Skip tables whose `minInSyncReplicas` has not risen. An unknown previous value counts as 0, because the local replicas
+      // may be older than the setting.
       if (countAwaitedFollowers(table) <= countAwaitedFollowers(before?.get(id))) continue;
       this.#raisedEpochs.set(id, epoch);
       this.#doubtTable(id);

@@ -1,11 +1,13 @@
 /**
- * Keeps a replica that the topology has removed until its lost writes are saved. Its node may have been down during a
- * failover, so the replica can be the only copy of acknowledged writes.
+ * Saves the lost writes of a replica that the topology has removed, before the replica is dropped.
+ * If this node was down during a failover, the replica can hold the only copy of acknowledged writes.
+ * Comparing its log with the leader's finds them.
  *
  * Invariants
- * 1. A replica is dropped only if its table is gone, its slot is still in the term of its last entry, or it was compared with
- *    the leader. A leader of a release before 0.4.0 cannot be asked, and counts as having everything.
- * 2. While a replica is compared, it neither leads nor follows.
+ * 1. A replica is dropped only after that comparison, unless its table is gone or the slot's term is still
+ *    that of its last entry.
+ *    A leader older than 0.4.0 does not support the comparison, and is assumed to have every entry.
+ * 2. During the comparison, the replica neither leads nor follows.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -24,8 +26,9 @@ import type { AskedHistory, Histories } from "./histories.ts";
 
 const RETRY: BackoffOptions = { initialMs: 50, maxMs: 5000 };
 /**
- * After this many unanswered requests to the leader, the whole removed replica is saved as lost writes.
- * This applies if the slot has a new voter on this node, which it may need in order to get a leader.
+ * Limits the wait for the leader if the slot has a new voter on this node.
+ * That voter cannot be created until the removed replica is gone, and the slot may need it to elect a leader.
+ * After this many unanswered requests, the whole removed replica is saved as lost writes.
  */
 const MAX_BLOCKING_ATTEMPTS = 8;
 
@@ -36,7 +39,7 @@ export interface RemovedReplicasDeps {
   readonly random: () => number;
   readonly source: Pick<TopologySource, "current">;
   readonly histories: Pick<Histories, "ask">;
-  /** A comparison has ended. */
+  /** Called when the comparison of a removed replica with its leader has ended, so that the replica can be dropped. */
   readonly onCompared: () => void;
 }
 
@@ -58,12 +61,15 @@ export class RemovedReplicas {
     return log !== undefined && this.#comparing.has(log);
   }
 
-  /** Whether the replica must be compared before it is dropped. */
+  /** Whether a removed replica may hold lost writes, and so must be compared with the leader's log before it is dropped. */
   needsComparison(log: ReplicaLog): boolean {
     return this.#compared.get(log) !== log.last.crc && this.#findChangedSlot(log) !== undefined;
   }
 
-  /** Begins the comparison. The caller has ended the replica's streams. */
+  /**
+   * Starts to compare a removed replica with the leader's log, and to save its lost writes.
+   * The caller must have closed the replica's streams.
+   */
   compare(log: ReplicaLog): void {
     assert(!this.#comparing.has(log), "a replica is compared once at a time");
     log.becomeFollower(log.term);
@@ -74,7 +80,7 @@ export class RemovedReplicas {
     });
   }
 
-  /** Resolves when nothing is being saved. */
+  /** Aborts all comparisons. Resolves when no lost writes are being written any more. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     await this.#saves.run(async () => {});
@@ -129,8 +135,9 @@ export class RemovedReplicas {
     const { signal } = this.#stopped;
     signal.throwIfAborted();
     log.becomeFollower(Math.max(log.term, term));
-    // Treat a former voter as consistent, because an election may discard the end of a voter's log.
-    // After a restart, only a stored promise shows that the replica was a voter.
+    // Put a former voter's log into consistent mode, so that uncommitted entries
+    // which an election discarded are not taken for lost writes.
+    // A restart forgets that mode. Only the stored election vote (`promised`) then shows that the replica was a voter.
     const isVoter = !log.isConsistent && consensus !== undefined && log.promised !== undefined;
     if (isVoter) await log.becomeConsistent();
     try {

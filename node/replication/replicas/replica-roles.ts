@@ -49,11 +49,11 @@ export interface ReplicaRolesDeps {
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
   readonly candidacies: Candidacies;
-  /** Absent where no table can be consistent. */
+  /** Decides the roles of consistent tables' replicas. It may be omitted if there can be no consistent tables. */
   readonly consensus?: Pick<Consensus, "isInUse" | "release" | "adopt">;
-  /** Absent where no replica can have lost writes. */
+  /** Saves the lost writes of removed replicas. If omitted, such replicas are dropped without that check. */
   readonly removed?: Pick<RemovedReplicas, "isKept" | "needsComparison" | "compare">;
-  /** Absent where no table can be archived. */
+  /** Lets archivers finish reading a deleted table before its replicas are dropped. It may be omitted if no table can be archived. */
   readonly archiveEnds?: Pick<ArchiveEnds, "awaitsArchiver" | "finish">;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -215,7 +215,10 @@ export class ReplicaRoles {
     }
   }
 
-  /** A removal that is under way in the slot of a wanted replica. */
+  /**
+   * Returns a running deletion of an old replica in one of the `wanted` slots, if there is one.
+   * The slot's new replica must wait for it.
+   */
   #findRemoval(wanted: readonly WantedReplica[]): Promise<void> | undefined {
     for (const { table, slot } of this.#dropping.size > 0 ? wanted : []) {
       const here = this.#deps.host.find(table, slot);
@@ -241,7 +244,8 @@ export class ReplicaRoles {
     for (const wanted of plan.lead) {
       const log = host.find(wanted.table, wanted.slot);
       const isAsked = candidacies.termOf(wanted.replica) === wanted.term;
-      // A leader that has missed a term may have been replaced in it, so it asks the others, too.
+      // A current leader continues at once if the term has risen by at most 1.
+      // If it has skipped a term, another replica may have led in between, so it must first ask the others for newer entries.
       const isAlone = wanted.others.length === 0 || made.has(wanted.replica);
       if (isAlone || isAsked || (log?.role === "leader" && wanted.term <= log.term + 1)) leadNow.push(wanted);
       // A replica that does not exist yet becomes a candidate after it is created.

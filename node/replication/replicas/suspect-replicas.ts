@@ -1,10 +1,12 @@
 /**
- * Tracks the replicas whose logs may lack entries that they acknowledged, because the machine went down before a sync
- * (binlog/sync-mark.ts). Only tables with `minInSyncReplicas` rely on acknowledgements, so only their replicas are suspect.
+ * Tracks the suspect replicas. Their logs may lack entries that they acknowledged,
+ * because the machine went down before a sync (binlog/sync-mark.ts).
+ * Only tables with `minInSyncReplicas` rely on those acknowledgements, so only their replicas are tracked.
  *
  * Invariants
- * 1. A replica is suspect until it has led, or has caught up with a leader, in a term that is not older than this start.
- * 2. The mark on disk is cleared only when no replica is suspect, so another restart forgets nothing.
+ * 1. A replica stays suspect until it has led, or has caught up with a leader. That must happen in the slot's current term or a
+ *    later one, according to a topology that a manager has confirmed since the restart.
+ * 2. The mark on disk is cleared only when no replica is suspect, so the suspicion survives another restart.
  */
 
 import { type Clock, every, type Timer } from "../../base/clock.ts";

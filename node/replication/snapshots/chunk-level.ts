@@ -1,4 +1,7 @@
-/** The feature level that a reader of a snapshot's chunk must know. The archiver treats the entries themselves as opaque bytes. */
+/**
+ * Computes the feature level that is needed to read a snapshot chunk.
+ * It is for the archiver, which treats the chunk's entries as opaque bytes.
+ */
 
 import { levelOfEntry } from "../../shard/standby/copy-level.ts";
 import type { SnapshotChunk } from "../../wire/replication/snapshot.ts";

@@ -9,7 +9,7 @@ import { shareOfBandwidth } from "../core/learners.ts";
 
 /** Unused bandwidth is saved up for this long, which makes up for timers that fire late. */
 const BURST_MS = 20;
-/** A changed limit is noticed within this time. */
+/** The longest that the throttle sleeps at once, so that it notices a changed bandwidth limit within this time. */
 const MAX_WAIT_MS = 100;
 
 export class CopyThrottle {

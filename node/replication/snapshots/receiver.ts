@@ -1,10 +1,12 @@
 /**
- * Receives one snapshot. It answers offers and writes chunks in order, and finally switches the slot to the snapshot atomically.
+ * Receives one snapshot. It writes the chunks in order, and finally switches the slot to the snapshot atomically.
+ * To resume an interrupted copy, the sender first sends digests of key ranges (offers).
+ * The receiver answers which ranges it still needs.
  *
  * Invariants
  * - No part of the snapshot is visible until it is complete.
  * - A cancelled copy keeps its data, so that the next copy can resume. A copy that fails on this node discards its data.
- * - The sender's window bounds the queued chunks and offers. Only this receiver's answers advance that window.
+ * - The queue is bounded, because the sender limits the chunks and offers that this receiver has not answered yet.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -24,7 +26,10 @@ import type {
 
 /** The most queued chunks and offers. It exceeds the sender's windows, so only a faulty sender reaches it. */
 const MAX_WAITING = 64;
-/** Chunks that do not fill a write wait this long for more. A throttled copy would else sync the disk for each chunk. */
+/**
+ * How long to wait for more chunks before writing a partial batch. Without the wait,
+ * a throttled copy would sync the disk for each chunk.
+ */
 const GATHER_MS = 25;
 
 export interface SnapshotReceiverDeps {

@@ -18,8 +18,8 @@ import { logOutrunText } from "../core/copy-progress.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
 
 /**
- * The size of a chunk. It fits in one frame, and stays below 128 KiB, from which each buffer needs its own memory mapping
- * (bin/pika).
+ * The size of a chunk. It fits in one frame of the peer protocol.
+ * It also stays below 128 KiB, because the allocator maps each larger buffer separately (see bin/pika).
  */
 const CHUNK_BYTES = 96 * 1024;
 /** The most unacknowledged chunks. It is the number that a node of release 0.1.0 can queue. */
@@ -29,8 +29,8 @@ const WINDOW_BYTES = WINDOW_CHUNKS * CHUNK_BYTES;
 /** The most bytes of entries that are kept in memory while their offers are unanswered. */
 const OFFERED_BYTES = 16 * CHUNK_BYTES;
 /**
- * Offered ranges may be read at this multiple of the bandwidth limit.
- * Comparing them still reads the disk, but spares the network and the follower's writes.
+ * When a copy resumes, data that are only compared by digest may be read this many times faster than the bandwidth limit.
+ * A comparison still reads the disk, but it neither transfers the data nor writes them on the follower.
  */
 const COMPARE_SPEEDUP = 8;
 
@@ -46,13 +46,13 @@ export interface SnapshotTarget {
   readonly term: number;
   readonly cause: SnapshotCause;
   readonly canResume: boolean;
-  /** The index that a snapshot must pass to be of use to the follower. */
+  /** The snapshot's log index must be above this one. An older snapshot would not advance the follower. */
   readonly lastIndex?: number;
   /** Limits the bandwidth. Set only if the follower is a learner. */
   readonly throttle: CopyThrottle | undefined;
   /** Called when a learner's snapshot is aborted because the log entries after it have been deleted. */
   readonly onOutrun?: () => void;
-  /** Leaves out the ordered index and its state. */
+  /** If true, the snapshot leaves out the slot's ordered index and that index's state. Base copies use this. */
   readonly skipsIndex?: boolean;
 }
 
@@ -154,14 +154,20 @@ export class SnapshotSender {
     return true;
   }
 
-  /** The entries of about one chunk; none at the end, or when the snapshot is not wanted any more. */
+  /**
+   * Reads about one chunk of entries. Returns an empty array at the end of the snapshot,
+   * or if the transfer was cancelled or its link has closed.
+   */
   async #read(source: SnapshotSource): Promise<readonly SnapshotEntry[]> {
     const entries = this.#isWanted() ? await source.next(CHUNK_BYTES) : [];
     this.#entryCount += entries.length;
     return entries;
   }
 
-  /** Offers ranges and sends the wanted ones, for as long as the follower has something to compare them with. */
+  /**
+   * Resumes an interrupted copy: sends digests of key ranges, and then only the ranges that the follower asks for.
+   * It returns when the follower's partial copy or the snapshot has no more data to compare.
+   */
   async #offer(source: SnapshotSource): Promise<void> {
     const offers = this.#offers;
     for (let hasMore = true; hasMore || offers.length > 0; ) {
@@ -177,7 +183,10 @@ export class SnapshotSender {
     }
   }
 
-  /** Offers the digests of the entries. Returns false if there are no entries or the snapshot was cancelled. */
+  /**
+   * Splits the entries into ranges, and sends their digests for the follower to compare with its partial copy.
+   * Returns false if there are no entries or the snapshot was cancelled.
+   */
   async #sendOffer(entries: readonly SnapshotEntry[]): Promise<boolean> {
     const { channel, stream } = this.#target;
     const sizeBytes = sizeOfEntries(entries);

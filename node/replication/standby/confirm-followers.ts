@@ -1,4 +1,7 @@
-/** Waits until the followers of a slot have what its leader's log has now, by entries or by a snapshot. */
+/**
+ * Waits until a slot's followers have caught up with the current end of the leader's log,
+ * whether from the log or from a snapshot.
+ */
 
 import type { Clock } from "../../base/clock.ts";
 import type { Topology } from "../../meta/topology/topology.ts";
@@ -15,11 +18,10 @@ export interface ConfirmDeps {
 }
 
 /**
- * Waits for the followers to reach the current end of the log. Resolves with the number that are still behind, ignoring learners
- * and disconnected followers.
- * Only a streaming follower can count as caught up. A follower that is receiving a snapshot shows the snapshot's index before it
- * has the data.
- * @throws OperatingError NotLeading
+ * Waits up to `timeoutMs` for the followers to reach the current end of the log.
+ * Resolves with the number that are still behind, not counting learners and disconnected followers.
+ * A follower that is receiving a snapshot always counts as behind, because its `appendedIndex` is set before it has the data.
+ * @throws OperatingError `NotLeading` if this node no longer serves the slot in the same term.
  */
 export async function confirmFollowers(log: ReplicaLog, timeoutMs: number, deps: ConfirmDeps): Promise<number> {
   const { leader, clock, topology } = deps;

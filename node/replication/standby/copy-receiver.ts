@@ -1,10 +1,11 @@
 /**
- * The copy of a source's slot that a replicator sends in chunks, without waiting for each reply.
+ * Receives a copy of a source table's slot from a replicator, and writes it through a `CopyStager`.
+ * The replicator pipelines the chunks, without waiting for each reply.
  *
  * Invariants
- * 1. The stager gets one call at a time, and the chunks in their order. Chunks that have waited share one write.
- * 2. The copy is finished only with all its chunks.
- * 3. After the first failure the stager is aborted, and all calls that wait fail with that error.
+ * 1. The stager gets one call at a time, and gets the chunks in order. Queued chunks are combined into one write.
+ * 2. The copy can finish only after all its chunks have arrived.
+ * 3. The first failure aborts the stager. All pending calls then fail with that error.
  */
 
 import { OperatingError } from "../../base/errors.ts";
@@ -25,7 +26,7 @@ export interface CopyReceiverDeps {
 export class CopyReceiver {
   readonly #opening: Promise<CopyStager>;
   readonly #deps: CopyReceiverDeps;
-  /** Received and not yet given to the stager. */
+  /** The chunks that have been received but not written yet. */
   readonly #waiting: SnapshotChunk[] = [];
   #receivedCount = 0;
   readonly #steps = new SerialQueue();

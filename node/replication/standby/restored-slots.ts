@@ -1,7 +1,7 @@
 /**
- * Lets a restore fill the slots that this node leads with copies.
- * Invariant: a slot switches to a copy only while its table is closed to clients, accepts copies, and has the source's
- * `CopyShape`.
+ * Lets a restore load whole slot copies into the slots that this node leads.
+ * Invariant: a copy replaces a slot's data only while `findCopyBlocker` allows it.
+ * In particular, the table must be closed for a restore, and have the source's slot count and hash seed.
  */
 
 import { present } from "../../base/assert.ts";

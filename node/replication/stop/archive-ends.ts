@@ -1,10 +1,10 @@
 /**
- * Lets archivers read the last entries of logs that end: this node stops, a table is deleted, or a table is no longer
- * archived (docs/decisions/0062-archiving-at-a-stop.md).
+ * Gives archivers time to read a log's last entries when this node stops, a table is deleted, or a table's archiving is turned
+ * off (docs/decisions/0062-archiving-at-a-stop.md).
  *
  * Invariants
- * 1. An end is called final only when this node acknowledges no more writes to those logs.
- * 2. Every wait has a limit, and nothing waits where no archiver is linked.
+ * 1. The node announces the end of a log as final only after it has stopped acknowledging writes to that log.
+ * 2. Every wait has a timeout. The node does not wait at all if no archiver is connected.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -28,7 +28,7 @@ const FORMER_MS = 30_000;
 
 interface Ending {
   readonly notice: ArchiveEnding;
-  /** The archivers that have not sent ArchiveRelease. */
+  /** The archivers that are still reading. Each sends ArchiveRelease when it has finished. */
   readonly awaited: Set<Channel>;
 }
 
@@ -89,7 +89,10 @@ export class ArchiveEnds {
     this.#topology = topology;
   }
 
-  /** The hash seed of a table that was archived until a moment ago, and whose log is still kept and served. */
+  /**
+   * Returns the hash seed of a table whose archiving ended less than FORMER_MS ago, and otherwise undefined.
+   * Archivers may still read such a table's log, and identify the table by its id and this seed.
+   */
   findFormerSeed(table: TableId): string | undefined {
     const former = this.#former.get(table);
     return former !== undefined && former.untilMs > this.#clock.monotonicMs() ? former.hashSeed : undefined;

@@ -1,13 +1,14 @@
 /**
- * Both sides of a clean stop, which leaves a stop record on each peer that shares slots with the node (stop-records.ts).
- *
- *   announce   notifies the peers that this node stops, before it hands its slots over
- *   drain      ends the lease, sends the last entries, and follows the peers that stop too until they have done the same
- *   finish     sends the final positions, and waits for those of the peers that stop too
+ * The protocol of a clean stop, for both the stopping node and its peers.
+ * It leaves a stop record on each peer that shares slots with the node (stop-records.ts). The stopping node calls, in order:
+ * - `announce`, before it hands its slots over. This notifies the peers.
+ * - `drain`, which gives up the lease and replicates the last entries.
+ *   If peers are stopping too, it waits for their last entries.
+ * - `finish`, which sends the final log positions. If peers are stopping too, it waits for their positions.
  *
  * Invariants
- * 1. Final positions are sent only when this process neither makes nor takes entries any more.
- * 2. Every wait has a limit. A peer that misses the positions has no record, and the slots wait for this node.
+ * 1. Final positions are sent only after this process has stopped both writing and receiving log entries.
+ * 2. Every wait has a timeout. A peer that misses the positions has no stop record, so its slots wait for this node to return.
  * 3. Nothing is sent below feature level 4.
  */
 
@@ -35,13 +36,16 @@ import { waitForProgress } from "../streams/follower-waits.ts";
 import type { ReplicationLeader } from "../streams/leader.ts";
 import type { StopRecords } from "./stop-records.ts";
 
-/** Pods that are deleted together get their signals within about this time. */
+/**
+ * How long a stopping node waits to see whether its peers are stopping too.
+ * Pods that are deleted together get SIGTERM within about this time.
+ */
 const SIGNAL_SKEW_MS = 1000;
 /** How long a node waits for its followers to acknowledge its last entries. */
 const LAST_ENTRIES_MS = 1000;
 /**
- * How long a stopping node waits for peers that are also stopping. They may wait 5 s for a manager, and 5 s for clients and
- * followers.
+ * How long a stopping node waits for the last entries of peers that are also stopping.
+ * It covers such a peer's own waits: up to 5 s for a manager, and up to 5 s for its clients and followers.
  */
 const PEERS_LIMIT_MS = 10_000;
 /** How long a stopping node waits for its peers to store its final positions. */
@@ -85,7 +89,7 @@ export class CleanStop {
     this.#deps = deps;
   }
 
-  /** For the links that this node dialled. */
+  /** The message handlers and link callbacks for this node's outgoing links. */
   readonly dialled = {
     handlers: {
       finalPositionsKept: (channel: Channel): void => {
@@ -105,7 +109,7 @@ export class CleanStop {
     },
   };
 
-  /** For the links that this node accepted. */
+  /** The message handlers and link callbacks for incoming links from peers. */
   readonly accepted = {
     handlers: {
       stopping: (channel: Channel, _id: number, { isDrained }: Stopping): void => {
@@ -126,15 +130,15 @@ export class CleanStop {
   };
 
   /**
-   * Loads the stop records. On a restored volume they are discarded, because the volume may have lost promises that would void
-   * them.
+   * Loads the stop records, or discards them if the volume was restored from an older copy.
+   * A record becomes invalid when the local replica promises a new term, and a restored volume may have forgotten that promise.
    */
   start(isRestored: boolean): void {
     const nodes = this.#deps.source.current()?.nodes;
     this.#deps.own?.records.load((node) => !isRestored && (nodes?.get(node)?.state ?? "retired") !== "retired");
   }
 
-  /** See HeartbeatRequest. */
+  /** Returns the stop records that this node holds for its peers, for the heartbeat to the manager. */
   listRecords(): StopRecordReport[] {
     return this.#deps.own?.records.report() ?? [];
   }

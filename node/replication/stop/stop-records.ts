@@ -1,15 +1,18 @@
 /**
- * The stop records on this node: for each peer that stopped cleanly, where the logs of its replicas ended. A replica here whose
- * log ends at the same entry has all that the peer had, and may replace it (docs/decisions/0049-stop-records.md).
+ * Stores this node's stop records. Each says where a peer's logs ended when that peer stopped cleanly.
+ * A local replica whose log ends at the same entry has all of the peer's writes, and may take over from it
+ * (docs/decisions/0049-stop-records.md).
  *
  * A record is the file `stop-record.<node id>` in the data directory. Example:
  *   {"startId":"5f0c…","slots":[[1,3,17,0,4,250,305419896]]}
- * A slot is [table, slot, the replica here, the term that it had promised, and term, index and CRC of the peer's last entry].
+ * Each element of `slots` is [table, slot, local replica id, that replica's promised term, term, index, CRC].
+ * The last three values identify the peer's last entry.
  *
  * Invariants
- * 1. A record names one process of the peer. The manager ignores it once another process has registered.
- * 2. Without a manager, a peer leads only after this replica has promised it a term. Any new promise voids the record's slot.
- * 3. Both are checked when the record is used, so a file that could not be removed does no harm. Neither does a lost one.
+ * 1. A record applies to one process of the peer. The manager ignores it once the peer has restarted and registered again.
+ * 2. Without a manager, the restarted peer can lead only after the local replica has promised it a term.
+ *    So any new promise invalidates the record for that slot.
+ * 3. Rules 1 and 2 are checked whenever a record is used, so a stale file is harmless. Losing a file is safe too.
  */
 
 import { join } from "node:path";

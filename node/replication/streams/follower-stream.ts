@@ -1,19 +1,20 @@
 /**
  * A follower's stream for one slot. It opens the stream at the leader, appends the entries, and reopens the stream when it ends.
- * A candidate uses the same stream to fetch newer entries from another replica.
+ * A replica that is about to lead (a candidate) uses the same class to fetch newer entries from another replica.
  *
  * ```
- * disconnected → opening → streaming    the usual life
- *                → probing → (cut) → opening
- *                → copying → (installed) → opening
- * any of these → waiting (backoff) → opening;   the link is lost → disconnected
+ * disconnected → opening → streaming                     the logs match
+ *                        → probing → cutting → opening   the logs diverge, so this one is truncated
+ *                        → copying → opening             a snapshot is installed
+ * after a failure: waiting (backoff) → opening
+ * after the link is lost: disconnected
  * ```
  * Invariants
- * 1. Only messages of the present stream and of the replica's own term change anything.
- * 2. The log changes by appendFromLeader, cutBehind and an installed snapshot, one at a time.
+ * 1. Messages of an earlier stream or of another term are ignored.
+ * 2. Only one operation changes the log at a time: `appendFromLeader`, `cutBehind`, or the installation of a snapshot.
  * 3. An entry is acknowledged only once it is in the log file.
- * 4. A new copy begins only after the data that the last one left behind are deleted, so the disk holds a slot at most twice.
- *    A candidate does not wait for that, because its slot is not served meanwhile.
+ * 4. A new snapshot is accepted only after the previous copy's leftover data are deleted, so the disk holds a slot at most twice.
+ *    A candidate skips that wait, because its slot is unavailable until it leads.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -42,8 +43,8 @@ import type { GroupGate } from "./group-gate.ts";
 import { HeldEntries } from "./held-entries.ts";
 
 /**
- * The most bytes of entries in flight to one replica. 1 MiB takes a millisecond at 1 GB/s, and the windows of 64 slots fill a
- * link's queue.
+ * The flow-control window: the most unacknowledged bytes of entries that a leader may send to one replica.
+ * Sending 1 MiB takes a millisecond at 1 GB/s. A link's send queue holds the windows of 64 slots.
  */
 const WINDOW_BYTES = 1024 * 1024;
 /** An entry above this size is checksummed and written in steps, one step per turn. */
@@ -51,21 +52,21 @@ const STEPPED_FROM_BYTES = 2 * 1024 * 1024;
 /** The backoff for reopening a stream. It starts short, because the leader may be just about to learn its role. */
 const RETRY: BackoffOptions = { initialMs: 20, maxMs: 2000 };
 /**
- * After a learner's copy fails, its backoff starts at this attempt number.
- * A brief problem then does not count as three failed copies.
+ * After a learner's copy fails, its retry backoff jumps to this attempt number, which skips the shortest delays.
+ * Otherwise, one brief problem could fail three copies in quick succession, and look like a lasting failure.
  */
 const FAILED_COPY_ATTEMPTS = 6;
 /** The longest pause after copies that keep failing on this node, for example on a full disk. */
 const MAX_COPY_PAUSE_MS = 30_000;
 /**
- * A follower keeps up while it lacks no entry older than this. Some slack is needed, because under steady writes entries are
- * always in flight.
+ * A follower counts as keeping up while it lags by at most this time.
+ * Requiring no lag at all would not work, because under steady writes some entries are always in flight.
  */
 const KEEP_UP_MS = 500;
 
 export type FollowerState = "disconnected" | "opening" | "streaming" | "probing" | "cutting" | "copying" | "waiting";
 
-/** What a stream needs of the follower that holds it. */
+/** The services that `ReplicationFollower` provides to each of its streams. */
 export interface FollowerStreamHost {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -76,14 +77,14 @@ export interface FollowerStreamHost {
   readonly totals: CopyTotals;
   readonly gate: GroupGate;
   readonly isLearner: (log: ReplicaLog) => boolean;
-  /** A learner has caught up. */
+  /** Called when a local learner has caught up with its leader. */
   readonly onLearned: () => void;
   /** Records that the replica is in sync at this moment. Called just before it may fall behind. */
   noteWhole(log: ReplicaLog): void;
   /** Registers the stream to receive its messages from the channel. Returns the stream's new id. */
   register(stream: FollowerStream, channel: Channel): number;
   unregister(stream: FollowerStream, channel: Channel): void;
-  /** The stream's position is to be acknowledged at the end of the turn. */
+  /** Schedules an acknowledgement of the stream's position, which is sent to the leader at the end of the turn. */
   acknowledge(stream: FollowerStream, channel: Channel): void;
 }
 
@@ -106,14 +107,17 @@ export class FollowerStream {
    * still be waiting to be written.
    */
   #sentIndex = 0;
-  /** A last index that the leader has reported and this log has not reached yet, with the time of that report. */
+  /** The index that this log is catching up to, used to measure its lag. It was the leader's last index at the time `reportedMs`. */
   #goal: { readonly index: number; readonly reportedMs: number } | undefined;
-  /** The `reportedMs` of the latest `#goal` that this stream has reached. */
+  /** This log has every entry that the leader had reported by this monotonic time. It advances whenever `#goal` is reached. */
   #reachedMs = Number.NEGATIVE_INFINITY;
   #hasCaughtUp = false;
-  /** A snapshot came over this link, and the replica has not caught up since. */
+  /** True from the installation of a snapshot until the replica has caught up, or the link closes. */
   #isBehindCopy = false;
-  /** A snapshot was declined until the data that the last copy left behind are deleted. */
+  /**
+   * True after this replica has declined a snapshot because the previous copy's leftover data are still on disk.
+   * The stream reopens once they are deleted.
+   */
   #awaitsDeletion = false;
   #state: FollowerState = "disconnected";
   #channel: Channel | undefined;
@@ -187,7 +191,7 @@ export class FollowerStream {
     this.#open();
   }
 
-  /** The link is gone, or belongs to a node that does not lead the slot any more. */
+  /** Detaches the stream from its link. Call it when the link has closed, or when the peer no longer leads the slot. */
   disconnected(): void {
     // Append the pending large entry before leaving. The leader may have died, and this may be the entry's only copy.
     if (this.#preparing !== undefined && this.#channel?.isOpen === false) this.#append(this.#preparing);
@@ -210,13 +214,14 @@ export class FollowerStream {
   }
 
   onBinlogSync(message: BinlogSync): void {
-    // Append a pending large entry first, to keep the order. This is only a safeguard, because such an entry fills the leader's
-    // window.
+    // If a large entry is still being prepared, append it now, so that entries stay in order.
+    // This should not happen: such an entry fills the flow-control window, so the leader sends no more until it is acknowledged.
     if (this.#preparing !== undefined) this.#append(this.#preparing);
     if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "streaming")) return;
     if (this.isInSync) this.#host.noteWhole(this.log);
     this.unledSinceMs = undefined;
-    // The log matches the leader's, so stop retaining entries that might have had to be saved as lost writes.
+    // A former leader retains its unreplicated entries, in case they must be saved as lost writes.
+    // The new leader has now accepted this log as matching its own, so release them.
     if (this.#state === "opening" && !this.isFetch) this.log.setFollowerProgress(progressOf([]));
     if (this.#state === "opening") this.log.dropPartialCopy();
     const isFirst = this.#state === "opening";
@@ -241,7 +246,10 @@ export class FollowerStream {
     if (this.#state === "streaming") this.log.commit(Math.min(index, this.acknowledged.appendedIndex));
   }
 
-  /** In a consistent table only durable entries count, so they are synced at once, whatever the fsync policy. */
+  /**
+   * Syncs the log and then acknowledges it, in a consistent table. It ignores the fsync policy,
+   * because only synced entries count towards a commit.
+   */
   #confirm(): void {
     this.onCommit(this.#commitIndex);
     if (this.#isSyncing) return;
@@ -260,8 +268,9 @@ export class FollowerStream {
   take(entries: readonly Buffer[]): void {
     const last = entries.at(-1);
     if (last === undefined) return;
-    // An entry of a group is not appended in steps, because the group must be appended at once.
-    // Neither is an entry with held entries after it, because nothing may be appended during the steps.
+    // Append a large entry in steps over several turns, with two exceptions.
+    // The entries of a multi-slot transaction must all be appended at once.
+    // And if more entries are queued in `held`, they could be appended before the steps have finished.
     const isStepped = last.length > STEPPED_FROM_BYTES && !isGrouped(last) && this.held.isEmpty;
     if (isStepped) void this.#prepareAndAppend(entries);
     else this.#append(entries);
@@ -272,7 +281,10 @@ export class FollowerStream {
     this.#reopen();
   }
 
-  /** Counts entries that a learner catches up with. False where its disk has no room for them. */
+  /**
+   * Checks that the disk has room for entries that a learner receives while it catches up, and adds them to the copy's progress.
+   * If there is no room, it aborts the copy and returns false.
+   */
   #admitCopied(entries: readonly Buffer[]): boolean {
     const sizeBytes = entries.reduce((sum, { length }) => sum + length, 0);
     const refusal = this.log.refuseCopy(sizeBytes);
@@ -292,8 +304,9 @@ export class FollowerStream {
     this.#isBehindCopy = false;
     this.copy.failure = undefined;
     if (!this.isLearner) return;
-    // Sync now, because the replica that this learner replaces may have had these entries on disk.
-    // A failed sync stops the node anyway.
+    // Sync now, because the manager will soon drop the replica that this learner replaces,
+    // which may have had these entries on disk.
+    // The rejection can be ignored, because a failed sync stops the node anyway.
     this.log.whenDurable().catch(() => undefined);
     this.#host.onLearned();
   }
@@ -512,7 +525,8 @@ export class FollowerStream {
 
   #cut(position: Pick<LogPosition, "index">): void {
     this.#state = "cutting";
-    // Truncating this log tears the table, because the other slots still have their parts of the removed transactions.
+    // Mark the table's local slots as torn. The truncation may remove this slot's part of a transaction whose other parts remain
+    // in other slots.
     if (!this.isFetch) this.#host.gate.noteJump(this.log);
     this.#occupy(async () => {
       try {

@@ -1,6 +1,6 @@
 /**
- * WAIT on one leader. It compares the followers' acknowledgements with each log's end at the start of the wait.
- * A follower counts while its stream is open and its log has that entry. The entry need not be synced to disk.
+ * Implements WAIT for the slots that this node leads. The target in each slot is the log's last entry when the wait began.
+ * A follower counts if its stream is open and it has acknowledged that entry. It need not have synced the entry to disk.
  * Invariant: a wait ends when its count is reached, it times out, its signal aborts, or this node stops leading one of its slots.
  */
 
@@ -51,7 +51,10 @@ export async function waitForFollowers(
   return smallest(counts());
 }
 
-/** Resolves when `isOver` holds after a follower's progress, at the timeout (0: none), or when the signal aborts. */
+/**
+ * Waits until `isOver` returns true, checking it whenever `source` reports progress.
+ * It also resolves when the signal aborts, or after `timeoutMs`. A `timeoutMs` of 0 means no timeout.
+ */
 export async function waitForProgress(
   isOver: () => boolean,
   options: { readonly timeoutMs: number; readonly signal?: AbortSignal },

@@ -1,10 +1,10 @@
 /**
- * The following side of replication on one node: one stream for each replica that follows, over the link that this
- * node dialled to the leader's node.
+ * The follower side of replication on one node. Each local follower has one stream,
+ * on this node's outgoing link to the slot's leader.
  *
  * Invariants
- * 1. Ids of streams are never used twice on one channel, so a message of an ended stream finds nobody.
- * 2. Acknowledgements of all streams of a channel go out together, once a turn.
+ * 1. A stream id is never reused on a channel, so a late message for a closed stream is ignored.
+ * 2. The acknowledgements of all streams on a channel are sent together, once per turn.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -43,11 +43,11 @@ export interface ReplicationFollowerDeps {
   readonly heardMs?: (node: NodeId) => number | undefined;
   /** Whether the replica is a learner. Defaults to false. */
   readonly isLearner?: (log: ReplicaLog) => boolean;
-  /** A learner has caught up. */
+  /** Called when a local learner has caught up with its leader. */
   readonly onLearned?: () => void;
   /** Called before the replica receives a snapshot. */
   readonly onCopy?: (log: ReplicaLog) => void;
-  /** See GroupGateDeps. */
+  /** Called when local slots of the replica's table become torn, which means that they may have only part of a transaction. */
   readonly onTear?: (log: ReplicaLog) => void;
 }
 
@@ -59,7 +59,7 @@ export interface FollowingStatus {
   readonly leader: NodeId;
   readonly state: FollowerState;
   readonly isInSync: boolean;
-  /** See FollowerStream. */
+  /** Whether the replica is streaming, and lags behind its leader by at most `KEEP_UP_MS` (follower-stream.ts). */
   readonly keepsUp: boolean;
   readonly isLearner: boolean;
   /** Whether the replica may lack its part of a transaction that another local slot has (group-gate.ts). */
@@ -71,7 +71,10 @@ export interface FollowingStatus {
    * Meaningful only while it is not in sync.
    */
   readonly wholeMs: number;
-  /** See FollowerStream. */
+  /**
+   * When the supposed leader began to refuse this replica's streams with `notLeader`, in monotonic ms.
+   * Undefined after any other answer.
+   */
   readonly unledSinceMs: number | undefined;
 }
 
@@ -105,7 +108,7 @@ interface ChannelStreams {
 const DURABLE_TICK_MS = 1000;
 /** A failing copy is reported after this many failures. A single failure is normal, for example in a burst of writes. */
 const REPORTED_FAILURES = 2;
-/** Acknowledgements in one message: 20 bytes each, so that a message stays within a frame. */
+/** The most acknowledgements in one message. At 20 bytes each, they fit in one frame of the peer protocol. */
 const MAX_ACKS_PER_MESSAGE = 50_000;
 
 export class ReplicationFollower {
@@ -251,13 +254,16 @@ export class ReplicationFollower {
     );
   }
 
-  /** Undefined if the replica does not follow. */
+  /** Returns the replica's replication progress, or undefined if it is not following any node. */
   statusOf(log: ReplicaLog): FollowingStatus | undefined {
     const stream = this.streamOf(log.table, log.slot);
     return stream?.log === log ? this.#describe(stream, this.leaderOf(log.table, log.slot) as NodeId) : undefined;
   }
 
-  /** Whether the replica has executed all that its leader is known to have. It allocates nothing, unlike `statusOf`. */
+  /**
+   * Whether the replica has applied every entry that its leader has reported, and is not torn.
+   * Unlike `statusOf`, it allocates nothing.
+   */
   isCurrent(log: ReplicaLog): boolean {
     const stream = this.streamOf(log.table, log.slot);
     return stream?.log === log && stream.isInSync && stream.lagEntries === 0 && !this.gate.isTorn(log);
@@ -281,7 +287,7 @@ export class ReplicationFollower {
     };
   }
 
-  /** The learners that have begun their copies, or have failed to. */
+  /** Returns the copy progress of each local learner that has received data or has had a failure. */
   copies(): CopyReport[] {
     const copies: CopyReport[] = [];
     for (const { followed } of this.#peers.values()) {
@@ -294,7 +300,10 @@ export class ReplicationFollower {
     return copies;
   }
 
-  /** The followers whose copies keep failing. Learners are in `copies`. */
+  /**
+   * Returns the local followers that have repeatedly failed to copy their slot.
+   * Learners are left out, because `copies()` reports their failures.
+   */
   failingCopies(): { readonly table: TableId; readonly reason: string }[] {
     const failing = [];
     for (const { followed } of this.#peers.values()) {

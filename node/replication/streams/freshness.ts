@@ -13,7 +13,10 @@ export const FRESH_MS = 500;
 interface Progress {
   /** The follower has executed every entry that the leader had reported by this monotonic time. */
   wholeMs: number;
-  /** A last index that the leader has reported and the follower has not executed yet, with the time at which a read saw it. */
+  /**
+   * The next index that the follower must apply to advance `wholeMs`.
+   * It was the leader's last reported index at the time `seenMs`.
+   */
   goal: { readonly index: number; readonly seenMs: number } | undefined;
 }
 

@@ -1,13 +1,14 @@
 /**
- * Makes a follower append all entries of a transaction over several slots (a group) at once. Each slot has its own stream.
- * An entry of a group is therefore held at the head of its stream, until the group's other entries are at the heads of theirs.
+ * Makes a follower append a multi-slot transaction atomically. The transaction's entries, one for each slot, are called a group.
+ * They arrive on separate streams. So each is held at the head of its stream,
+ * until all the others have reached the heads of theirs.
  *
  * Invariants
- * 1. All streams have the leader's order, so the oldest held group always becomes complete.
- * 2. A group does not wait for a slot that is being copied. That slot is then torn until it has caught up. After a snapshot or
- *    a truncation of one slot, all slots of the table are torn in the same way.
- *    A node with a torn slot is not promoted, and no candidate takes its snapshots.
- * 3. A candidate that fetches never appends only part of a group.
+ * 1. All streams deliver entries in the leader's order, so the oldest held group always becomes complete.
+ * 2. A group does not wait for a slot that is receiving a snapshot. That slot is then torn until it has caught up.
+ *    Installing a snapshot or truncating a log in one slot makes all slots of the table torn.
+ *    A failover does not choose a node with a torn slot, and a new leader does not fetch snapshots from it.
+ * 3. A replica that fetches entries before it leads never appends only part of a group.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -20,8 +21,9 @@ import { slotKey } from "../channel.ts";
 import type { HeldEntries, HeldHead } from "./held-entries.ts";
 
 /**
- * How long a group waits for a slot whose stream is not running, while the leader still answers.
- * After a broken link, all streams reopen within moments.
+ * How long a transaction waits for its entry in a slot whose stream is down, while the leader is still answering.
+ * It is then appended without that entry.
+ * This is long enough for all streams to reopen after a reconnect.
  */
 const HOLD_MS = 1000;
 const RECHECK_MS = 100;
@@ -55,33 +57,41 @@ export interface GroupGateDeps {
 }
 
 /**
- * The state of one entry of a group.
+ * The state of one slot's entry of a multi-slot transaction (a group).
  * - `present`: the group need not wait for the entry, usually because it is already in its slot's log.
- * - `next`: the entry is at the head of its stream.
- * - `awaited`: the entry may still arrive.
- * - `owed`: the group is appended without the entry.
- * - `dead`: no log will ever have the entry.
+ * - `next`: the entry has arrived, and is the next that its stream will append.
+ * - `awaited`: the entry may still arrive, so the group waits.
+ * - `owed`: the group is appended without the entry. The entry's slot is torn until it catches up.
+ * - `dead`: the entry is lost, and no log will ever have it.
  */
 type Member = "present" | "next" | "awaited" | "owed" | "dead";
 
 /**
- * Caches the result of `#walk` for streams whose group is incomplete.
- * Otherwise each of those streams would walk the group's whole ring of links.
+ * Caches the result of `#walk` for streams that wait for an incomplete transaction.
+ * Without it, each of the transaction's streams would visit all the others again.
  */
 type Stuck = Map<GatedStream, Member>;
 
 export class GroupGate {
   readonly #deps: GroupGateDeps;
-  /** For each slot, the streams whose held entry links to an entry of that slot. */
+  /**
+   * The streams to recheck when a slot makes progress, by `slotKey`.
+   * Each holds part of a transaction whose next part is in that slot.
+   */
   readonly #waiting = new Map<number, Set<GatedStream>>();
-  /** For each slot, the latest entry that was missing when its group was appended. */
+  /**
+   * For each slot, the newest entry that it lacked when the rest of the entry's transaction was appended.
+   * The slot is torn until it catches up.
+   */
   readonly #owed = new Map<number, GroupLink>();
-  /** The held entries of fetches whose groups can never become complete. */
+  /** The entries at which a future leader's fetch is stuck permanently, because another part of their transaction is lost. */
   readonly #deadEnds = new WeakSet<HeldHead>();
   readonly #jumpCounts = new Map<TableId, number>();
   /**
-   * `#openedAt` is the table's jump count (see `noteJump`) when each stream was opened.
-   * `#provenAt` is that value for the last stream on which each replica has caught up.
+   * These maps show whether a replica has caught up since its table's last snapshot or truncation.
+   * `#jumpCounts` counts those events.
+   * `#openedAt` holds the count at the time when each stream was opened. It is copied to `#provenAt` when the stream catches up.
+   * A replica is torn while its `#provenAt` is below the current count.
    */
   readonly #openedAt = new WeakMap<GatedStream, number>();
   readonly #provenAt = new WeakMap<ReplicaLog, number>();
@@ -104,7 +114,10 @@ export class GroupGate {
     return this.#isOwed(log) || (this.#provenAt.get(log) ?? 0) < (this.#jumpCounts.get(log.table) ?? 0);
   }
 
-  /** Whether a fetch is stuck at a transaction that can never be completed, because another slot has continued without its part. */
+  /**
+   * Whether a future leader's fetch is stuck at a transaction that can never become complete.
+   * That happens if another slot has moved on to a newer term without its part of the transaction.
+   */
   isAtDeadEnd({ held: { head } }: GatedStream): boolean {
     return head !== undefined && this.#deadEnds.has(head);
   }
@@ -138,7 +151,10 @@ export class GroupGate {
     for (const waiting of this.#takeWaiting(slotKey(stream.log.table, stream.log.slot))) due.add(waiting);
   }
 
-  /** Appends the complete groups at the heads of the `due` streams. Each append may add more streams to `due`. */
+  /**
+   * Appends each complete transaction that one of the `due` streams is waiting at.
+   * An append can unblock other streams, which are added to `due`.
+   */
   #appendGroups(due: Set<GatedStream>): void {
     const stuck: Stuck = new Map();
     for (const stream of due) {
@@ -153,7 +169,10 @@ export class GroupGate {
     }
   }
 
-  /** Returns the streams whose heads form the group of `first`, or undefined if that group cannot be appended now. */
+  /**
+   * Returns the streams that hold the parts of the transaction at which `first` is waiting,
+   * or undefined if it cannot be appended yet.
+   */
   #findGroup(first: GatedStream, stuck: Stuck): readonly GatedStream[] | undefined {
     const { group, end, link } = this.#walk(first, stuck);
     if (link === undefined || end === "awaited" || end === "next" || (end === "dead" && first.isFetch)) {
@@ -168,7 +187,11 @@ export class GroupGate {
     return group;
   }
 
-  /** Follows the links from a stream's head, until they lead back to it or to an entry that is not a head. */
+  /**
+   * Collects the streams that hold the parts of the transaction at which `first` is waiting.
+   * Each part links to the next, in a ring.
+   * The walk stops when it is back at `first`, or at a part that is not at the head of its stream. `end` is that part's state.
+   */
   #walk(first: GatedStream, stuck: Stuck): { group: GatedStream[]; end: Member; link: GroupLink | undefined } {
     const group = [first];
     for (let link = first.held.head?.next; link !== undefined; link = group.at(-1)?.held.head?.next) {
@@ -195,8 +218,9 @@ export class GroupGate {
     const log = this.#deps.findLog(first.log.table, link.slot);
     if (log === undefined || hasEntry(log, link)) return "present";
     if (first.isFetch) return log.role === "leader" || log.last.term > link.term ? "dead" : "awaited";
-    // Give up on the entry only if the leader is still answering. A dead leader sends no more parts, and appending without them
-    // would tear the node that must take over.
+    // Stop waiting for the missing entry only if the leader has answered HOLD_MS or more after the wait began.
+    // If the leader is dead, the entry never comes. Appending the rest would leave this node torn,
+    // so that it could not take over.
     const isLate = this.#deps.leaderHeardMs(first.log) >= first.held.sinceMs + HOLD_MS;
     return isLate || other?.state === "copying" || this.#owed.has(slotKey(log.table, log.slot)) ? "owed" : "awaited";
   }
@@ -237,8 +261,9 @@ export class GroupGate {
   }
 
   /**
-   * Reopens the streams that predate their table's latest jump. A new stream learns a log end that is at least as recent as the
-   * snapshot. Catching up to that end proves that the slot is not torn.
+   * Reopens the streams that were opened before their table's last snapshot or truncation.
+   * On a new stream, the leader reports its current last index, which is at least as recent as that event.
+   * A slot that reaches this index has its part of every earlier transaction, and is no longer torn.
    */
   #reopenUnproven(): void {
     if (this.#jumpCounts.size === 0) return;

@@ -14,7 +14,10 @@ export interface HeldHead {
 const header = new EntryHeader();
 const NONE: readonly Buffer[] = [];
 
-/** The stream's window bounds the held entries, because they are not acknowledged until they are appended. */
+/**
+ * A stream's queue of entries that wait for the rest of a transaction.
+ * Flow control bounds the queue, because entries are acknowledged only after they are appended.
+ */
 export class HeldEntries {
   /** The first held entry, once `takePlain` has found that it belongs to a group. */
   head: HeldHead | undefined;
@@ -73,8 +76,9 @@ export class HeldEntries {
 }
 
 /**
- * Whether the entry must wait for its group. An entry that is too short does not, and the log then rejects it.
- * A noop does not either, because its link matters only in elections.
+ * Whether the entry is part of a multi-slot transaction, and must wait for the other parts.
+ * Returns false for a truncated entry, so that the log rejects it. Also returns false for a noop, whose link to another slot
+ * matters only in elections.
  */
 function isOfGroup(body: Buffer): boolean {
   return isGrouped(body) && body[0] !== KIND_NOOP && body.length >= ENTRY_HEADER_BYTES + GROUP_LINK_BYTES;

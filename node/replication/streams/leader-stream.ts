@@ -27,7 +27,10 @@ import { viewLog } from "../log-view.ts";
 import type { CopyThrottle } from "../snapshots/copy-throttle.ts";
 import { SnapshotSender } from "../snapshots/sender.ts";
 
-/** Entries of one message, bytes: large enough to be cheap, small enough that slots share a link fairly. */
+/**
+ * The target size of the entries in one message. It is large enough to keep the overhead low,
+ * and small enough for slots to share a link fairly.
+ */
 const MESSAGE_BYTES = 128 * 1024;
 /** How often a paused copy checks whether it may begin. */
 const PAUSE_POLL_MS = 500;
@@ -36,14 +39,17 @@ export interface LeaderStreamOptions {
   readonly id: number;
   readonly channel: Channel;
   readonly log: ReplicaLog;
-  /** The term that the log's replica leads in. */
+  /** The stream's term. That is the leader's term, or in a fetch the term in which the fetching replica is about to lead. */
   readonly term: number;
   /** The end of the log when, or soon after, this replica began to lead in `term`. Undefined for a fetch. */
   readonly startedAt: LogPosition | undefined;
   readonly epoch: number;
   readonly track: FollowerTrack;
   readonly snapshots: Gate;
-  /** Paces new snapshots after the log has outrun a copy. Absent for a fetch, because its slot takes no writes. */
+  /**
+   * Delays the next snapshot if the last one was useless, because the log entries after it had been deleted by then.
+   * Absent when a future leader fetches entries, because the slot takes no writes during a fetch.
+   */
   readonly retries?: { readonly backoff: CopyBackoff; readonly clock: Clock; sample(): LogSample };
   /** The limits for copying to a learner. They apply until it has caught up or is no longer a learner. */
   readonly learner?: { readonly copies: Gate; readonly throttle: CopyThrottle; isStill(): boolean } | undefined;
@@ -60,8 +66,9 @@ export class LeaderStream {
   #pauseTimer: Timer | undefined;
   #isClosed = false;
   /**
-   * While a learner catches up, each newly logged byte lets one byte bypass the throttle. So the learner catches up however fast
-   * clients write. This is the value of `log.appendedBytes` up to which that allowance has been used.
+   * Tracks how much a learner may receive beyond the bandwidth limit: one byte for each byte that the slot logs meanwhile.
+   * This lets the learner catch up however fast clients write. The remaining allowance is `log.appendedBytes - #usedBytes`.
+   * Undefined while the stream is not throttled.
    */
   #usedBytes: number | undefined;
   #isQueued = false;
@@ -130,8 +137,9 @@ export class LeaderStream {
   }
 
   /**
-   * Sends a probe with only the position at which this leader's term began.
-   * The log no longer reaches back that far, but this position is enough for the follower to save its lost writes.
+   * Sends the follower the position at which this leader's term began, as a probe with a single position.
+   * A normal probe is impossible, because the leader has deleted that part of its log.
+   * The follower can still save its later entries as lost writes.
    */
   #probeStart(): void {
     const { channel, id, term, track, startedAt, onProgress } = this.#options;
@@ -262,13 +270,15 @@ export class LeaderStream {
     const { channel, id, track, learner, retries, onProgress } = this.#options;
     const isStreaming = track.mode === "streaming";
     const isOutrun = cause === "logGone" && track.isBehindCopy(isStreaming ? track.sentIndex : this.#openedAtIndex);
-    // The snapshot must be newer than `lastIndex`. If the follower was not streaming, its last entry may differ from the
-    // leader's, so a snapshot at that same index is useful too.
+    // The snapshot's index must be above `lastIndex`, which is normally the follower's last index.
+    // Subtract 1 if the follower was not streaming. Its last entry may then differ from the leader's,
+    // so a snapshot at that same index helps too.
     const lastIndex = isStreaming ? track.sentIndex : Math.max(0, this.#openedAtIndex - 1);
     assert(this.#sender === undefined, "a stream carries at most one snapshot");
     track.become("copying");
     if (isOutrun && retries?.backoff.noteOutrun(retries.sample())) {
-      // The follower reports this reason to the manager and opens a new stream, which then waits.
+      // Abort first, so that the follower reports the failure to the manager.
+      // It then opens a new stream, on which the pause takes place.
       channel.send("snapshotAbort", id, { text: logOutrunText(learner?.isStill() === true) });
     } else this.#afterPause(retries?.backoff.takePause(), () => this.#sendSnapshot(cause, lastIndex));
     onProgress();

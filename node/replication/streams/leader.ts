@@ -36,14 +36,11 @@ import { CopyThrottle } from "../snapshots/copy-throttle.ts";
 import type { FollowerProgressSource, WaitTarget } from "./follower-waits.ts";
 import { LeaderStream } from "./leader-stream.ts";
 
-/**
- * The most snapshots that are sent at once. Each reads the database and fills a window, so more would only compete for the disk
- * and the link.
- */
+/** The most snapshots that are sent at once. Each one already keeps the disk and the link busy, so more would only compete. */
 const MAX_SNAPSHOTS = 4;
 /**
- * Only slots of at least this size count towards `maxConcurrentMoves` when copied to a learner.
- * Smaller slots do not wait for them.
+ * The size from which a slot's copy to a learner counts towards `maxConcurrentMoves`.
+ * Smaller slots have their own queue, so they do not wait for large ones.
  */
 const LARGE_SLOT_BYTES = 64 * 1024 * 1024;
 
@@ -55,7 +52,7 @@ export interface FollowerLag {
   readonly node: NodeId;
   readonly mode: FollowerMode;
   readonly isInSync: boolean;
-  /** Entries of the leader's log that the follower's log has not got. */
+  /** The number of entries in the leader's log that the follower has not acknowledged. */
   readonly lagEntries: number;
   readonly appendedIndex: number;
   readonly durableIndex: number;
@@ -89,7 +86,10 @@ export class ReplicationLeader implements FollowerProgressSource {
   /** The streams of `#channels` that are fetches, by channel and `slotKey`. */
   readonly #fetches = new Map<Channel, Map<number, LeaderStream>>();
   readonly #snapshots = new Gate(MAX_SNAPSHOTS);
-  /** Copies to learners have their own gates. They are throttled, so other snapshots must not queue behind them. */
+  /**
+   * The concurrency limits for copies to learners. They are separate from `#snapshots`, so that a follower's snapshot never waits
+   * behind a throttled copy.
+   */
   readonly #smallCopies = new Gate(MAX_SNAPSHOTS);
   readonly #largeCopies = new Gate(MAX_SNAPSHOTS);
   readonly #throttle: CopyThrottle;
@@ -190,7 +190,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     this.#updateFollowers(slot, wanted);
   }
 
-  /** This node does not lead the slot any more. */
+  /** Stops replicating a slot that this node no longer leads, and closes its followers' streams. */
   unlead(table: TableId, slot: number): void {
     this.#end(slotKey(table, slot), "notLeader");
   }
@@ -224,14 +224,14 @@ export class ReplicationLeader implements FollowerProgressSource {
   }
 
   /**
-   * See `FollowerProgressSource`.
+   * Returns how many followers have the entry at `target.index`, or undefined if this node does not lead the slot.
    * @param only if given, only this replica is counted.
    */
   countFollowersAt(target: WaitTarget, only?: ReplicaId): number | undefined {
     const slot = this.#slots.get(slotKey(target.table, target.slot));
     if (slot === undefined) return undefined;
-    // Decide by the newest topology which followers count. The manager relies on that as soon as this node knows the epoch, even
-    // before the roles are applied.
+    // Use the newest topology to decide which followers count, even if `slot.followers` has not been updated from it yet.
+    // Once this node knows an epoch, the manager assumes that acknowledgements are counted by that epoch's replicas.
     const assignment = this.#topology?.()?.assignments.get(target.table)?.[target.slot];
     const uncounted = assignment && uncountedOf(assignment);
     let count = 0;
@@ -279,8 +279,8 @@ export class ReplicationLeader implements FollowerProgressSource {
       follower.stream?.refuse(code, "the leadership of the slot has changed");
       assert(follower.stream === undefined, "a stream ends with its term");
     }
-    // Retain the entries that followers lack, until this log is known to match a new leader's.
-    // They may have to be saved as lost writes.
+    // Keep the log entries that some follower still lacks. If the next leader lacks them too, they must be saved as lost writes.
+    // They are released once this log is known to match the next leader's.
     const { needFrom } = progressOf([...slot.followers.values()].map(({ track }) => track));
     slot.log.setFollowerProgress({ ...progressOf([]), needFrom });
     this.#noteProgress();

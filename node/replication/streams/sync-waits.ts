@@ -41,7 +41,8 @@ export async function waitForSyncs(
   };
   const onProgress = (changed: () => void) => {
     const unsynced = options.leaderCount > 0 ? findUnsynced() : undefined;
-    // All slots share one log, so one sync covers them. A sync that fails ends the node by itself.
+    // All slots share one binlog, so syncing one slot syncs them all.
+    // A failure needs no handling here, because it stops the node.
     if (unsynced) replicas.find(unsynced.table, unsynced.slot)?.whenDurable().then(changed, changed);
     return source.onProgress(changed);
   };

@@ -1,6 +1,7 @@
 /**
- * The votes of one round of an election, and what the candidate must fetch because of them. Pure.
- * Unlike in Raft, a longer log refuses no vote. The candidate fetches the best log of each slot from those who voted.
+ * Counts the votes of one round of an election, and finds the logs that the winner must fetch. Pure.
+ * Unlike in Raft, a voter also votes for a candidate whose log is behind its own.
+ * The winner then fetches each slot's most up-to-date log from the nodes that voted for it.
  */
 
 import { assert } from "../../../base/assert.ts";
@@ -17,10 +18,14 @@ export interface BestLog extends VoterLog {
 
 /**
  * Whether the votes elect the candidate. A majority is normally enough.
- * Two more rules apply while a table is becoming consistent, until the logs show that an elected leader has taken over:
- * - The former leader must vote, because only it is sure to have all acknowledged writes. After a failover, its successor must.
- * - With `minInSyncReplicas`, enough replicas must vote that each acknowledged write is on at least one of them.
- * @param isSuspect the candidate's machine went down before a sync, so its own log may lack acknowledged writes.
+ *
+ * A table that is switching from asynchronous to consistent may have acknowledged writes that no majority has.
+ * So two more rules apply, until the logs show that an elected leader has taken over:
+ * - The asynchronous leader must vote, because only it is sure to have all those writes.
+ *   After a failover, that is the new leader.
+ * - With `minInSyncReplicas` = w, at most w votes may be missing. Then every such write is on a node that has voted.
+ * @param isSuspect whether the candidate's own log may have lost writes in a power cut.
+ * It then counts as missing in the second rule.
  */
 export function isWon(electorate: Electorate, votes: Votes, isSuspect = false): boolean {
   const { voters, majority, mark, leader, term, minInSync } = electorate;

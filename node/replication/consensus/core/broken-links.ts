@@ -15,7 +15,10 @@ export interface UncommittedTail {
   readonly links: readonly { readonly index: number; readonly to: GroupLink }[];
 }
 
-/** Returns the last index that each slot keeps. `tails` and the result are indexed by slot. */
+/**
+ * Returns the index after which each slot's log must be truncated, so that no remaining entry depends on a missing one.
+ * `tails` and the result are indexed by slot.
+ */
 export function findLastWhole(tails: readonly UncommittedTail[]): number[] {
   const ends = tails.map(({ commitIndex, terms }) => commitIndex + terms.length);
   const dependents = tails.map((): { slot: number; index: number; needs: number }[] => []);

@@ -15,7 +15,7 @@ export type TurnEnds = ReadonlyMap<number, number>;
 
 interface Batch {
   readonly ends: Map<number, number>;
-  /** The slots in which a majority has not yet been seen to have this turn's entries. */
+  /** The slots in which this turn's entries are still waiting for a majority. */
   readonly missing: number[];
   readonly sinceMs: number;
   entryCount: number;
@@ -97,7 +97,7 @@ export class CommitQueue {
     for (const settle of ready) settle(true);
   }
 
-  /** Settles every waiter with `isKept`. The uncommitted turns stay in the queue. */
+  /** Calls every waiter now, with success if `isKept` and otherwise with failure. The uncommitted turns stay in the queue. */
   settleAll(isKept: boolean): void {
     const waiters = [...this.#ready.splice(0), ...this.#batches.flatMap((batch) => batch.waiters.splice(0))];
     for (const settle of waiters) settle(isKept);

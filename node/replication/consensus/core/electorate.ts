@@ -16,7 +16,7 @@ export interface GroupName {
 
 export interface Voter {
   readonly node: NodeId;
-  /** One for each slot of the group. */
+  /** The ids of the node's replicas, one for each slot of the group, in slot order. */
   readonly replicas: readonly ReplicaId[];
 }
 
@@ -31,7 +31,11 @@ export interface Electorate {
   /** The term that the manager has recorded. An election must use a higher term. */
   readonly term: number;
   readonly leader: NodeId | undefined;
-  /** While the table is becoming consistent, the number of followers that have each previously acknowledged write. Otherwise 0. */
+  /**
+   * The table's `minInSyncReplicas` while it switches from asynchronous to consistent.
+   * Every write that was acknowledged before the switch is on that many followers.
+   * It is 0 at other times, and if an administrator has accepted data loss.
+   */
   readonly minInSync: number;
 }
 
@@ -39,7 +43,7 @@ export function groupOf({ tables }: Topology, { table, slot }: GroupName): Group
   return { table, slot: tables.get(table)?.leaders === "Together" ? 0 : slot };
 }
 
-/** Undefined where the topology has no such group. */
+/** Returns the group's voters and election settings in `topology`, or undefined if the topology has no such consensus group. */
 export function findElectorate(topology: Topology | undefined, name: GroupName): Electorate | undefined {
   const all = topology?.assignments.get(name.table) ?? [];
   const first = all[name.slot];
