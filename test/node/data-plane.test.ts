@@ -12,7 +12,7 @@ import { LOG_DIRECTORY, TABLE } from "../support/storage/test-log.ts";
 import { nodeIdOf } from "../support/topology-arbitrary.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-test("what was written is there after a stop, a kill and a loss of power", async () => {
+test("written data survives a clean stop, a kill and a power cut", async () => {
   let node = await new TestDataPlane(new TestDisk()).lead(3);
   for (let i = 0; i < 50; i++) await node.run(i % 3, "SET", `k${i}`, i);
   expect(await node.endTurn()).toBeUndefined();
@@ -33,7 +33,7 @@ test("what was written is there after a stop, a kill and a loss of power", async
   expect(node.fatals).toEqual([]);
 });
 
-test("a slot with peers is replayed once its role is known", async () => {
+test("the log of a replicated slot is replayed only once the replica's role is known", async () => {
   let node = await new TestDataPlane(new TestDisk()).lead(2);
   await node.run(0, "SET", "a", 1);
   await node.run(1, "SET", "a", 1);
@@ -46,7 +46,7 @@ test("a slot with peers is replayed once its role is known", async () => {
   expect(await node.run(1, "GET", "a")).toBe("$1\r\n1\r\n");
 });
 
-test("a dropped replica is gone after a crash, and its slot can be made anew", async () => {
+test("a dropped replica stays dropped after a crash, and a new replica of its slot starts empty", async () => {
   let node = await new TestDataPlane(new TestDisk()).lead(2);
   await node.run(0, "SET", "a", 1);
   await node.endTurn();
@@ -65,7 +65,7 @@ test("a dropped replica is gone after a crash, and its slot can be made anew", a
   expect(node.replica(0).replica).toBe(9);
 });
 
-test("segments go once what they hold is durable in the database", async () => {
+test("log segments are deleted once their entries are durable in the database", async () => {
   const node = await new TestDataPlane(new TestDisk(), { pinnedLogBytes: 30_000 }).lead(2);
   await node.run(1, "SET", "pinning", 1);
   for (let i = 0; i < 500; i++) {
@@ -81,7 +81,7 @@ test("segments go once what they hold is durable in the database", async () => {
   expect(await again.read(0, ["k3"])).toEqual([`$200\r\n${"x".repeat(200)}\r\n`]);
 });
 
-test("a stop leaves one segment, all of it in the database", async () => {
+test("a clean stop leaves one log segment and nothing to replay", async () => {
   const node = await new TestDataPlane(new TestDisk()).lead(2);
   for (let i = 0; i < 200; i++) {
     await node.run(i % 2, "SET", `k${i}`, "x".repeat(200));
@@ -95,7 +95,7 @@ test("a stop leaves one segment, all of it in the database", async () => {
   expect(await again.read(1, ["k1"])).toEqual([`$200\r\n${"x".repeat(200)}\r\n`]);
 });
 
-test("while the disk is full writes are refused and reads go on; it recovers by itself", async () => {
+test("a node with a full disk serves reads, and refuses writes until space is free again", async () => {
   const node = await new TestDataPlane(new TestDisk(), { watermarkBytes: 1000 }).lead(1);
   await node.run(0, "SET", "a", 1);
   await node.endTurn();
@@ -133,7 +133,7 @@ async function withClosedDatabase(): Promise<{ node: TestDataPlane; makeRoom: ()
   return { node, makeRoom };
 }
 
-test("a WATCH while a full disk keeps the database closed ends its EXEC with nil, and nothing else", async () => {
+test("a WATCH issued while a full disk keeps the database closed aborts only its own transaction", async () => {
   const { node, makeRoom } = await withClosedDatabase();
   const { shard } = node.replica(0);
   const routes = new Routes(nodeIdOf(1), node.clock);
@@ -147,7 +147,7 @@ test("a WATCH while a full disk keeps the database closed ends its EXEC with nil
   expect(await node.run(0, "GET", "a")).toBe("$1\r\n1\r\n");
 });
 
-test("a save resolves when all is in the database, however busy it is; calls meanwhile share the next one", async () => {
+test("save() resolves once earlier writes are in the database, and calls during a save share the next save", async () => {
   const node = await new TestDataPlane(new TestDisk()).lead(2);
   const { plane, clock } = node;
   await node.run(0, "SET", "a", 1);
@@ -171,7 +171,7 @@ test("a save resolves when all is in the database, however busy it is; calls mea
 });
 
 test.each([20, 500, 5000])(
-  "a list with elements of %i bytes that is trimmed uncached takes no room any more",
+  "LTRIM of an uncached list reduces the slot's size: elements of %i bytes",
   async (length) => {
     const cacheBytes = 64 * 1024 * 1024;
     const first = await new TestDataPlane(new TestDisk(), { cacheBytes }).lead(1);
@@ -191,7 +191,7 @@ test.each([20, 500, 5000])(
   },
 );
 
-test("a failed sync ends the process", async () => {
+test("a failed fsync of the log is fatal for the node", async () => {
   const node = await new TestDataPlane(new TestDisk()).lead(1);
   node.disk.files.failSyncWith = "EIO";
   await node.run(0, "SET", "a", 1);
@@ -201,7 +201,7 @@ test("a failed sync ends the process", async () => {
 
 const KEYS = ["a", "b", "c"];
 
-test("after any crash all slots hold a prefix with all that was acknowledged", async () => {
+test("after any crash, each slot holds a prefix of its writes that includes every acknowledged write", async () => {
   const slot = fc.nat(2);
   const key = fc.constantFrom(...KEYS);
   const step = fc.oneof(
@@ -277,7 +277,7 @@ async function pass(node: TestDataPlane, ms: number): Promise<void> {
   }
 }
 
-test("what expires in an idle slot is removed by itself, also after a restart", async () => {
+test("expired keys of an idle slot are removed in the background, even after a restart", async () => {
   let node = await new TestDataPlane(new TestDisk()).lead(3);
   for (let i = 0; i < 20; i++) await node.run(0, "SET", `k${i}`, i, "PX", 10_000);
   await node.run(0, "SET", "stays", 1);
@@ -295,7 +295,7 @@ test("what expires in an idle slot is removed by itself, also after a restart", 
   expect(node.replica(1).shard.recordCount).toBe(0);
 });
 
-test("what expires before its first flush is not counted for long", async () => {
+test("keys that expire before their first flush leave the key count within a second", async () => {
   const node = await new TestDataPlane(new TestDisk()).lead(1);
   await node.run(0, "SET", "stays", 1);
   for (let i = 0; i < 20; i++) await node.run(0, "SET", `k${i}`, i, "PX", 100);
@@ -305,7 +305,7 @@ test("what expires before its first flush is not counted for long", async () => 
   expect(node.replica(0).shard.recordCount).toBe(1);
 });
 
-test("a database that cannot be read ends the node", async () => {
+test("a StoreFailed error during a read is fatal for the node", async () => {
   const first = await new TestDataPlane(new TestDisk()).lead(1);
   await first.run(0, "SET", "k", 1);
   await first.endTurn();
@@ -330,7 +330,7 @@ test("a database that cannot be read ends the node", async () => {
   }
 });
 
-test("entries that change no data keep no segment", async () => {
+test("log entries that change no data do not pin old segments", async () => {
   const node = await new TestDataPlane(new TestDisk(), { segmentBytes: 2000, pinnedLogBytes: 4000 }).lead(2);
   node.replica(0).shard.advanceTime();
   for (let i = 0; i < 100; i++) {
@@ -345,7 +345,7 @@ test("entries that change no data keep no segment", async () => {
   expect(again.replica(0).last.index).toBe(1);
 });
 
-test("a follower whose slot is idle keeps no segment after a crash", async () => {
+test("a follower of an idle slot does not pin old log segments after a crash", async () => {
   const options = { hasPeers: () => true, segmentBytes: 2000, pinnedLogBytes: 4000 };
   let node = await new TestDataPlane(new TestDisk(), options).lead(2);
   await node.run(0, "SET", "a", 1);
@@ -366,7 +366,7 @@ test("a follower whose slot is idle keeps no segment after a crash", async () =>
   expect(await node.run(0, "GET", "a")).toBe("$1\r\n1\r\n");
 });
 
-test("a follower executes no faster than the database takes it", async () => {
+test("a follower applies entries no faster than its database can flush them", async () => {
   const cacheBytes = 1024 * 1024;
   const leader = await new TestDataPlane(new TestDisk(), { cacheBytes: 16 * cacheBytes }).lead(1);
   for (let i = 0; i < 4000; i++) await leader.run(0, "SET", `k${i}`, "x".repeat(1000));
@@ -407,7 +407,7 @@ test("active expiry can be switched off", async () => {
 });
 
 test.each([0, 1, 2, 3])(
-  "a stop %d rounds into a long recovery ends it in order, and nothing is lost",
+  "stopping during a long recovery shuts down cleanly and loses no data: stop after %d ticks",
   async (rounds) => {
     const options = { segmentBytes: 10_000_000, cacheBytes: 16 * 1024 * 1024 };
     let node = await new TestDataPlane(new TestDisk(), options).lead(1);

@@ -26,7 +26,7 @@ async function start(values: Record<string, string> = {}): Promise<RunningNode> 
   return node;
 }
 
-it("serves, stops in order, and has its data after the next start", async () => {
+it("a node serves commands and keeps its data across a clean restart", async () => {
   let running = await start();
   let redis = new Redis({ port: running.clientPort, host: "127.0.0.1", retryStrategy: () => null });
   await redis.mset({ a: "1", b: "2", c: "3" });
@@ -44,7 +44,7 @@ it("serves, stops in order, and has its data after the next start", async () => 
   redis.disconnect();
 });
 
-it("tells smart clients the address that it listens on, the machine's name for a wildcard, or what it is given", async () => {
+it("CLUSTER SLOTS returns the announced host, else the listen address, or the host name if that is a wildcard", async () => {
   const announcedBy = async (values: Record<string, string>) => {
     const port = `${await freePort()}`;
     const running = await start({ port, ...values });
@@ -63,7 +63,7 @@ it("tells smart clients the address that it listens on, the machine's name for a
   expect(await announcedBy({ host: "0.0.0.0", announceHost: "a.example" })).toBe("a.example");
 });
 
-it("INFO tells the truth of each section", async () => {
+it("each INFO section reports the node's actual state", async () => {
   const running = await start({ fsync: "always", cacheBytes: "8Mi" });
   const redis = new Redis({ port: running.clientPort, host: "127.0.0.1", retryStrategy: () => null });
   await redis.set("a", "1");
@@ -94,7 +94,7 @@ it("INFO tells the truth of each section", async () => {
   redis.disconnect();
 });
 
-it("collects expired keys by itself and counts them in INFO", async () => {
+it("a node removes expired keys in the background and counts them in INFO", async () => {
   const running = await start();
   const redis = new Redis({ port: running.clientPort, host: "127.0.0.1", retryStrategy: () => null });
   const isCounted = async () => (await redis.info("stats")).includes("expired_keys:1\r\n");
@@ -105,7 +105,7 @@ it("collects expired keys by itself and counts them in INFO", async () => {
   redis.disconnect();
 });
 
-it("says which port is taken, and lets go of the data directory", async () => {
+it("a node whose port is in use fails with ListenFailed and releases its data directory", async () => {
   const first = await start();
   const port = String(first.clientPort);
   const other = await mkdtemp(join(tmpdir(), "pika-node-"));
@@ -116,14 +116,14 @@ it("says which port is taken, and lets go of the data directory", async () => {
   await first.stop();
 });
 
-it("refuses a data directory that is in use, and managers without a secret", async () => {
+it("a node fails to start if its data directory is in use, or if it has managers but no secret", async () => {
   const first = await start();
   await expect(start()).rejects.toThrow(/use/);
   await first.stop();
   await expect(start({ managers: "http://127.0.0.1:1" })).rejects.toMatchObject({ code: "InvalidOption" });
 });
 
-it("says what it waits for, joins once a manager is there, and gives a start up when it is to stop", async () => {
+it("a node that waits for managers reports that on /readyz, and can be stopped while it waits", async () => {
   const play = new Playground();
   const { manager } = await play.manager(await play.embedded());
   await waitForLeader([manager]);
@@ -157,7 +157,7 @@ it("says what it waits for, joins once a manager is there, and gives a start up 
   await play.stop();
 });
 
-it("returns keys in order with --ordered-keys", async () => {
+it("KEYS returns sorted keys with --ordered-keys", async () => {
   const { clientPort } = await start({ orderedKeys: "true" });
   const redis = new Redis({ port: clientPort, host: "127.0.0.1", retryStrategy: () => null });
   const keys = Array.from({ length: 50 }, (_, index) => `k${100 + index}`);
@@ -166,7 +166,7 @@ it("returns keys in order with --ordered-keys", async () => {
   redis.disconnect();
 });
 
-it("names the modules of its flag, as maps in RESP3, and refuses an unknown one", async () => {
+it("HELLO and MODULE LIST show the modules that --modules names", async () => {
   await expect(start({ modules: "json,search" })).rejects.toThrow('modules is "json,search"; allowed are json, bloom');
   const { clientPort } = await start({ modules: "bloom, json" });
   const client = await RespClient.connect(clientPort);
@@ -177,7 +177,7 @@ it("names the modules of its flag, as maps in RESP3, and refuses an unknown one"
   client.close();
 });
 
-it("is one Redis 7.4 by its flags, and syncs its log for WAITAOF whatever the policy", async () => {
+it("on a node that presents itself as standalone Redis 7.4, WAITAOF syncs the log even with fsync=no", async () => {
   const { clientPort } = await start({ clientRouting: "standalone", redisVersion: "7.4", fsync: "no" });
   const redis = new Redis({ port: clientPort, host: "127.0.0.1", retryStrategy: () => null });
   expect(await redis.info("server")).toMatch(/redis_version:7\.4\.1\r\n.*redis_mode:standalone\r\n/s);

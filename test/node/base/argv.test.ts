@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 
-test("gives ranges, texts and copies of arguments", () => {
+test("an Argv returns each argument as text or as bytes", () => {
   const argv = Argv.of("SET", Buffer.from([0, 255]), 12);
   expect(argv.count).toBe(3);
   expect(argv.text(0)).toBe("SET");
@@ -10,13 +10,13 @@ test("gives ranges, texts and copies of arguments", () => {
   expect(argv.sizeBytes()).toBe(7);
 });
 
-test("grows past its first capacity", () => {
+test("an Argv grows beyond its initial capacity", () => {
   const argv = new Argv(Buffer.from("abcdef"), 1);
   for (let i = 0; i < 6; i++) argv.push(i, i + 1);
   expect(Array.from({ length: 6 }, (_, i) => argv.text(i)).join("")).toBe("abcdef");
 });
 
-test("own() does not change with the buffer it was taken from", () => {
+test("the copy from own() is unchanged when the original buffer is overwritten", () => {
   const buf = Buffer.from("..GETkey..");
   const argv = new Argv(buf);
   argv.push(2, 5);
@@ -27,7 +27,7 @@ test("own() does not change with the buffer it was taken from", () => {
   expect([owned.text(0), owned.text(1), owned.count]).toEqual(["GET", "key", 2]);
 });
 
-test("shared() keeps its arguments when the one it was taken from gets others", () => {
+test("the copy from shared() keeps its arguments when the original Argv is reused", () => {
   const argv = Argv.of("SET", "k", "v");
   const shared = argv.shared();
   argv.reset(argv.buf);
@@ -36,7 +36,7 @@ test("shared() keeps its arguments when the one it was taken from gets others", 
   expect([shared.text(0), shared.text(2), shared.count]).toEqual(["SET", "v", 3]);
 });
 
-test("shared copies keep their own ranges, however many there are and however long", () => {
+test("300 copies from shared(), of different lengths, each keep their own arguments", () => {
   const parts = Array.from({ length: 300 }, (_, i) => Array.from({ length: 1 + (i % 40) }, (_, j) => `${i * j}`));
   const copies = parts.map((one) =>
     Argv.of(...one)

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { backoffMs } from "../../../node/base/backoff.ts";
 
-test("stays between half and the whole of a step that grows up to its maximum", () => {
+test("the backoff is between 50 and 100 percent of a delay that doubles up to maxMs", () => {
   const random = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 2000 }), random, (attempt, draw) => {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { BoundedQueue } from "../../../node/base/bounded-queue.ts";
 import { budget } from "../../support/random-budget.ts";
 
-test("behaves as an array with limits", () => {
+test("a BoundedQueue is first-in, first-out, and rejects items beyond its count or weight limit", () => {
   const step = fc.oneof(fc.record({ push: fc.nat(50) }), fc.constant("shift" as const));
   fc.assert(
     fc.property(fc.array(step, { maxLength: 3000 }), (steps) => {
@@ -26,7 +26,7 @@ test("behaves as an array with limits", () => {
   );
 });
 
-test("an empty queue takes an item over the weight limit, and clear empties it", () => {
+test("an empty queue accepts one item that exceeds the weight limit", () => {
   const queue = new BoundedQueue<string>({ maxCount: 2, maxWeight: 10 });
   expect(queue.push("big", 1000)).toBe(true);
   expect(queue.push("small", 1)).toBe(false);

@@ -4,7 +4,7 @@ import { delay, every, SystemClock, type Timer } from "../../../node/base/clock.
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-test("a delay longer than Node's longest timeout is waited for, and can be cancelled in its second step", () => {
+test("a timer longer than the maximum of setTimeout fires on time, unless it is cancelled", () => {
   const clock = new SystemClock();
   const longMs = 2 ** 32 + 5;
   let runCount = 0;
@@ -19,7 +19,7 @@ test("a delay longer than Node's longest timeout is waited for, and can be cance
   expect(runCount).toBe(1);
 });
 
-test("every repeats until its own run cancels it", () => {
+test("every() stops repeating when its callback cancels the timer", () => {
   let runCount = 0;
   const timer: Timer = every(new SystemClock(), 10, () => ++runCount === 3 && timer.cancel());
   vi.advanceTimersByTime(29);
@@ -28,7 +28,7 @@ test("every repeats until its own run cancels it", () => {
   expect([runCount, vi.getTimerCount()]).toEqual([3, 0]);
 });
 
-test("every pauses after an asynchronous run has ended, and stop waits for the one under way", async () => {
+test("every() waits for an async callback to finish before it starts the next interval or stops", async () => {
   const clock = new SystemClock();
   const events: string[] = [];
   const timer = every(clock, 10, async () => {

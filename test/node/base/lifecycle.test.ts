@@ -13,7 +13,7 @@ const recorder = () => {
   return { events, service };
 };
 
-test("all services are stopped in reverse even if one fails, and the failure is told", async () => {
+test("stopAll stops all services in reverse order even if one fails, and then throws that error", async () => {
   const { events, service } = recorder();
   await expect(stopAll([service("a"), service("b", "stop"), service("c")])).rejects.toThrow("b will not stop");
   expect(events).toEqual(["-c", "-b", "-a"]);

@@ -16,7 +16,7 @@ function linesOf(program: string): { level: string; msg: string; part?: string }
     .map((line) => JSON.parse(line));
 }
 
-test("the level is that of the settings at each line, for the logger and its children", () => {
+test("a change of the log level applies immediately to the logger and its children", () => {
   const lines = linesOf(`
     const settings = { level: "info", fields: {} };
     const log = createLogger(settings);
@@ -29,7 +29,7 @@ test("the level is that of the settings at each line, for the logger and its chi
   expect(lines.map(({ part }) => part)).toEqual([undefined, "p", "p"]);
 });
 
-test("a line has no raw control character, and its JSON keeps the text", () => {
+test("control characters in a log line are escaped, and parse back to the original text", () => {
   const url = join(import.meta.dirname, "../../../node/base/log.ts");
   const text = "\x1b\n\x7f\x9b\u202e";
   const code = `import { createLogger } from ${JSON.stringify(url)};
@@ -41,7 +41,7 @@ test("a line has no raw control character, and its JSON keeps the text", () => {
 
 const hasFullDevice = canRun("a log on a full disk", existsSync("/dev/full") ? "" : "no /dev/full");
 
-test.runIf(hasFullDevice)("a full disk under the log ends nothing", () => {
+test.runIf(hasFullDevice)("the process keeps running when its log output goes to a full disk", () => {
   const url = join(import.meta.dirname, "../../../node/base/log.ts");
   const code = `import { createLogger } from ${JSON.stringify(url)};
     const log = createLogger({ level: "info" });

@@ -6,7 +6,7 @@ import { Pace } from "../../../node/base/time/pace.ts";
 import { TimeAccount } from "../../../node/base/time/time-account.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
-test("what is observed is asked for at each reading; a name that ends with _total is a counter", async () => {
+test("observe() reads its value at each scrape, and exports a counter if the name ends in _total", async () => {
   const metrics = new Metrics();
   let count = 3;
   metrics.observe({ name: "pika_node_things", help: "things now" }, () => count);
@@ -20,7 +20,7 @@ test("what is observed is asked for at each reading; a name that ends with _tota
   ]);
 });
 
-test("counters have labels, and the process is described under a prefix", async () => {
+test("a scrape includes labelled counters and the prefixed process metrics", async () => {
   const metrics = new Metrics();
   metrics.counter({ name: "pika_calls_total", help: "calls", labels: ["route"] }).inc({ route: "/nodes" });
   metrics.observeProcess("pika_");
@@ -41,7 +41,7 @@ test("gauges and histograms have labels", async () => {
   expect(metrics.described.map(({ kind }) => kind)).toEqual(["gauge", "histogram"]);
 });
 
-test("observed series read as prom-client writes them, with any text in a label", async () => {
+test("observeEach() formats series exactly like prom-client, including special characters in labels", async () => {
   const [ours, theirs] = [new Metrics(), new Metrics()];
   const options = { name: "pika_things", help: "things", labels: ["a", "b"] };
   const series = [1.5, -1e21, Infinity, -Infinity].map((value) => [[`"\\\n${value}`, "é"], value] as const);
@@ -51,7 +51,7 @@ test("observed series read as prom-client writes them, with any text in a label"
   expect((await ours.text()).trim()).toBe((await theirs.text()).trim());
 });
 
-test("observed durations are cumulative, in seconds, and a bound belongs to its bucket", async () => {
+test("duration histograms are exported in seconds, with cumulative buckets and inclusive upper bounds", async () => {
   const metrics = new Metrics();
   const durations = new DurationHistogram();
   for (const elapsedMs of [0, 1, 1.5, 7997.5]) durations.add(elapsedMs);
@@ -62,7 +62,7 @@ test("observed durations are cumulative, in seconds, and a bound belongs to its 
   expect(text).toContain('{le="5"} 3\npika_seconds_bucket{le="+Inf"} 4\npika_seconds_sum 8\npika_seconds_count 4\n');
 });
 
-test("many series are formatted in steps, and readings do not overlap, also after one has failed", async () => {
+test("large scrapes yield to the event loop and run one at a time, even after a scrape has failed", async () => {
   const metrics = new Metrics();
   metrics.pace = new Pace(new TimeAccount(new VirtualClock()), "monitoring");
   const events: string[] = [];

@@ -20,7 +20,7 @@ const layer = (values: Record<string, string | number | boolean>) => ({
 });
 
 describe("readOptions", () => {
-  test("gives the defaults where no layer has a value", () => {
+  test("returns the default of each option that is not set", () => {
     expect(readOptions(table, [])).toEqual({
       cacheBytes: 1024,
       fsync: "everysec",
@@ -31,13 +31,13 @@ describe("readOptions", () => {
     });
   });
 
-  test("the first layer that has a value wins", () => {
+  test("takes each option from the first source that sets it", () => {
     const values = readOptions(table, [layer({ fsync: "no" }), layer({ fsync: "always", cacheBytes: "64Mi" })]);
     expect(values.fsync).toBe("no");
     expect(values.cacheBytes).toBe(64 * 2 ** 20);
   });
 
-  test("splits lists and reads flags", () => {
+  test("parses comma-separated lists and booleans", () => {
     const values = readOptions(table, [layer({ managers: "a:1, b:2", verbose: "true" })]);
     expect(values.managers).toEqual(["a:1", "b:2"]);
     expect(values.verbose).toBe(true);
@@ -54,16 +54,16 @@ describe("readOptions", () => {
     [{ verbose: "yes" }, '--verbose is "yes"; allowed are true and false'],
     [{ name: "A b" }, '--name is "A b"; allowed is a text like'],
     [{ colour: "red" }, "--colour is not an option; valid options are cacheBytes"],
-  ])("refuses %o and says what is allowed", (values, message) => {
+  ])("rejects invalid input and explains what is allowed: %o", (values, message) => {
     expect(() => readOptions(table, [layer(values as Record<string, string>)])).toThrow(message);
   });
 });
 
-describe("the variables that Kubernetes sets for Services", () => {
+describe("the environment variables that Kubernetes sets for Services", () => {
   const tables = { nodeOptions, managerOptions, operatorOptions, etcdMemberOptions };
 
   test.each(Object.entries(tables))(
-    "change no option of %s, whatever a Service is called",
+    "are ignored even if they have the name of a port option: %s",
     (_name, options: OptionTable) => {
       const links = Object.keys(options).filter((option) => option.toLowerCase().endsWith("port"));
       const values = Object.fromEntries(links.map((option) => [option, "tcp://10.0.0.1:9221"]));
@@ -77,7 +77,7 @@ describe("the variables that Kubernetes sets for Services", () => {
   );
 });
 
-describe("an amount of bytes", () => {
+describe("a byte-size option", () => {
   const bytes = { size: { kind: "bytes", default: 7, min: 0, max: Number.MAX_SAFE_INTEGER, help: "size" } } as const;
 
   test.each([
@@ -86,14 +86,14 @@ describe("an amount of bytes", () => {
     ["3Gi", 3 * 2 ** 30],
     ["1T", 1e12],
     ["1.5Gi", 1.5 * 2 ** 30],
-  ])("%s is %s", (text, size) => expect(readOptions(bytes, [layer({ size: text })]).size).toBe(size));
+  ])("parses %s as %s bytes", (text, size) => expect(readOptions(bytes, [layer({ size: text })]).size).toBe(size));
 
-  test.each(["", "-1", "1.5", "1KB", "999999999999999Ti"])("%j is none", (text) => {
+  test.each(["", "-1", "1.5", "1KB", "999999999999999Ti"])("rejects %j", (text) => {
     expect(() => readOptions(bytes, [layer({ size: text })])).toThrow("an amount of bytes");
   });
 });
 
-test("names of flags and of the environment", () => {
+test("an option's name maps to a kebab-case flag and a PIKA_ environment variable", () => {
   expect(flagName("slowlogMicros")).toBe("slowlog-micros");
   expect(environmentName("slowlogMicros")).toBe("PIKA_SLOWLOG_MICROS");
 });

@@ -11,10 +11,10 @@ test.each<[unknown, unknown, boolean]>([
   [["x"], ["x", "y"], false],
   [[], {}, false],
   [null, {}, false],
-])("%j and %j say the same: %s", (a, b, isSame) => {
+])("isSameData(%j, %j) is %s", (a, b, isSame) => {
   expect([isSameData(a, b), isSameData(b, a)]).toEqual([isSame, isSame]);
 });
 
-test("only undefined fields are dropped", () => {
+test("dropAbsent removes undefined fields, and keeps null and 0", () => {
   expect(dropAbsent({ a: undefined, b: null, c: 0 })).toStrictEqual({ b: null, c: 0 });
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
 
-test("the same seed gives the same numbers, another seed others", () => {
+test("the sequence of random numbers is determined by the seed", () => {
   const draw = (seed: number) => {
     const random = new Prng(seed);
     return Array.from({ length: 8 }, () => random.nextUint32());

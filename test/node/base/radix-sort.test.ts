@@ -16,7 +16,7 @@ function sortKeys(keys: readonly Buffer[]) {
   return { steps: radixSortIndexes(keys.length, { compare, wordAt }), compare };
 }
 
-test("sorts as comparing does, with equal keys, trailing zeros and long common prefixes", () => {
+test("radix sort matches a comparison sort, even with equal keys, trailing zeros and long common prefixes", () => {
   const shape = fc.record({
     seed: fc.nat(),
     count: fc.oneof(fc.nat(100), fc.nat(6000)),
@@ -41,7 +41,7 @@ test("sorts as comparing does, with equal keys, trailing zeros and long common p
   );
 });
 
-test("reads a bounded number of words between two pauses", () => {
+test("radix sort reads at most 4096 key words before it yields", () => {
   let readCount = 0;
   const wordAt = (index: number) => {
     readCount++;
@@ -57,7 +57,7 @@ test("reads a bounded number of words between two pauses", () => {
   expect(mostCount).toBeLessThanOrEqual(4096);
 });
 
-test("equal keys that are in order already are read once", () => {
+test("radix sort reads each key only once if the keys are equal and already in order", () => {
   let readCount = 0;
   const wordAt = () => {
     readCount++;

@@ -28,11 +28,14 @@ test.each([
   { machine: "that is a little short of cores", waitMs: 1, gapMs: 0, pausesMs: [0, 4, 4] },
   { machine: "that is very short of cores", waitMs: 500, gapMs: 0, pausesMs: [0, 16, 16] },
   { machine: "that was busy with other things", waitMs: 500, gapMs: 1000, pausesMs: [0, 0, 0] },
-])("steps beside other clients on a machine $machine pause for $pausesMs ms", ({ waitMs, gapMs, pausesMs }) => {
-  expect(pausesOf([[2, 2, 2]], { waitMs, gapMs })).toEqual(pausesMs);
-});
+])(
+  "on a machine $machine, a long command pauses for $pausesMs ms between steps to let other clients run",
+  ({ waitMs, gapMs, pausesMs }) => {
+    expect(pausesOf([[2, 2, 2]], { waitMs, gapMs })).toEqual(pausesMs);
+  },
+);
 
-test("the commands of a lone client never pause, also where a follower passes its replies on", () => {
+test("long commands never pause if there is only one client, even if a follower relays its replies", () => {
   const [onLeader, onFollower] = [
     [3, 0, 0],
     [0, 1, 0],
@@ -40,7 +43,7 @@ test("the commands of a lone client never pause, also where a follower passes it
   expect(pausesOf([onLeader, onLeader, onFollower, onFollower])).toEqual(new Array(12).fill(0));
 });
 
-test("pauses go on into the next command, and end soon after the other client's last reply", () => {
+test("throttling pauses continue into the next long command, and stop soon after other clients go idle", () => {
   expect(
     pausesOf([
       [0, 1, 1],
@@ -49,7 +52,7 @@ test("pauses go on into the next command, and end soon after the other client's 
   ).toEqual([0, 0, 16, 16, 16, 0, 0]);
 });
 
-test("one command pauses for a second in all, so that its own client does not time out", () => {
+test("a command's throttling pauses total at most one second, so that its client does not time out", () => {
   const pausesMs = pausesOf([new Array(100).fill(2), [2, 2]]);
   expect(pausesMs.slice(0, 100).reduce((sum, ms) => sum + ms, 0)).toBe(1000);
   expect(pausesMs.slice(99)).toEqual([0, 0, 16]);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { SerialQueue } from "../../../node/base/serial-queue.ts";
 
-test("a job starts after its call has returned, and when the one before it has ended", async () => {
+test("a job starts asynchronously, and only after the previous job has finished", async () => {
   const queue = new SerialQueue();
   const first = Promise.withResolvers<string>();
   const started: number[] = [];
@@ -21,7 +21,7 @@ test("a job starts after its call has returned, and when the one before it has e
   expect(await Promise.all(results)).toEqual(["a", "b"]);
 });
 
-test("a failure reaches only the caller of its job", async () => {
+test("a failed job rejects only its own promise, and later jobs still run", async () => {
   const queue = new SerialQueue();
   const failed = queue.run(() => Promise.reject(new Error("refused")));
   await expect(queue.settled()).resolves.toBeUndefined();

@@ -3,7 +3,7 @@ import { Prng } from "../../../node/base/prng.ts";
 import { finishSteps, isPauseDue, PAUSE_BYTES, sortIndexes } from "../../../node/base/steps.ts";
 
 test.each([0, 1, 512, 513, 1024, 1500, 5000])(
-  "%i numbers are sorted with a bounded number of comparisons between pauses",
+  "sortIndexes makes fewer than 5000 comparisons between yields: %i numbers",
   (count) => {
     const random = new Prng(count);
     const values = Array.from({ length: count }, () => random.nextBelow(100));

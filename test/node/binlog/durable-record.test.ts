@@ -40,7 +40,7 @@ function write(log: Binlog, value: string): void {
   log.writer.endTurn();
 }
 
-test("with fsync always, the last turn is covered when it ends, at one sync for each turn", () => {
+test("with fsync=always, corruption in the latest write is detected, at the cost of only one fsync per tick", () => {
   const machine = new TestLog();
   const log = machine.open({ fsync: "always" });
   const before = machine.files.syncCount;
@@ -50,7 +50,7 @@ test("with fsync always, the last turn is covered when it ends, at one sync for 
   expect(machine.files.syncCount - before).toBe(2);
 });
 
-test("a background sync covers the last turn before it resolves, and causes no further sync", async () => {
+test("after a background fsync, corruption in the synced data is detected, without the need for a second fsync", async () => {
   const machine = new TestLog();
   const log = machine.open({ fsync: "everysec" });
   write(log, VALUE);
@@ -63,7 +63,7 @@ test("a background sync covers the last turn before it resolves, and causes no f
 });
 
 test.each([undefined, "EIO"])(
-  "a sync that returns during a turn counts when that turn ends (error %s)",
+  "an fsync that completes in mid-tick advances the durable position when the tick ends: write error %s",
   async (code) => {
     const machine = new TestLog();
     const log = machine.open();
@@ -82,7 +82,7 @@ test.each([undefined, "EIO"])(
   },
 );
 
-test("a durable record that a full disk refuses leaves no trace, and begins the next turn", async () => {
+test("if the disk is too full to record the durable position, the next write records it", async () => {
   const machine = new TestLog();
   const log = machine.open();
   write(log, VALUE);
@@ -95,7 +95,7 @@ test("a durable record that a full disk refuses leaves no trace, and begins the 
   expect(readValues(machine.open(), 0)).toEqual([VALUE, "next"]);
 });
 
-test("a power cut that tears the durable record loses nothing, also across segments", () => {
+test("a power cut that tears the record of the durable position loses no entry", () => {
   for (let seed = 0; seed < 60; seed++) {
     const machine = new TestLog();
     const log = machine.open({ fsync: "always", segmentBytes: 400 });
@@ -106,7 +106,7 @@ test("a power cut that tears the durable record loses nothing, also across segme
   }
 });
 
-test("a clean stop syncs the last durable record", async () => {
+test("a clean stop syncs the record of the durable position, so corruption is detected even after a power cut", async () => {
   for (let seed = 0; seed < 5; seed++) {
     const machine = new TestLog();
     const log = machine.open();
@@ -117,7 +117,7 @@ test("a clean stop syncs the last durable record", async () => {
   }
 });
 
-test("a promise is covered when it resolves", async () => {
+test("once a Raft vote is persisted, its corruption is detected and not mistaken for a torn write", async () => {
   const node = await new TestDataPlane(new TestDisk(), { fsync: "no" }).lead(1);
   node.replica(0).becomeFollower(1);
   await node.replica(0).promise(0x0a0b0c0d, REPLICA);
@@ -125,7 +125,7 @@ test("a promise is covered when it resolves", async () => {
   await node.plane.stop();
 });
 
-test("a write to a consistent table is covered on the leader and the follower that acknowledged it", async () => {
+test("corruption of an acknowledged write to a consistent table is detected on both the leader and the follower", async () => {
   const nodes = await new LinkedNodes({ slots: 1, cacheBytes: 8 * 1024 * 1024, isConsistent: true }).start();
   const leader = await nodes.elected();
   const [follower, down] = [0, 1, 2].map((index) => nodes.node(index)).filter((node) => node !== leader);

@@ -29,7 +29,7 @@ function encode(header: Partial<EntryHeader>, ...commands: readonly Argv[]): Buf
   return buf;
 }
 
-test("the worked example of binlog.md", () => {
+test("an entry is encoded as in the example in binlog.md", () => {
   const header = { slot: 5, table: 1, term: 1, index: 1, nowMs: 1_700_000_000_000, level: 1 };
   const body = encode(header, Argv.of("SET", "k", "v"));
   expect(body.toString("hex")).toBe(
@@ -42,7 +42,7 @@ test("the worked example of binlog.md", () => {
   expect(crc32(body, 0, body.length)).toBe(0x8d2b38d4);
 });
 
-test("headers and commands come back as they were", () => {
+test("an entry's header and commands round-trip through encoding", () => {
   const part = fc.uint8Array({ maxLength: 200 }).map((bytes) => Buffer.from(bytes));
   const command = fc.array(part, { minLength: 1, maxLength: 20 });
   const u48 = fc.integer({ min: 0, max: 2 ** 48 });
@@ -75,7 +75,7 @@ test("headers and commands come back as they were", () => {
   );
 });
 
-test("what is cut short, too long or of an unknown kind is not well formed", () => {
+test("an entry is malformed if it is truncated, has extra bytes or has an unknown kind", () => {
   const body = encode({ index: 1 }, Argv.of("SET", "k", "v"));
   for (let size = 0; size < body.length; size++) expect(isWellFormedEntry(body.subarray(0, size), scratch)).toBe(false);
   expect(isWellFormedEntry(Buffer.concat([body, Buffer.alloc(1)]), scratch)).toBe(false);
@@ -84,7 +84,7 @@ test("what is cut short, too long or of an unknown kind is not well formed", () 
   expect(isWellFormedEntry(encode({ kind: KIND_NOOP }), scratch)).toBe(true);
 });
 
-test("a command keeps its database, the internal one too", () => {
+test("an encoded command keeps its database number, including that of the internal database", () => {
   for (let database = 0; database <= INTERNAL_DATABASE; database++) {
     const buf = encode({}, Object.assign(Argv.of("DEL", "k"), { database }));
     const read = new Argv();

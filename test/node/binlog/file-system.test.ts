@@ -16,7 +16,7 @@ describeFileSystem("NodeFileSystem", () => ({
 }));
 describeFileSystem("MemoryFileSystem", () => ({ files: new MemoryFileSystem(), directory: "/x" }));
 
-test("the listener is told of each blocking write and sync, also of one that fails", () => {
+test("the listener is notified before and after each blocking write or sync, even if the call fails", () => {
   const reported: boolean[] = [];
   const files = new NodeFileSystem((isWriting) => reported.push(isWriting));
   const file = files.open(join(root, "listened"), "create");
@@ -33,7 +33,7 @@ function contentOf(files: MemoryFileSystem, path: string): string {
   return bytes.toString("latin1", 0, file.read(bytes, 0));
 }
 
-test("a loss of power keeps what was synced, and of the rest anything", () => {
+test("a simulated power cut keeps all synced bytes", () => {
   for (let seed = 0; seed < 20; seed++) {
     const files = new MemoryFileSystem();
     files.makeDirectory("/d");
@@ -48,7 +48,7 @@ test("a loss of power keeps what was synced, and of the rest anything", () => {
   }
 });
 
-test("a full disk takes a part of a write and refuses it", () => {
+test("a simulated full disk writes part of the data and then throws ENOSPC", () => {
   const files = new MemoryFileSystem();
   files.makeDirectory("/d");
   files.freeBytes = 6;
@@ -60,7 +60,7 @@ test("a full disk takes a part of a write and refuses it", () => {
   expect(file.sizeBytes()).toBe(7);
 });
 
-test("a file in a directory's place is named", () => {
+test("makeDirectory names the file that occupies the directory's path", () => {
   const path = join(root, "binlog");
   writeFileSync(path, "");
   expect(() => new NodeFileSystem().makeDirectory(path)).toThrow(

@@ -5,7 +5,7 @@ import { isGrouped, readGroupLink } from "../../../node/binlog/group-link.ts";
 import { appendGroup } from "../../../node/binlog/group-writer.ts";
 import { leadSlots } from "../../support/storage/test-data-plane.ts";
 
-test("the entries of a group name each other in a ring, and one alone is no group", async () => {
+test("a transaction's log entries link to each other in a ring, but only if it spans several slots", async () => {
   const { plane } = await leadSlots();
   const replicas = [...plane.replicas.all()];
   const members = replicas.map(({ shard }) => ({ log: shard.log, commands: [{ argv: Argv.of("DEL", "k") }] }));
@@ -21,7 +21,7 @@ test("the entries of a group name each other in a ring, and one alone is no grou
   expect(bodies.some((body) => isWellFormedEntry(body.subarray(0, -1), scratch))).toBe(false);
 });
 
-test("lent arguments give the same entries as copied ones", async () => {
+test("appendGroup writes the same entries whether it borrows or copies the arguments", async () => {
   const commands = [Argv.of("SET", "k", Buffer.alloc(600_000, 7)), Argv.of("DEL", "j")].map((argv) => ({ argv }));
   const write = async (isLent: boolean) => {
     const { plane } = await leadSlots();

@@ -33,7 +33,7 @@ async function firstBody(log: Binlog, slot: number): Promise<Buffer> {
   return body;
 }
 
-test("large entries are read over several turns, one at a time, and once for all who wait", async () => {
+test("a large entry is read over several ticks, and concurrent readers share one buffer", async () => {
   const log = reopened();
   const bodies: Buffer[] = [];
   void Promise.all([0, 1, 0].map((slot) => firstBody(log, slot))).then((all) => bodies.push(...all));
@@ -44,7 +44,7 @@ test("large entries are read over several turns, one at a time, and once for all
   expect(bodies[0]?.buffer === bodies[2]?.buffer).toBe(true);
 });
 
-test("a follower reads the very body that it appended", async () => {
+test("a follower reads a large entry that it has just appended from the same buffer, without copying", async () => {
   const body = await firstBody(reopened(), 0);
   const machine = new TestLog();
   const follower = machine.open();
@@ -54,14 +54,14 @@ test("a follower reads the very body that it appended", async () => {
   expect((await firstBody(machine.open(), 0)).equals(body)).toBe(true);
 });
 
-test("damage in a large entry is refused with file and offset", async () => {
+test("reading a corrupt large entry fails with the file name and offset", async () => {
   const machine = new TestLog();
   const log = reopened(machine);
   machine.files.files.get(log.index.segments[0]?.path ?? "")?.bytes.fill(0, 5_000_000, 5_000_100);
   await expect(firstBody(log, 0)).rejects.toThrow(/\.log: no valid record at offset \d+/);
 });
 
-test("a leader sends a body that it has just written without reading it back", () => {
+test("a leader serves a large entry that it has just written from memory, without reading the file", () => {
   const machine = new TestLog();
   const log = machine.open();
   const value = randomBytes(1_000_000);

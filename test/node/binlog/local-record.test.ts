@@ -20,7 +20,7 @@ const states = [
   { table, slot: 16_383, term: 1, vote: 0, commit: 0 },
 ];
 
-test("local records come back as they were", () => {
+test("Raft state, checkpoint, position and durable-position records round-trip through encoding", () => {
   expect(decodeRaftState(encodeRaftState(states[0] as (typeof states)[0]))).toEqual(states[0]);
   expect(decodeCheckpoint(encodeCheckpoint(states))).toEqual(states);
   const position = { table, slot: 9, replica: 44 as ReplicaId, term: 3, index: 2 ** 33, crc: 0xfedcba98 };
@@ -30,7 +30,7 @@ test("local records come back as they were", () => {
   expect([decodeDurable(durable), sealOf(durable)]).toEqual([{ segment: 17, offset: 2 ** 34 }, 2 ** 31]);
 });
 
-test("a local record of the wrong size or kind is found out", () => {
+test("a node-local log record with a wrong size or an unknown kind is malformed", () => {
   for (const body of [encodeCheckpoint(states), encodeDurable({ segment: 1, offset: 2 }, 3)]) {
     expect(isWellFormedLocal(body)).toBe(true);
     expect(isWellFormedLocal(body.subarray(0, body.length - 1))).toBe(false);
@@ -38,7 +38,7 @@ test("a local record of the wrong size or kind is found out", () => {
   expect(isWellFormedLocal(Buffer.from([0xff, 0, 0]))).toBe(false);
 });
 
-test("places are ordered by segment, then by offset", () => {
+test("log locations are ordered by segment, then by offset", () => {
   expect(isBehind({ segment: 2, offset: 0 }, { segment: 1, offset: 9 })).toBe(true);
   expect(isBehind({ segment: 1, offset: 9 }, { segment: 1, offset: 9 })).toBe(false);
   expect(isBehind({ segment: 1, offset: 10 }, { segment: 1, offset: 9 })).toBe(true);

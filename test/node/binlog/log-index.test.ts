@@ -6,7 +6,7 @@ const table = 3 as TableId;
 const replica = 1 as ReplicaId;
 const segment = (firstSequence: number): Segment => ({ firstSequence, path: "", sizeBytes: 0, recordCount: 0 });
 
-test("a range has marks, at a distance", () => {
+test("the log index stores a seek offset about every MARK_EVERY_BYTES", () => {
   const log = new SlotLog(table, 0, replica);
   const first = segment(1);
   for (let i = 0; i < 100; i++) log.advance(first, 80 + i * 10_000);
@@ -16,7 +16,7 @@ test("a range has marks, at a distance", () => {
   expect(gaps?.every((gap) => gap >= MARK_EVERY_BYTES && gap < MARK_EVERY_BYTES + 10_000)).toBe(true);
 });
 
-test("a turn is taken back, ranges and marks with it", () => {
+test("restore() undoes all changes to a slot's log index since save()", () => {
   const log = new SlotLog(table, 0, replica);
   log.advance(segment(1), 80);
   log.crc = 5;
@@ -31,7 +31,7 @@ test("a turn is taken back, ranges and marks with it", () => {
   expect(log).toMatchObject({ index: 1, crc: 5 });
 });
 
-test("slots are found by table and slot; dropped segments are forgotten by all", () => {
+test("dropping old segments from the log index advances a slot's first available entry", () => {
   const index = new LogIndex();
   const log = new SlotLog(table, 16_383, replica);
   index.add(log);
@@ -47,7 +47,7 @@ test("slots are found by table and slot; dropped segments are forgotten by all",
   expect([...index.slots()]).toEqual([]);
 });
 
-test("marks of segments before the newest are few, the first one stays", () => {
+test("the log index thins out the seek offsets of older segments, but keeps the first offset of each", () => {
   const index = new LogIndex();
   const log = new SlotLog(1 as never, 0, 1 as never);
   index.add(log);

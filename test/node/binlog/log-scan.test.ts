@@ -11,7 +11,7 @@ function scan(machine: TestLog, appliedOf: (log: SlotLog) => number): string[] {
   return seen;
 }
 
-test("all entries come in the order of the log, over segments", () => {
+test("a scan returns all entries in log order, across segments", () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 700 });
   const expected: string[] = [];
@@ -22,7 +22,7 @@ test("all entries come in the order of the log, over segments", () => {
   expect(scan(machine, () => 0)).toEqual(expected);
 });
 
-test("segments that hold nothing new are not read, slots with void entries are left out", () => {
+test("a scan skips segments that are already applied, and slots whose log was truncated", () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 400 });
   const { term, index, crc } = { ...appendSet(log, 0, "a") };
@@ -41,7 +41,7 @@ test("segments that hold nothing new are not read, slots with void entries are l
   expect(scan(machine, (slot) => slot.index)).toEqual([]);
 });
 
-test("segments that go while the log is scanned are passed over, and nothing behind them is", async () => {
+test("if segments are deleted during a scan, the scan continues at the first remaining entry", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 700 });
   for (let i = 0; i < 40; i++) {
@@ -61,7 +61,7 @@ test("segments that go while the log is scanned are passed over, and nothing beh
   expect(seen).toEqual(Array.from({ length: 41 - third.firstIndex }, (_, i) => third.firstIndex + i));
 });
 
-test("an entry larger than the reader's window may end a segment", () => {
+test("a scan continues past a segment whose last entry is larger than the read buffer", () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 700 });
   for (const value of [Buffer.alloc(300_000), "next"]) {

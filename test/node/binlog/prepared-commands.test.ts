@@ -18,7 +18,7 @@ test.each([
   ["one long argument", [LONG]],
   ["many arguments", [MANY]],
   ["several commands", [MANY, LONG, Argv.of("DEL", "a")]],
-])("an entry of %s is made in bounded steps, and is the one that a plain append makes", (_what, commands) => {
+])("an entry that is encoded in bounded steps equals the entry from a plain append: %s", (_what, commands) => {
   const machine = new TestLog();
   const [stepped, plain] = [machine.open(), new TestLog().open()];
   const prepared = new PreparedCommands(commands);
@@ -41,23 +41,20 @@ test("a long argument is not copied", () => {
   expect(Buffer.concat(prepared.pieces.filter((piece) => piece.buffer !== LONG.buf.buffer)).length).toBeLessThan(100);
 });
 
-test.each([0, 1024 * 1024])(
-  "a failed turn behind a large entry leaves the log whole, with a tail of %i",
-  (tailBytes) => {
-    const machine = new TestLog();
-    const log = machine.open({ tailBytes });
-    appendSet(log, 0, "a");
-    appendLong(log);
-    appendLong(log);
-    log.writer.endTurn();
-    appendSet(log, 0, "lost");
-    appendLong(log);
-    machine.files.freeBytes = 2 * STEP_BYTES;
-    expect(() => log.writer.endTurn()).toThrow(/ENOSPC/);
-    log.writer.forgetTurn();
-    appendSet(log, 0, "bb");
-    log.writer.endTurn();
-    const sizes = [1, LONG.lengthOf(2), LONG.lengthOf(2), 2];
-    expect([sizesIn(log), sizesIn(machine.open())]).toEqual([sizes, sizes]);
-  },
-);
+test.each([0, 1024 * 1024])("a failed write after a large entry leaves the log intact: tailBytes %i", (tailBytes) => {
+  const machine = new TestLog();
+  const log = machine.open({ tailBytes });
+  appendSet(log, 0, "a");
+  appendLong(log);
+  appendLong(log);
+  log.writer.endTurn();
+  appendSet(log, 0, "lost");
+  appendLong(log);
+  machine.files.freeBytes = 2 * STEP_BYTES;
+  expect(() => log.writer.endTurn()).toThrow(/ENOSPC/);
+  log.writer.forgetTurn();
+  appendSet(log, 0, "bb");
+  log.writer.endTurn();
+  const sizes = [1, LONG.lengthOf(2), LONG.lengthOf(2), 2];
+  expect([sizesIn(log), sizesIn(machine.open())]).toEqual([sizes, sizes]);
+});

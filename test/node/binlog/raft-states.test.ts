@@ -4,7 +4,7 @@ import type { TableId } from "../../../node/meta/ids.ts";
 
 const table = 2 as TableId;
 
-test("the latest state of each slot counts, and a term never goes back", () => {
+test("RaftStates keeps the latest state of each slot, and rejects a lower term", () => {
   const states = new RaftStates();
   states.set({ table, slot: 1, term: 3, vote: 5, commit: 0 });
   states.set({ table, slot: 1, term: 3, vote: 5, commit: 9 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { appendSet, LOG_DIRECTORY, REPLICA, readValues, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
-test("what the log does not hold is said, nothing is visited", async () => {
+test("reading from an index that the log no longer holds returns undefined", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 400 });
   for (let i = 0; i < 10; i++) {
@@ -18,7 +18,7 @@ test("what the log does not hold is said, nothing is visited", async () => {
   expect(log.reader.positionAt(slot, first - 1)).toBeUndefined();
 });
 
-test("positions are those that the entries have", () => {
+test("positionAt returns the term, index and CRC of each entry", () => {
   const log = new TestLog().open({ tailBytes: 0 });
   const positions = Array.from({ length: 20 }, (_, i) => {
     const { term, index, crc } = appendSet(log, 0, i);
@@ -30,7 +30,7 @@ test("positions are those that the entries have", () => {
   expect(log.reader.positionAt(slot, 0)).toEqual({ term: 0, index: 0, crc: 0 });
 });
 
-test("a slot's entries are read without those of the others, however many slots share the log", () => {
+test("reading the entries of one slot out of 512 reads less than a third of the log", () => {
   const machine = new TestLog();
   const log = machine.open({ tailBytes: 0 });
   const value = "x".repeat(100);
@@ -55,7 +55,7 @@ test("a slot's entries are read without those of the others, however many slots 
   expect(readBytes).toBeLessThan(log.sizeBytes() / 3);
 });
 
-test("a visitor may stop", () => {
+test("reading stops when the visitor returns false", () => {
   const log = new TestLog().open();
   for (let i = 0; i < 5; i++) appendSet(log, 0, i);
   log.writer.endTurn();
@@ -67,7 +67,7 @@ test("a visitor may stop", () => {
   expect(seen).toEqual([2, 3]);
 });
 
-test("a record that was damaged after recovery is refused with its place", () => {
+test("reading a record that was corrupted after recovery fails with the file name and offset", () => {
   const machine = new TestLog();
   const log = machine.open({ tailBytes: 0, segmentBytes: 300 });
   for (let i = 0; i < 10; i++) {

@@ -38,7 +38,7 @@ function writeTurns(machine: TestLog, count: number, options: { fsync: FsyncPoli
 
 const COUNTING = Array.from({ length: 100 }, (_, i) => String(i));
 
-test("a torn tail is cut at every length, and the log goes on", () => {
+test("recovery truncates a torn last record of any length, and the log accepts new entries", () => {
   const sizeBytes = () => {
     const machine = new TestLog();
     const { offsets } = writeTurns(machine, 3, { fsync: "no" });
@@ -58,7 +58,7 @@ test("a torn tail is cut at every length, and the log goes on", () => {
   }
 });
 
-test("a flipped bit where the log was durable is refused with file and offset", () => {
+test("recovery fails and names the file if a bit is flipped in the synced part of the log", () => {
   const clean = new TestLog();
   const { offsets } = writeTurns(clean, 5, { fsync: "always" });
   for (let at = offsets[1] as number; at < (offsets[3] as number); at++) {
@@ -75,7 +75,7 @@ test("a flipped bit where the log was durable is refused with file and offset", 
   }
 });
 
-test("damage that nothing says was durable is a torn tail, also in an older segment", () => {
+test("recovery truncates the log at corruption in unsynced data, even in an older segment", () => {
   const machine = new TestLog();
   writeTurns(machine, 20, { fsync: "no", segmentBytes: 600 });
   const { file } = fileNamed(machine, 1);
@@ -89,7 +89,7 @@ test("damage that nothing says was durable is a torn tail, also in an older segm
   expect(readValues(machine.open(), 0)).toEqual([...values, "more"]);
 });
 
-test("a value that holds a record of the log's own, cut short, is a torn tail like any other", () => {
+test("recovery ignores a forged durable-position record inside the value of a torn entry", () => {
   const machine = new TestLog();
   const log = machine.open();
   appendSet(log, 0, "kept");
@@ -101,7 +101,7 @@ test("a value that holds a record of the log's own, cut short, is a torn tail li
   expect(readValues(machine.open(), 0)).toEqual(["kept"]);
 });
 
-test("in a segment from before there were seals every durable record counts", () => {
+test("recovery detects corruption of synced data in an old-format segment, whose header has no seal", () => {
   const machine = new TestLog();
   const { offsets } = writeTurns(machine, 5, { fsync: "always" });
   const { bytes } = fileNamed(machine, 0).file;
@@ -112,7 +112,7 @@ test("in a segment from before there were seals every durable record counts", ()
   expect(() => machine.open()).toThrow(expect.objectContaining({ code: "BinlogCorrupt" }));
 });
 
-test("a missing segment is refused, in the middle and at the beginning", () => {
+test("recovery fails if the first or a middle segment is missing", () => {
   for (const index of [1, 0]) {
     const machine = new TestLog();
     writeTurns(machine, 20, { fsync: "always", segmentBytes: 600 });
@@ -122,7 +122,7 @@ test("a missing segment is refused, in the middle and at the beginning", () => {
   }
 });
 
-test("a segment that a loss of power shortened to whole records ends the log, whatever is left of the next one", () => {
+test("if a power cut shortened a segment at a record boundary, recovery discards the later segments", () => {
   for (const leftBytes of [undefined, 0]) {
     const machine = new TestLog();
     const { offsets } = writeTurns(machine, 20, { fsync: "no", segmentBytes: 600 });
@@ -138,7 +138,7 @@ test("a segment that a loss of power shortened to whole records ends the log, wh
   }
 });
 
-test("a log that is refused stays as it is", () => {
+test("a failed recovery deletes no segment", () => {
   const machine = new TestLog();
   const { log } = writeTurns(machine, 20, { fsync: "no", segmentBytes: 600 });
   const { term, index, crc } = log.slot(TABLE, 0, REPLICA);
@@ -149,7 +149,7 @@ test("a log that is refused stays as it is", () => {
   expect(machine.files.list(LOG_DIRECTORY)).toEqual(names);
 });
 
-test("a log that ends before the database is refused", () => {
+test("recovery fails if the log ends before the database's applied index", () => {
   const machine = new TestLog();
   const { log } = writeTurns(machine, 20, { fsync: "always", segmentBytes: 600 });
   const { term, index, crc } = log.slot(TABLE, 0, REPLICA);
@@ -159,7 +159,7 @@ test("a log that ends before the database is refused", () => {
   expect(() => machine.open()).toThrow(expect.objectContaining({ code: "BinlogBehindDatabase" }));
 });
 
-test("a log that is gone as a whole is refused where the database holds entries of it", () => {
+test("recovery fails if the whole log is missing and the database has applied entries", () => {
   const machine = new TestLog();
   machine.stored.set(1, { replica: REPLICA, term: 0, index: 0, crc: 0 });
   machine.open();
@@ -170,7 +170,7 @@ test("a log that is gone as a whole is refused where the database holds entries 
   expect(() => machine.open()).toThrow(expect.objectContaining({ code: "BinlogMissing" }));
 });
 
-test("a log of one segment that was cut to nothing is no torn tail where the database holds entries of it", () => {
+test("recovery fails if the only segment has lost all its content and the database has applied entries", () => {
   const machine = new TestLog();
   const { log } = writeTurns(machine, 3, { fsync: "always" });
   const { term, index, crc } = log.slot(TABLE, 0, REPLICA);
@@ -185,14 +185,14 @@ test("a log of one segment that was cut to nothing is no torn tail where the dat
   machine.open();
 });
 
-test("another node's log is refused", () => {
+test("recovery rejects another node's log", () => {
   const machine = new TestLog();
   machine.open();
   const identity = { ...LOG_IDENTITY, node: "b".repeat(32) as NodeId };
   expect(() => machine.open({ identity })).toThrow(expect.objectContaining({ code: "BinlogOfAnother" }));
 });
 
-test("a slot without entries in the log stands where the database says", () => {
+test("a slot without log entries gets its log position from the database", () => {
   const machine = new TestLog();
   machine.open();
   const stored = { replica: REPLICA, term: 3, index: 40, crc: 99 };
@@ -200,7 +200,7 @@ test("a slot without entries in the log stands where the database says", () => {
   expect(machine.open().index.find(TABLE, 1)).toMatchObject(stored);
 });
 
-test("a position makes older entries of no use, unless the database has not switched", () => {
+test("a snapshot's position record replaces earlier entries only if the database has switched to the snapshot", () => {
   const machine = new TestLog();
   const log = machine.open();
   appendSet(log, 0, "old");
@@ -216,7 +216,7 @@ test("a position makes older entries of no use, unless the database has not swit
   expect(readValues(machine.open(), 0, 51)).toEqual(["new"]);
 });
 
-test("a snapshot that led back and that the database has not switched to is void, whatever follows it", () => {
+test("recovery ignores a snapshot that would rewind the log if the database never switched to it", () => {
   for (const index of [2, 3]) {
     const machine = new TestLog();
     const log = machine.open();
@@ -244,7 +244,7 @@ test("a snapshot that led back and that the database has not switched to is void
   }
 });
 
-test("a snapshot that led back is void, too, where the database went on behind what it was to replace and nothing followed", () => {
+test("recovery ignores an unfinished snapshot install if the database has since applied more of the old log", () => {
   const machine = new TestLog();
   const log = machine.open();
   const positions = ["a", "b", "c"].map((value) => {
@@ -258,7 +258,7 @@ test("a snapshot that led back is void, too, where the database went on behind w
   expect(readValues(machine.open(), 0)).toEqual(["a", "b", "c"]);
 });
 
-test("void entries whose beginning went with an older segment are passed over", async () => {
+test("recovery skips truncated entries even if the segment with the first of them was deleted", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 600 });
   const positions = Array.from({ length: 10 }, (_, i) => {
@@ -279,7 +279,7 @@ test("void entries whose beginning went with an older segment are passed over", 
   expect(readValues(machine.open(), 0, 3)).toEqual(["a", "b", "c"]);
 });
 
-test("a cut that no entry has followed holds when the first void entries are gone", async () => {
+test("a truncation at the end of the log survives recovery after the segment with the first truncated entries is deleted", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 400 });
   const positions = Array.from({ length: 8 }, (_, i) => {
@@ -295,7 +295,7 @@ test("a cut that no entry has followed holds when the first void entries are gon
   expect(machine.open().index.find(TABLE, 0)).toMatchObject(kept);
 });
 
-test("a replica that was never flushed is known by its position, also when older segments are gone", async () => {
+test("a replica that was never flushed is recovered even after the segment that recorded its creation is deleted", async () => {
   const machine = new TestLog();
   machine.stored.clear();
   const log = machine.open({ segmentBytes: 400 });
@@ -320,7 +320,7 @@ test("a replica that was never flushed is known by its position, also when older
   expect(readValues(machine.open(), 5)).toEqual(["a"]);
 });
 
-test("a dropped replica is gone, and the next one begins anew", () => {
+test("a dropped replica is not recovered, and the slot's next replica starts with an empty log", () => {
   const machine = new TestLog();
   const { log } = writeTurns(machine, 5, { fsync: "no" });
   const slot = log.slot(TABLE, 0, REPLICA);
@@ -339,14 +339,14 @@ test("a dropped replica is gone, and the next one begins anew", () => {
   expect(readValues(machine.open(), 0)).toEqual(["new"]);
 });
 
-test("entries of a slot that left this node are passed over", () => {
+test("recovery skips the entries of a slot that this node no longer holds", () => {
   const machine = new TestLog();
   writeTurns(machine, 5, { fsync: "no" });
   machine.stored.delete(0);
   expect(machine.open().index.find(TABLE, 0)).toBeUndefined();
 });
 
-test("promises come back from records and from checkpoints", async () => {
+test("Raft terms and votes are recovered from their records, or from a checkpoint once those are deleted", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 300 });
   const state = { table: TABLE, slot: 2, term: 9, vote: 4, commit: 3 };
@@ -362,7 +362,7 @@ test("promises come back from records and from checkpoints", async () => {
   expect(machine.open().raftStates.find(TABLE, 2)).toEqual(state);
 });
 
-test("after a loss of power the log holds a prefix with all that was durable", async () => {
+test("after a power cut, the log holds a prefix of the writes that includes every synced entry", async () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant("append" as const), slot: fc.nat(2), size: fc.nat(400) }),
     fc.constant({ kind: "turn" as const }),
@@ -415,7 +415,7 @@ test("after a loss of power the log holds a prefix with all that was durable", a
   );
 });
 
-test("a record that fits no slot's chain is refused though its crc is right", () => {
+test("recovery rejects an entry with a valid CRC that does not chain to the slot's previous entry", () => {
   const machine = new TestLog();
   const log = machine.open();
   const slot = appendSet(log, 0, "a");

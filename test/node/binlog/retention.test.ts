@@ -19,11 +19,11 @@ function slotWith(slot: number, ...places: number[]): SlotLog {
   return log;
 }
 
-test("without slots only the segment being written stays", () => {
+test("a node without slots retains only the current segment", () => {
   expect(decideRetention(segments, [], wide)).toEqual({ keepFrom: segments[3], flushFirst: [] });
 });
 
-test("what is not durable in the database stays", () => {
+test("a segment is retained until its entries are durable in the database", () => {
   const log = slotWith(0, 0, 1, 2);
   const keep = (durableIndex: number) =>
     decideRetention(segments, [{ log, durableIndex, followersNeedFrom: NONE, copiesNeedFrom: NONE }], wide).keepFrom;
@@ -33,7 +33,7 @@ test("what is not durable in the database stays", () => {
   expect(keep(3)).toBe(segments[3]);
 });
 
-test("what followers need stays up to the bound of bytes, what recovery needs beyond it", () => {
+test("followerBytes limits the segments retained for followers, but not those needed for recovery", () => {
   const log = slotWith(0, 0, 1, 2, 3);
   const decide = (durableIndex: number, followerBytes: number) =>
     decideRetention(segments, [{ log, durableIndex, followersNeedFrom: 1, copiesNeedFrom: NONE }], {
@@ -46,7 +46,7 @@ test("what followers need stays up to the bound of bytes, what recovery needs be
   expect(decide(1, 10)).toBe(segments[1]);
 });
 
-test("what a copy on its way needs stays up to its own bound", () => {
+test("segments that a snapshot transfer needs are retained up to copyBytes", () => {
   const log = slotWith(0, 0, 1, 2, 3);
   const decide = (copiesNeedFrom: number, copyBytes: number) =>
     decideRetention(segments, [{ log, durableIndex: 4, followersNeedFrom: 1, copiesNeedFrom }], {
@@ -59,7 +59,7 @@ test("what a copy on its way needs stays up to its own bound", () => {
   expect(decide(2, 2500)).toBe(segments[2]);
 });
 
-test("slots that pin old segments are named, the oldest first", () => {
+test("slots that pin old segments are listed for flushing, oldest first", () => {
   const slots = [slotWith(0, 1, 3), slotWith(1, 0, 3), slotWith(2, 3)].map((log) => ({
     log,
     durableIndex: 0,
@@ -70,7 +70,7 @@ test("slots that pin old segments are named, the oldest first", () => {
   expect(flushFirst.map((log) => log.slot)).toEqual([1, 0]);
 });
 
-test("what the archive lacks stays up to the followers' bound, or what the disk can spare", () => {
+test("unarchived segments are retained up to the lower of followerBytes and archiveBytes", () => {
   const slot = { log: slotWith(0, 0, 1, 2, 3), durableIndex: 4, followersNeedFrom: NONE, copiesNeedFrom: NONE };
   const decide = (archiveNeedsFrom: number, limits: object) =>
     decideRetention(segments, [{ ...slot, archiveNeedsFrom }], { ...wide, ...limits }).keepFrom;

@@ -12,7 +12,7 @@ import { budget } from "../../support/random-budget.ts";
 import { flipBit } from "../../support/storage/disk-stores.ts";
 import { appendSet, TestLog } from "../../support/storage/test-log.ts";
 
-test("every flipped bit of a segment is found, in small records and in those longer than a read", async () => {
+test("checkSegment detects a flipped bit, in small records and in records larger than its read buffer", async () => {
   const random = new Prng(inject("seed"));
   const disk = new TestLog();
   const log = disk.open({ segmentBytes: 10_000_000 });

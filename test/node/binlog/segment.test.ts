@@ -12,14 +12,14 @@ import { LOG_IDENTITY } from "../../support/storage/test-log.ts";
 
 const header = { ...LOG_IDENTITY, firstSequence: 2 ** 33, durable: { segment: 12, offset: 345 }, seal: 2 ** 31 };
 
-test("a header and a name come back as they were", () => {
+test("a segment's header and file name round-trip through encoding", () => {
   expect(decodeSegmentHeader(encodeSegmentHeader(header), "x")).toEqual(header);
   expect(segmentName(42)).toBe("00000000000000000042.log");
   expect(parseSegmentName(segmentName(2 ** 40))).toBe(2 ** 40);
   expect(parseSegmentName("lost-writes")).toBeUndefined();
 });
 
-test("a header with any flipped bit is damaged", () => {
+test("a segment header with a flipped bit in any byte is rejected", () => {
   const bytes = encodeSegmentHeader(header);
   for (let at = 0; at < bytes.length; at++) {
     const flipped = Buffer.from(bytes);
@@ -29,7 +29,7 @@ test("a header with any flipped bit is damaged", () => {
   expect(decodeSegmentHeader(bytes.subarray(0, 79), "x")).toBeUndefined();
 });
 
-test("a newer format is refused with both versions", () => {
+test("a segment in a newer format is rejected with an error that names both versions", () => {
   const bytes = encodeSegmentHeader(header);
   bytes.writeUInt32BE(2, 8);
   bytes.writeUInt32BE(crc32(bytes, 0, 76), 76);

@@ -43,7 +43,7 @@ function staged(options: Partial<BinlogOptions> = {}, machine = new TestLog()) {
   return { machine, log, prepared, append, turn, expectSizes };
 }
 
-test("the turn of a staged entry writes only headers and the entries around it", () => {
+test("appending a large entry that was staged in a file does not write its body again", () => {
   const { machine, turn, expectSizes } = staged();
   machine.files.freeBytes = 1000;
   turn();
@@ -53,24 +53,27 @@ test("the turn of a staged entry writes only headers and the entries around it",
 test.each([
   ["shrunk", [POSITION], [], 2],
   ["grown", [], [POSITION], 1],
-])("the log is whole where a segment's start has %s meanwhile", (_how, before, after, segmentCount) => {
-  const machine = new TestLog();
-  machine.unstored = before;
-  const { log, turn, expectSizes } = staged({}, machine);
-  machine.unstored = after;
-  turn();
-  expect(log.index.segments.length).toBe(segmentCount);
-  expectSizes([1, 2, LONG, 3]);
-});
+])(
+  "a staged entry is logged correctly if the size of a segment's opening records changes during staging: %s",
+  (_how, before, after, segmentCount) => {
+    const machine = new TestLog();
+    machine.unstored = before;
+    const { log, turn, expectSizes } = staged({}, machine);
+    machine.unstored = after;
+    turn();
+    expect(log.index.segments.length).toBe(segmentCount);
+    expectSizes([1, 2, LONG, 3]);
+  },
+);
 
-test("two staged entries may share a turn, and a full segment is followed by the next", () => {
+test("two staged entries can be appended in one tick, even if each fills a segment", () => {
   const { log, turn, expectSizes } = staged({ segmentBytes: LONG, tailBytes: 0 });
   prepareLong(log).append();
   turn();
   expectSizes([1, LONG, 2, LONG, 3]);
 });
 
-test.each(["write", "rename"])("a turn whose %s fails leaves nothing in either file", (what) => {
+test.each(["write", "rename"])("a failed append of a staged entry leaves the log unchanged: %s fails", (what) => {
   const { machine, log, turn, expectSizes } = staged();
   if (what === "write") machine.files.failWriteWith = "EIO";
   vi.spyOn(machine.files, "rename").mockImplementation(() => {
@@ -82,7 +85,7 @@ test.each(["write", "rename"])("a turn whose %s fails leaves nothing in either f
   expectSizes([1]);
 });
 
-test("an entry that could not be staged, or was left for long, is written with its turn", () => {
+test("a large entry is written directly to the log if its staging failed or timed out", () => {
   const { machine, log, turn, expectSizes } = staged();
   machine.clock.advance(60_000);
   machine.files.freeBytes = LONG / 2;
@@ -94,7 +97,7 @@ test("an entry that could not be staged, or was left for long, is written with i
   expectSizes([1, LONG, 2, LONG, 3]);
 });
 
-test.each(["discard", "stop", "kill"])("a staged file does not outlive a %s", async (end) => {
+test.each(["discard", "stop", "kill"])("an unused staging file is deleted after a %s", async (end) => {
   const { machine, log, prepared } = staged();
   expect(stagedIn(machine).length).toBe(1);
   if (end === "discard") prepared.discard();
@@ -103,12 +106,15 @@ test.each(["discard", "stop", "kill"])("a staged file does not outlive a %s", as
   expect(stagedIn(machine)).toEqual([]);
 });
 
-test.each(["always", "no"] as const)("a loss of power keeps all that was durable, with fsync %s", (fsync) => {
-  for (let seed = 1; seed <= 8; seed++) {
-    const { machine, turn } = staged({ fsync });
-    turn();
-    machine.files.losePower(seed);
-    const sizes = sizesIn(machine.open()) ?? [];
-    expect(sizes).toEqual([1, 2, LONG, 3].slice(0, fsync === "always" ? 4 : Math.max(1, sizes.length)));
-  }
-});
+test.each(["always", "no"] as const)(
+  "a power cut after a staged entry was appended loses no synced entry: fsync=%s",
+  (fsync) => {
+    for (let seed = 1; seed <= 8; seed++) {
+      const { machine, turn } = staged({ fsync });
+      turn();
+      machine.files.losePower(seed);
+      const sizes = sizesIn(machine.open()) ?? [];
+      expect(sizes).toEqual([1, 2, LONG, 3].slice(0, fsync === "always" ? 4 : Math.max(1, sizes.length)));
+    }
+  },
+);

@@ -41,11 +41,14 @@ test.each<[FsyncPolicy, Step[], boolean]>([
   ["always", ["powerCut"], false],
   ["always", ["no", "powerCut"], true],
   ["no", ["always", "powerCut"], false],
-])("with fsync %s, after %j, the log is suspect: %s", async (fsync, steps, isSuspect) => {
-  expect(await isSuspectAfter(fsync, steps)).toBe(isSuspect);
-});
+])(
+  "the sync mark shows whether the log may have lost writes: fsync=%s, steps %j, suspect %s",
+  async (fsync, steps, isSuspect) => {
+    expect(await isSuspectAfter(fsync, steps)).toBe(isSuspect);
+  },
+);
 
-test("a mark that a crash left empty is suspect", () => {
+test("an empty sync-mark file means that the log may have lost writes", () => {
   const files = new MemoryFileSystem();
   files.makeDirectory("/data");
   files.open("/data/sync-mark", "create").close();

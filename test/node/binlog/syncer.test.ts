@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { appendSet, TestLog } from "../../support/storage/test-log.ts";
 
-test("always: a turn is durable when it ends", () => {
+test("with fsync=always, a tick's writes are durable when the tick ends", () => {
   const machine = new TestLog();
   const log = machine.open({ fsync: "always" });
   appendSet(log, 0, "a");
@@ -9,7 +9,7 @@ test("always: a turn is durable when it ends", () => {
   expect(log.syncer.durable).toEqual(log.syncer.written);
 });
 
-test("everysec: one sync a second, off the turn", async () => {
+test("with fsync=everysec, the log is synced once a second in the background", async () => {
   const machine = new TestLog();
   const log = machine.open({ fsync: "everysec" });
   await machine.clock.advanceAsync(1000);
@@ -29,7 +29,7 @@ test("everysec: one sync a second, off the turn", async () => {
   expect(machine.files.syncCount - before).toBe(4);
 });
 
-test("everysec: a turn waits for the disk when a sync is late by two seconds", async () => {
+test("with fsync=everysec, a write waits for the disk if the background sync is two seconds late", async () => {
   const machine = new TestLog();
   const log = machine.open({ fsync: "everysec" });
   machine.files.holdsSyncs = true;
@@ -49,7 +49,7 @@ test("everysec: a turn waits for the disk when a sync is late by two seconds", a
   expect(machine.fatals).toEqual([]);
 });
 
-test("no: synced only when asked", async () => {
+test("with fsync=no, the log is synced only on request", async () => {
   const machine = new TestLog();
   const log = machine.open({ fsync: "no" });
   appendSet(log, 0, "a");
@@ -62,7 +62,7 @@ test("no: synced only when asked", async () => {
   expect(machine.files.syncCount - before).toBe(1);
 });
 
-test("what was written during a sync is covered by the next one only", async () => {
+test("a sync does not count entries as durable that were written while it ran", async () => {
   const machine = new TestLog();
   const log = machine.open({ fsync: "no" });
   await log.syncer.sync();
@@ -78,7 +78,7 @@ test("what was written during a sync is covered by the next one only", async () 
   expect(log.syncer.durable).toEqual(first);
 });
 
-test("segments are synced in order, and the durable place passes over both", async () => {
+test("one sync makes the entries of all unsynced segments durable", async () => {
   const machine = new TestLog();
   const log = machine.open({ fsync: "no", segmentBytes: 300 });
   for (let i = 0; i < 10; i++) {
@@ -91,7 +91,7 @@ test("segments are synced in order, and the durable place passes over both", asy
   expect(machine.open().recovered.entryCount).toBe(10);
 });
 
-test("a failed sync is fatal, on either thread", async () => {
+test("a failed fsync is fatal, on the main thread and in the background", async () => {
   for (const fsync of ["always", "no"] as const) {
     const machine = new TestLog();
     const log = machine.open({ fsync });
@@ -107,7 +107,7 @@ test("a failed sync is fatal, on either thread", async () => {
   }
 });
 
-test("stopping syncs, closes, and can be done twice", async () => {
+test("stop() syncs the log, and is idempotent", async () => {
   const machine = new TestLog();
   const log = machine.open({ fsync: "everysec" });
   appendSet(log, 0, "a");
@@ -119,7 +119,7 @@ test("stopping syncs, closes, and can be done twice", async () => {
   expect(machine.open().recovered.entryCount).toBe(1);
 });
 
-test("a background sync and the removal of segments leave the main thread alone", async () => {
+test("background syncs and segment deletion do not block the main thread", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 100 });
   const onMainThread = [vi.spyOn(machine.files, "syncDirectory"), vi.spyOn(machine.files, "remove")];

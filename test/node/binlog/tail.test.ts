@@ -12,7 +12,7 @@ function fill(chunk: Chunk, sizeBytes: number): Chunk {
   return chunk;
 }
 
-test("bytes are found by their place while they are in memory", () => {
+test("the in-memory log tail finds a chunk by segment and offset", () => {
   const tail = new LogTail(1024 * KIB);
   const first = fill(tail.open(segment, 80, 10), 1000);
   const second = fill(tail.open(segment, 1080, 10), 500);
@@ -25,7 +25,7 @@ test("bytes are found by their place while they are in memory", () => {
   expect(tail.find(segment, 79)).toBeUndefined();
 });
 
-test("the oldest chunks go when there are too many, and their memory is used again", () => {
+test("a full log tail evicts its oldest chunk and reuses the buffer", () => {
   const tail = new LogTail(600 * KIB);
   const first = fill(tail.open(segment, 0, 10), 1000);
   const memory = first.buf;
@@ -37,7 +37,7 @@ test("the oldest chunks go when there are too many, and their memory is used aga
   expect(tail.sizeBytes).toBe(512 * KIB);
 });
 
-test("what is not written is never let go", () => {
+test("the log tail never evicts a chunk that has not been written to disk", () => {
   const tail = new LogTail(0);
   const chunk = tail.open(segment, 0, 10);
   chunk.length = 100;
@@ -46,7 +46,7 @@ test("what is not written is never let go", () => {
   expect(tail.find(segment, 50)).toBe(chunk);
 });
 
-test("a large record has a chunk of its own, which is not kept for small ones", () => {
+test("a large record gets its own chunk, which is not reused for small records", () => {
   const tail = new LogTail(600 * KIB);
   const large = fill(tail.open(segment, 0, 5000 * KIB), 5000 * KIB);
   expect(large.buf.length).toBe(5000 * KIB);
@@ -55,7 +55,7 @@ test("a large record has a chunk of its own, which is not kept for small ones", 
   expect(tail.sizeBytes).toBe(small.buf.length);
 });
 
-test("what a failed turn encoded is dropped", () => {
+test("dropUnwritten discards the bytes that were not written to disk", () => {
   const tail = new LogTail(1024 * KIB);
   const chunk = fill(tail.open(segment, 0, 10), 100);
   chunk.length = 300;
@@ -65,7 +65,7 @@ test("what a failed turn encoded is dropped", () => {
   expect(chunk.length).toBe(100);
 });
 
-test("a turn's bytes are found in the chunk that it began in and in those that it opened", () => {
+test("unwritten() lists a partly written chunk and all chunks opened after it", () => {
   const tail = new LogTail(1024 * KIB);
   const offsets = () => tail.unwritten().map(({ baseOffset }) => baseOffset);
   tail.open(segment, 0, 10).length = 100;

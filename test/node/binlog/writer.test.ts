@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { appendSet, LOG_DIRECTORY, readValues, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
-test("entries of several slots come back in order, also after a restart", () => {
+test("a slot's entries are read back in order from a shared log, before and after a restart", () => {
   const machine = new TestLog();
   const log = machine.open();
   for (let i = 0; i < 100; i++) {
@@ -20,7 +20,7 @@ test("entries of several slots come back in order, also after a restart", () => 
   expect(readValues(machine.open(), 1)).toEqual([...expected, "more"]);
 });
 
-test("an EXEC is one entry, a noop has no command", () => {
+test("an EXEC is logged as one entry with all its commands, and a no-op as an entry with none", () => {
   const machine = new TestLog();
   const log = machine.open();
   const slot = log.slot(TABLE, 0, 7 as never);
@@ -41,7 +41,7 @@ test("an EXEC is one entry, a noop has no command", () => {
   expect(machine.open().index.find(TABLE, 0)).toMatchObject({ term: 4, index: 2, crc: slot.crc });
 });
 
-test("what the turn has not written is not read", () => {
+test("an entry is not readable until it is written at the end of the tick", () => {
   const log = new TestLog().open();
   appendSet(log, 0, "a");
   log.writer.endTurn();
@@ -52,7 +52,7 @@ test("what the turn has not written is not read", () => {
   expect(readValues(log, 0)).toEqual(["a", "b"]);
 });
 
-test("a full segment is followed by a new one, and both are read", () => {
+test("the writer starts a new segment when one is full, and reads span the segments", () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 1000, tailBytes: 0 });
   for (let i = 0; i < 100; i++) {
@@ -64,7 +64,7 @@ test("a full segment is followed by a new one, and both are read", () => {
   expect(readValues(machine.open(), 0)).toEqual(Array.from({ length: 100 }, (_, i) => String(i)));
 });
 
-test("entries far apart are found by their marks", () => {
+test("a read can start in the middle of a slot's widely spaced entries", () => {
   const log = new TestLog().open({ tailBytes: 0 });
   const filler = "f".repeat(5000);
   for (let i = 0; i < 200; i++) {
@@ -77,7 +77,7 @@ test("entries far apart are found by their marks", () => {
   expect(readValues(log, 0, 150)).toEqual(Array.from({ length: 51 }, (_, i) => String(i + 149)));
 });
 
-test("a large entry passes through", () => {
+test("a 3 MB entry is read back intact, before and after a restart", () => {
   const machine = new TestLog();
   const log = machine.open();
   const large = "x".repeat(3_000_000);
@@ -89,7 +89,7 @@ test("a large entry passes through", () => {
   expect(readValues(machine.open(), 0)).toEqual(["a", large, "b"]);
 });
 
-test("a failed turn leaves nothing, and the log goes on", () => {
+test("a failed log write leaves no entries behind, and later writes succeed", () => {
   const machine = new TestLog();
   const log = machine.open();
   appendSet(log, 0, "a");
@@ -112,7 +112,7 @@ test("a failed turn leaves nothing, and the log goes on", () => {
   expect(readValues(machine.open(), 0)).toEqual(["a", "b"]);
 });
 
-test("while a failed write cannot be cut back nothing more is written", () => {
+test("the log refuses writes until the remains of a failed write can be truncated", () => {
   const machine = new TestLog();
   const log = machine.open();
   machine.files.failWriteWith = "EIO";
@@ -129,7 +129,7 @@ test("while a failed write cannot be cut back nothing more is written", () => {
   expect(readValues(machine.open(), 0)).toEqual(["kept"]);
 });
 
-test("without room for a new segment the old one goes on", () => {
+test("the writer stays in the full segment if the disk has no space for a new one", () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 300 });
   appendSet(log, 0, "a".repeat(100));
@@ -143,7 +143,7 @@ test("without room for a new segment the old one goes on", () => {
   expect(log.index.segments.length).toBe(2);
 });
 
-test("entries behind a cut override", () => {
+test("entries appended after a truncation replace the truncated entries", () => {
   const machine = new TestLog();
   const log = machine.open();
   appendSet(log, 0, "a");
@@ -159,7 +159,7 @@ test("entries behind a cut override", () => {
   expect(readValues(machine.open(), 0)).toEqual(["a", "b", "c", "d"]);
 });
 
-test("a cut in a turn that fails is taken back", () => {
+test("a truncation is rolled back if the log write of the same tick fails", () => {
   const machine = new TestLog();
   const log = machine.open();
   const { term, index, crc } = { ...appendSet(log, 0, "a") };

@@ -27,7 +27,7 @@ const cluster = "c".repeat(32) as ClusterId;
 const fresh = () => join(root, String(count++), "node");
 const coded = (code: string) => expect.objectContaining({ code });
 
-test("the first start makes an identity, the next ones find it", () => {
+test("the first start creates the node's identity, and later starts reuse it", () => {
   const path = fresh();
   const first = DataDirectory.open({ path, cluster });
   expect(first.identity.node).toMatch(/^[0-9a-f]{32}$/);
@@ -38,22 +38,25 @@ test("the first start makes an identity, the next ones find it", () => {
   expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 1 });
 });
 
-test.each(["LevelDB", "RocksDB"] as const)("long records give a directory of %s version 3 for good", (engine) => {
-  const path = fresh();
-  const first = DataDirectory.open({ path, cluster });
-  first.setEngine(engine);
-  first.noteLongRecords();
-  first.release();
-  const second = DataDirectory.open({ path, cluster });
-  expect(second.identity).toMatchObject({ engine, hasLongRecords: true });
-  second.setEngine(engine === "LevelDB" ? "RocksDB" : "LevelDB");
-  expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 3 });
-});
+test.each(["LevelDB", "RocksDB"] as const)(
+  "storing long records permanently raises the directory's format version to 3: %s",
+  (engine) => {
+    const path = fresh();
+    const first = DataDirectory.open({ path, cluster });
+    first.setEngine(engine);
+    first.noteLongRecords();
+    first.release();
+    const second = DataDirectory.open({ path, cluster });
+    expect(second.identity).toMatchObject({ engine, hasLongRecords: true });
+    second.setEngine(engine === "LevelDB" ? "RocksDB" : "LevelDB");
+    expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 3 });
+  },
+);
 
 const lacksLimits = spawnSync("prlimit", ["--version"]).status === 0 ? "" : "prlimit of util-linux is not installed";
 
 test.runIf(canRun("a write that the system cuts short", lacksLimits))(
-  "an identity that fits only in part does not replace the whole one",
+  "a partial write of identity.json does not replace the existing file",
   () => {
     const path = fresh();
     const first = DataDirectory.open({ path, cluster });
@@ -78,7 +81,7 @@ test("a directory of another cluster or node is refused, and left unlocked", () 
   DataDirectory.open({ path, cluster }).release();
 });
 
-test("a log whose database is gone is refused", () => {
+test("a directory with a log but no database is refused", () => {
   const path = fresh();
   const { identity } = DataDirectory.open({ path, cluster });
   rmSync(join(path, "lock"));
@@ -112,7 +115,7 @@ test("a node that had data and lost database and log is refused", () => {
   );
 });
 
-test("a newer format, a damaged identity and data without one are refused", () => {
+test("a directory is refused if identity.json is too new, corrupt, or missing although data exists", () => {
   const path = fresh();
   mkdirSync(path, { recursive: true });
   writeFileSync(join(path, "identity.json"), JSON.stringify({ formatVersion: 4 }));
@@ -124,7 +127,7 @@ test("a newer format, a damaged identity and data without one are refused", () =
   expect(() => DataDirectory.open({ path, cluster })).toThrow(coded("DataWithoutIdentity"));
 });
 
-test("a node has its id before it joins a cluster, and joins one only", () => {
+test("a node keeps its id from the first start, and can join only one cluster", () => {
   const path = fresh();
   const first = DataDirectory.open({ path, cluster: undefined });
   expect(first.identity.cluster).toBeUndefined();
@@ -138,14 +141,14 @@ test("a node has its id before it joins a cluster, and joins one only", () => {
   expect(DataDirectory.open({ path, cluster: undefined }).identity.cluster).toBe(cluster);
 });
 
-test("what is no directory is refused", () => {
+test("a data path that is a regular file is refused", () => {
   const path = fresh();
   mkdirSync(join(path, ".."), { recursive: true });
   writeFileSync(path, "a file");
   expect(() => DataDirectory.open({ path, cluster })).toThrow(coded("NoDirectory"));
 });
 
-test("one process at a time; a lock that a dead one left is taken over", () => {
+test("the directory's lock blocks a second open, unless its owner is dead", () => {
   const path = fresh();
   const held = DataDirectory.open({ path, cluster });
   expect(() => DataDirectory.open({ path, cluster })).toThrow(new RegExp(`in use by process ${process.pid}`));
@@ -157,7 +160,7 @@ test("one process at a time; a lock that a dead one left is taken over", () => {
   chmodSync(path, 0o700);
 });
 
-test("a process that has ended and that nobody has reaped holds no lock", async () => {
+test("the lock of a zombie process can be taken over", async () => {
   const path = fresh();
   DataDirectory.open({ path, cluster }).release();
   // The shell leaves its child to a program that never asks for it: the child stays a zombie.
@@ -180,7 +183,7 @@ test("a process that has ended and that nobody has reaped holds no lock", async 
   }
 });
 
-test("the lock is whole as soon as it is there, and nothing else is left", () => {
+test("the lock file is created with its full content, and no temporary file remains", () => {
   const path = fresh();
   const held = DataDirectory.open({ path, cluster });
   expect(readFileSync(join(path, "lock"), "utf8")).toMatch(new RegExp(`^${process.pid} \\d*\\n$`));
@@ -214,7 +217,7 @@ function startTimeOf(pid: number): string | undefined {
   return stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19];
 }
 
-test("a retired id is set aside with its data, and the node is new", () => {
+test("quarantine moves a retired node's data to a subdirectory, and the next start gets a new node id", () => {
   const path = fresh();
   const old = DataDirectory.open({ path, cluster });
   mkdirSync(old.binlogPath);
@@ -244,24 +247,27 @@ function leftBehind(): { readonly path: string; readonly node: NodeId } {
   return { path, node: old.identity.node };
 }
 
-test.each([0, 1, 2, 3, 4, 5])("killed with %i parts set aside, the next start sets the others aside, too", (moved) => {
-  const { path, node } = leftBehind();
-  const target = join(path, `retired-${node}`);
-  mkdirSync(target);
-  writeFileSync(join(target, "set-aside"), "mark");
-  for (const name of PARTS.slice(0, moved)) renameSync(join(path, name), join(target, name));
-  const next = DataDirectory.open({ path, cluster });
-  expect(next.identity.node).not.toBe(node);
-  expect(next.isSetAside).toBe(false);
-  expect(readdirSync(path).sort()).toEqual(["identity.json", "lock", `retired-${node}`]);
-  expect(readdirSync(target).sort()).toEqual([...PARTS, "set-aside"].sort());
-  expect(readFileSync(join(target, "database", "CURRENT"), "utf8")).toBe("old");
-  next.release();
-  const aside = DataDirectory.open({ path: target, cluster: undefined });
-  expect([aside.isSetAside, aside.identity.node]).toEqual([true, node]);
-});
+test.each([0, 1, 2, 3, 4, 5])(
+  "the next start completes a quarantine that a kill interrupted: %i items already moved",
+  (moved) => {
+    const { path, node } = leftBehind();
+    const target = join(path, `retired-${node}`);
+    mkdirSync(target);
+    writeFileSync(join(target, "set-aside"), "mark");
+    for (const name of PARTS.slice(0, moved)) renameSync(join(path, name), join(target, name));
+    const next = DataDirectory.open({ path, cluster });
+    expect(next.identity.node).not.toBe(node);
+    expect(next.isSetAside).toBe(false);
+    expect(readdirSync(path).sort()).toEqual(["identity.json", "lock", `retired-${node}`]);
+    expect(readdirSync(target).sort()).toEqual([...PARTS, "set-aside"].sort());
+    expect(readFileSync(join(target, "database", "CURRENT"), "utf8")).toBe("old");
+    next.release();
+    const aside = DataDirectory.open({ path: target, cluster: undefined });
+    expect([aside.isSetAside, aside.identity.node]).toEqual([true, node]);
+  },
+);
 
-test("a node that is retired again sets that aside beside what is there", () => {
+test("a second quarantine keeps the directory of the first", () => {
   const { path, node } = leftBehind();
   setAsideRetired(path);
   const second = DataDirectory.open({ path, cluster });

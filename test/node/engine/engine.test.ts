@@ -13,7 +13,7 @@ const CACHES = { "all cached": {}, "a tiny cache": { engine: { cacheBytes: TINY_
 
 for (const [name, options] of Object.entries(CACHES)) {
   for (const readUs of [1, 1000]) {
-    test(`agrees with a model through flushes and crashes: ${name}, reads of ${readUs} µs`, async () => {
+    test(`the engine matches a reference model through flushes and crashes: ${name}, reads of ${readUs} µs`, async () => {
       let evictionCount = 0;
       let missCount = 0;
       await fc.assert(
@@ -41,7 +41,7 @@ for (const [name, options] of Object.entries(CACHES)) {
   }
 }
 
-test("a flush while records change writes the state of the freeze, whole", async () => {
+test("a flush stores the state from its start, even if records change while it runs", async () => {
   const harness = await EngineHarness.open();
   const gate = Promise.withResolvers<void>();
   harness.store.faults.beforeWrite = () => gate.promise;
@@ -71,7 +71,7 @@ test("a flush while records change writes the state of the freeze, whole", async
   await reopened.close();
 });
 
-test("what changed during a flush is dirty after it and reaches the database", async () => {
+test("a record that changes during a flush stays dirty, and the next flush stores it", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => writeText(tx, "k", "first"));
   const gate = Promise.withResolvers<void>();
@@ -89,7 +89,7 @@ test("what changed during a flush is dirty after it and reaches the database", a
   await reopened.close();
 });
 
-test("after a FLUSHDB that was taken back a scan finds what was written since the one before it", async () => {
+test("after a FLUSHDB is rolled back, a scan finds the keys written since the previous scan", async () => {
   const harness = await EngineHarness.open({ engine: { cacheBytes: TINY_CACHE_BYTES } });
   const keys = () => harness.run((tx) => scanAll(tx).map(([key]) => key));
   await harness.run((tx) => writeText(tx, "a", "x"));
@@ -103,7 +103,7 @@ test("after a FLUSHDB that was taken back a scan finds what was written since th
   await harness.close();
 });
 
-test("a slot is opened with the data of its own replica only", async () => {
+test("a slot that is opened with a new replica id discards the old replica's data", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => writeText(tx, "k", "old"));
   await harness.engine.flusher.flushAll();
@@ -119,7 +119,7 @@ test("a slot is opened with the data of its own replica only", async () => {
   await next.close();
 });
 
-test("a dropped slot is gone, and its keys are collected, also after a crash", async () => {
+test("the keys of a dropped slot are garbage-collected, even after a crash", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => {
     for (let i = 0; i < 100; i++) writeText(tx, `k${i}`, "x");
@@ -139,7 +139,7 @@ test("a dropped slot is gone, and its keys are collected, also after a crash", a
   await next.close();
 });
 
-test("ten thousand empty slots are opened and cost the database nothing", async () => {
+test("opening 10,000 empty slots causes no flush and uses less than 1 MiB of cache", async () => {
   const harness = await EngineHarness.open();
   for (let slot = 0; slot < 10_000; slot++) harness.engine.openSlot({ ...SLOT, slot }, slot + 1);
   await harness.engine.flusher.flushAll();
@@ -148,7 +148,7 @@ test("ten thousand empty slots are opened and cost the database nothing", async 
   await harness.close();
 });
 
-test("counts what it does", async () => {
+test("the engine's statistics count hits, misses, flushes, dirty bytes and cache entries", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => writeText(tx, "k", "v"));
   await harness.run((tx) => readText(tx, "k"));

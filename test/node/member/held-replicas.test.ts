@@ -20,7 +20,7 @@ function scene() {
   return { clock, replicas, peers, following, held };
 }
 
-test("a node is back when its peers were dialled and what it held leads or is in sync", async () => {
+test("a restarted node has rejoined once it has dialled its peers and each of its replicas leads or is in sync", async () => {
   const { clock, replicas, peers, following, held } = scene();
   let isBack = false;
   const waited = held.back(10_000, undefined).then(() => {
@@ -43,7 +43,7 @@ test("a node is back when its peers were dialled and what it held leads or is in
   expect(held.missing()).toBeUndefined();
 });
 
-test("what was dropped or added since does not matter, nor what is lost again", () => {
+test("the wait to rejoin ignores dropped replicas, new replicas, and replicas that were ready once", () => {
   const { replicas, peers, held } = scene();
   peers.length = 0;
   replicas.shift();
@@ -54,7 +54,7 @@ test("what was dropped or added since does not matter, nor what is lost again", 
   expect(held.missing()).toBeUndefined();
 });
 
-test("the wait has a deadline, and ends with the signal", async () => {
+test("the wait to rejoin ends at its deadline or when it is aborted", async () => {
   const { clock, held } = scene();
   const waited = held.back(500, undefined);
   await clock.advanceAsync(700);

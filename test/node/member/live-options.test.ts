@@ -34,7 +34,7 @@ function setUp(flags: Readonly<Record<string, string>> = {}) {
   return { options, declare, taken, warnings, listeners: changed };
 }
 
-test("every live option is set as CONFIG has it, and goes back to the start's when it is declared no more", async () => {
+test("each declared live option sets its CONFIG parameter, and reverts to the startup value when it is removed", async () => {
   const { options, declare, taken } = setUp({ slowlogMicros: "77" });
   await options.start();
   expect(taken()).toEqual([]);
@@ -90,7 +90,7 @@ test("every live option is set as CONFIG has it, and goes back to the start's wh
   ]);
 });
 
-test("only a change of what is declared sets anything, so what a hand set holds until then", async () => {
+test("an option is applied only when its declared value changes, so a manual CONFIG SET lasts until then", async () => {
   const { options, declare, taken, listeners } = setUp();
   declare({ maxClients: "5" });
   await options.start();
@@ -104,7 +104,7 @@ test("only a change of what is declared sets anything, so what a hand set holds 
   expect(listeners.size).toBe(0);
 });
 
-test("what is not known, not live, not understood or refused is told, and the option stays", async () => {
+test("an unknown, restart-only, invalid or refused option logs a warning and changes nothing", async () => {
   const { options, declare, taken, warnings } = setUp();
   await options.start();
   declare({ maxClients: "7" });

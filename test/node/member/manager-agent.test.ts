@@ -92,8 +92,8 @@ async function startProxy(
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, swallowPoll, loseHeartbeats };
 }
 
-describe("the manager's agent", () => {
-  test("a poll that hangs does not keep it from a topology that heartbeats tell of", async () => {
+describe("the manager agent", () => {
+  test("fetches a new topology that heartbeat replies announce, even if its long poll hangs", async () => {
     const port = await freePort();
     const proxy = await startProxy(port);
     const { manager } = await play.manager(await play.embedded(), { port, announceUrl: proxy.url });
@@ -107,7 +107,7 @@ describe("the manager's agent", () => {
     await waitFor(() => node.agent.current()?.tables.size === 1, { what: "the new table" });
   });
 
-  test("finds a manager among addresses that are dead or not what they say", async () => {
+  test("finds the real manager among dead addresses and impostors", async () => {
     const { manager } = await startCluster();
     const impostor = await startImpostor(200, {
       clusterId: "f".repeat(32),
@@ -123,7 +123,7 @@ describe("the manager's agent", () => {
     expect(node.agent.current()?.epoch).not.toBe(99);
   });
 
-  test("tells each kind of failure once, also where the first one says the least", async () => {
+  test("logs each kind of failure without repeating it at every retry", async () => {
     const impostor = await startImpostor(403, { error: { code: "CertificateRefused", message: "it has expired" } });
     const reported: string[] = [];
     const warn: Logger["warn"] = (fields) => reported.push(String(fields.error));
@@ -137,7 +137,7 @@ describe("the manager's agent", () => {
     expect(about("127.0.0.1:1/")).toBe(0);
   });
 
-  test("shows managers its certificate, and takes their word by https alone", async () => {
+  test("registers with a manager over HTTPS when internal TLS is configured", async () => {
     const authority = await TestCa.create("authority");
     const tls = fixedTls(await authority.identity("process"));
     const { manager } = await play.manager(await play.embedded(), { tls });
@@ -148,7 +148,7 @@ describe("the manager's agent", () => {
     expect(manager.url).toMatch(/^https:/);
   });
 
-  test("an impostor that says that the node is retired or of another cluster is not believed", async () => {
+  test("ignores fatal errors from a server that does not prove the cluster secret", async () => {
     for (const body of [
       { error: { code: "WrongCluster", message: "no" } },
       { error: { code: "ProtocolVersion", message: "no" } },
@@ -161,7 +161,7 @@ describe("the manager's agent", () => {
     }
   });
 
-  test("tells each change once it is current, and nobody who does not listen any more", async () => {
+  test("notifies a listener after each topology change, until the listener unsubscribes", async () => {
     const { manager, client } = await startCluster();
     const node = await play.node([manager.url]);
     await waitFor(() => node.agent.isConfirmed);
@@ -176,7 +176,7 @@ describe("the manager's agent", () => {
     expect(seen).toHaveLength(count);
   });
 
-  test("keeps the last topology in the data directory, and does without where that is broken", async () => {
+  test("saves the last topology in the data directory, and still starts if that file is corrupt", async () => {
     const { manager } = await startCluster();
     const node = await play.node([manager.url], { name: "n" });
     await waitFor(() => node.agent.current()?.assignments.size === 1);
@@ -195,7 +195,7 @@ describe("the manager's agent", () => {
     expect(again.agent.current()?.assignments.size).toBe(1);
   });
 
-  test("a topology that could not be written is written later", async () => {
+  test("retries a failed write of the topology file", async () => {
     const { manager, client } = await startCluster();
     const node = await play.node([manager.url], { name: "n" });
     const path = join(node.directory, "topology.json");
@@ -210,7 +210,7 @@ describe("the manager's agent", () => {
     await waitFor(async () => (await written()) === 2);
   });
 
-  test("a node that was retired while it was away is not admitted, nor given a topology that it would drop its data by", async () => {
+  test("fails with NodeRetired and keeps its old topology if the node was retired while it was down", async () => {
     const { manager, client } = await startCluster();
     const node = await play.node([manager.url], { name: "n" });
     await waitFor(() => node.agent.current()?.assignments.size === 1);
@@ -230,7 +230,7 @@ describe("the manager's agent", () => {
     expect([isAdmitted, back.agent.current()?.epoch]).toEqual([false, known?.epoch]);
   });
 
-  test("a living node that was taken for dead takes no topology without itself, by which it would drop its data", async () => {
+  test("never applies a topology that retires its own running node, which would drop the node's data", async () => {
     const port = await freePort();
     const proxy = await startProxy(port);
     const { manager } = await play.manager(await play.embedded(), { port, announceUrl: proxy.url });
@@ -248,7 +248,7 @@ describe("the manager's agent", () => {
     expect(states.filter((state) => state !== "active")).toEqual([]);
   });
 
-  test("a state that was told without an answer, and is as before again, is corrected", async () => {
+  test("reports a replica's state again if it changes back after a heartbeat whose reply was lost", async () => {
     const port = await freePort();
     let state: ReplicaPosition[3] = REPLICA_IN_SYNC;
     /** What the last heartbeat said. */
@@ -278,7 +278,7 @@ describe("the manager's agent", () => {
     await waitFor(isReady, { what: "the manager to know that the replica is in sync" });
   });
 
-  test("a store that lost the node makes it register again", async () => {
+  test("registers again if the metadata store has lost the node's record", async () => {
     const { manager, store } = await startCluster();
     const node = await play.node([manager.url], { name: "n" });
     await waitFor(() => node.agent.isConfirmed);
@@ -292,7 +292,7 @@ describe("the manager's agent", () => {
     await waitFor(async () => (await client.nodes()).some(({ id, isAlive }) => id === node.nodeId && isAlive));
   });
 
-  test("tells managers what their metadata lack, before it takes another topology", async () => {
+  test("sends its topology to managers with outdated metadata before it accepts theirs", async () => {
     const cluster = { newClusterId: "c".repeat(32) };
     const before = await play.manager(await play.embedded(), cluster);
     await waitForLeader([before.manager]);

@@ -21,7 +21,7 @@ function setUp() {
   return { clock, lines, errorLog: [0, 1].map(() => new ManagerErrorLog(clock, logger, wait)) };
 }
 
-test("managers that are not there yet are waited for, said once, and a trouble after a while", () => {
+test("at startup, unreachable managers are logged once as info, and as a warning after 15 seconds", () => {
   const { clock, lines, errorLog } = setUp();
   for (const one of errorLog) for (const error of [refused, electing, refused]) one.add(error);
   expect(lines).toEqual(["info waiting for the managers"]);
@@ -31,7 +31,7 @@ test("managers that are not there yet are waited for, said once, and a trouble a
   expect(lines).toEqual(["info waiting for the managers", "warn a call to the managers failed"]);
 });
 
-test("what waiting does not heal, and managers that are gone again, are told at once", () => {
+test("an authentication failure, or the loss of a manager that was reachable, is logged as a warning immediately", () => {
   const { lines, errorLog } = setUp();
   errorLog[0]?.add(new OperatingError("ManagerUnproven", "http://m:9230 did not prove the cluster's secret"));
   expect(lines).toEqual(["warn a call to the managers failed"]);

@@ -31,7 +31,7 @@ function setUp() {
   };
 }
 
-test("a hedged call goes to one more manager every 0.3 s, and the first success ends the others", async () => {
+test("a hedged call tries one more manager every 0.3 s, and the first success cancels the other requests", async () => {
   const { call, answer, openAfter } = setUp();
   const reply = call(true);
   expect([await openAfter(299), await openAfter(1), await openAfter(2000)]).toEqual(["a", "ab", "abc"]);
@@ -39,7 +39,7 @@ test("a hedged call goes to one more manager every 0.3 s, and the first success 
   expect([await reply, await openAfter(1000)]).toEqual(["c", ""]);
 });
 
-test("a slow leader is heard although the others refuse, and those are asked again", async () => {
+test("a hedged call keeps waiting for a slow leader while it retries the managers that refused", async () => {
   const { call, answer, openAfter } = setUp();
   const reply = call(true);
   await openAfter(600);
@@ -49,7 +49,7 @@ test("a slow leader is heard although the others refuse, and those are asked aga
   expect(await reply).toBe("a");
 });
 
-test("an open call moves to the next leader as soon as that is known", async () => {
+test("a pending call switches to a new leading manager as soon as the node learns of it", async () => {
   const { link, call, answer, openAfter } = setUp();
   const reply = call();
   expect(await openAfter(2000)).toBe("a");
@@ -59,7 +59,7 @@ test("an open call moves to the next leader as soon as that is known", async () 
   expect(await reply).toBe("c");
 });
 
-test("calls that fail at the same manager move on by one, and a stop ends what is open", async () => {
+test("concurrent failures at one manager advance to the next manager only once", async () => {
   const { call, answer, openAfter, stopping } = setUp();
   const refused = Promise.all([call(), call(), call()]);
   answer("a", 503);

@@ -12,7 +12,7 @@ test("a replica that is being dropped is not reported", async () => {
   await dropped;
 });
 
-test("slots' loads are told every five seconds, with a full report, and when the node leads others", async () => {
+test("slot loads are reported every five seconds, in each full report, and when the node's led slots change", async () => {
   const machine = await ReplicaMachine.withReplicas(3);
   const clock = new VirtualClock();
   const sources = { clock, plane: () => machine.plane, peering: () => undefined, featureLevel: () => 2 };
@@ -39,7 +39,7 @@ test.each([
   [{ isLearner: true, lagEntries: 100 }, REPLICA_IN_SYNC],
   [{ isLearner: true, lagEntries: 1e6 }, REPLICA_CATCHING_UP],
 ])(
-  "a replica that keeps up is in sync, unless it is torn, or a learner with much to execute: %o",
+  "a follower that keeps up is reported in sync, unless it has a partial transaction or is a learner with a backlog: %o",
   async (status, state) => {
     const { plane } = await ReplicaMachine.withReplicas(1);
     const follower = { isCurrent: () => false, statusOf: () => ({ isInSync: false, keepsUp: true, ...status }) };

@@ -7,7 +7,7 @@ function indexOf(replica: number, over: Partial<ReplicaIndex> = {}): ReplicaInde
   return { table: tableId(1), replica: replicaId(replica), keyCount: 100, isComplete: true, builtShare: 1, ...over };
 }
 
-test("progress is counted in keys, for each table", () => {
+test("the progress of index builds is reported in keys for each table", () => {
   const building = indexOf(7, { keyCount: 901, isComplete: false, builtShare: 0.5 });
   expect(reportOrderedKeys([indexOf(9), indexOf(3, { table: tableId(2) }), building])).toEqual([
     { table: 1, readyReplicas: 1, knownUpTo: 9, unready: [7], indexedKeys: 550, keys: 1001 },
@@ -15,7 +15,7 @@ test("progress is counted in keys, for each table", () => {
   ]);
 });
 
-test("a report about many replicas stays small, and vouches for none that it leaves out", () => {
+test("a truncated report about 16,384 replicas never implies that an incomplete index is ready", () => {
   const indexes = Array.from({ length: 16_384 }, (_, i) => indexOf(16_384 - i, { isComplete: i % 2 === 1 }));
   const report = orderedKeysReportSchema.parse(reportOrderedKeys(indexes)[0]);
   const vouched = indexes.filter(({ replica }) => replica <= report.knownUpTo && !report.unready?.includes(replica));

@@ -13,7 +13,7 @@ import { clusterWith, withTable } from "../../support/managers/cluster-states.ts
 import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../support/managers/managers.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-describe("with a manager", () => {
+describe("a node with a running manager", () => {
   const playground = new Playground();
   afterEach(() => playground.stop());
 
@@ -36,7 +36,7 @@ describe("with a manager", () => {
     return { manager, client, nodes };
   }
 
-  test("changes from two nodes add up, and all nodes have each one when it resolves", async () => {
+  test("concurrent ACL changes from two nodes are all applied, and each resolves once every node has it", async () => {
     const { client, nodes } = await start(30_000);
     const patterns = Array.from({ length: 10 }, (_, i) => `~key${i}:*`);
     const change = async (pattern: string, i: number) => {
@@ -53,7 +53,7 @@ describe("with a manager", () => {
     expect((await client.nodes()).map(({ knownEpoch }) => knownEpoch)).toEqual([epoch, epoch]);
   });
 
-  test("the manager sums what nodes report about quotas, for the table's answer and its metrics", async () => {
+  test("the manager sums the nodes' quota reports in the table's status and in its metrics", async () => {
     let reports: QuotaReport[] = [];
     const { manager, client } = await start(50, () => reports);
     const { id, quota } = await client.table("t");
@@ -69,7 +69,7 @@ describe("with a manager", () => {
   });
 });
 
-describe("without an answer", () => {
+describe("an ACL change that no manager confirms", () => {
   function start(answer: (timeoutMs: number, clock: VirtualClock) => Promise<object>, level = 3) {
     const clock = new VirtualClock();
     const topology = toTopology(withLevel(withTable(clusterWith([""]), "t"), level), []);
@@ -89,9 +89,9 @@ describe("without an answer", () => {
   test.each<[string, Parameters<typeof start>[0], RegExp]>([
     ["refuses connections", () => Promise.reject(fail("HttpFailed")), /^no manager confirmed .* outcome is unknown/],
     ["hangs", (ms, clock) => delay(clock, ms).then(() => Promise.reject(fail("HttpFailed"))), /outcome is unknown/],
-    ["slows the table down", () => Promise.reject(fail("TooManyChanges", "too often")), /^too often$/],
+    ["rate-limits the table's changes", () => Promise.reject(fail("TooManyChanges", "too often")), /^too often$/],
     ["sends no topology", async () => ({ epoch: 99, deletedCount: 0 }), /is stored, but did not reach this node/],
-  ])("a change fails in time, and says why, if the manager %s", async (_, answer, message) => {
+  ])("times out with the reason if the manager %s", async (_, answer, message) => {
     const { clock, sent, errors, change } = start(answer);
     change();
     await clock.advanceAsync(USER_CHANGE_TIMEOUT_MS - 1);
@@ -102,7 +102,7 @@ describe("without an answer", () => {
     expect(new Set(sent.map(({ id }) => id)).size).toBe(1);
   });
 
-  test("waiting changes are limited, and fail within the same time", async () => {
+  test("fails immediately if too many changes are already waiting", async () => {
     const { clock, errors, change } = start(() => Promise.reject(fail("HttpFailed")));
     for (let i = 0; i <= MAX_WAITING_CHANGES; i++) change();
     await clock.advanceAsync(1);
@@ -111,7 +111,7 @@ describe("without an answer", () => {
     expect(errors).toHaveLength(MAX_WAITING_CHANGES + 1);
   });
 
-  test("below feature level 3 no manager is asked", async () => {
+  test("fails below feature level 3, without a request to the manager", async () => {
     const { clock, sent, errors, change } = start(() => expect.unreachable(), 2);
     change();
     await clock.advanceAsync(1);

@@ -25,7 +25,7 @@ function measure(table: Partial<TableWork>, replicas: readonly Partial<ReplicaWo
 
 const percentsOf = (report: ReturnType<typeof measure>) => report?.slots.map(([, slot, percent]) => [slot, percent]);
 
-test("a few expensive commands weigh more than many small ones", () => {
+test("a slot with a few expensive commands is charged more time than a slot with many cheap ones", () => {
   const report = measure({ chargedMs: 3000 }, [{ commandsPerSecond: 9990 }, { commandsPerSecond: 10, timedMs: 2500 }]);
   expect(percentsOf(report)).toEqual([
     [1, 50],
@@ -45,16 +45,16 @@ test.each<[string, Partial<TableWork>, Partial<ReplicaWork>]>([
   expect(percentsOf(report)).toEqual([[0, 2]]);
 });
 
-test("a table's background work is not charged to its few commands", () => {
+test("a table's background work is not charged to a slot that gets few commands", () => {
   expect(measure({ chargedMs: 4000 }, [{ commandsPerSecond: 2 }])?.percent).toBe(0.2);
 });
 
-test("a Together table is reported as one", () => {
+test("all slots of a Together table are reported as one entry", () => {
   const slots = Array.from({ length: 1024 }, () => ({ commandsPerSecond: 10 }));
   expect(percentsOf(measure({ chargedMs: 2000, isTogether: true }, slots))).toEqual([[0, 40]]);
 });
 
-test("the list is bounded, and the total includes the slots that it omits", () => {
+test("the report lists at most MAX_LED_SHARES slots, but its total includes all slots", () => {
   const led = measure(
     { chargedMs: 5000 },
     Array.from({ length: 500 }, () => ({ commandsPerSecond: 100 })),

@@ -9,14 +9,14 @@ const sampleAt = (seconds: number, ...totalsMs: number[]) => ({
   tableMs: new Map(totalsMs.map((ms, i) => [tableId(i + 1), ms])),
 });
 
-test("a burst counts little, and minutes of work count fully", () => {
+test("busyPercent is smoothed, so a short burst raises it little and minutes of work raise it fully", () => {
   const load = new ThreadLoad();
   const after = (seconds: number, busySeconds: number) =>
     load.report({ ...sampleAt(seconds), busyMs: 1000 * busySeconds }).busyPercent;
   expect([after(100, 90), after(105, 95), after(400, 390), after(700, 540)]).toEqual([0, 8, 99, 50]);
 });
 
-test("shares are those of the last five to ten seconds, the highest first, without idle tables", () => {
+test("the report lists each active table's share of the thread over the last 5 to 10 seconds, highest first", () => {
   const load = new ThreadLoad();
   expect(load.report(sampleAt(0, 9000, 0, 0)).tables).toBeUndefined();
   const shares = Array.from({ length: 20 }, (_, i) => {
@@ -29,7 +29,7 @@ test("shares are those of the last five to ten seconds, the highest first, witho
   expect(new Set(shares.slice(14))).toEqual(new Set(["2,60"]));
 });
 
-test("the main table takes more than half of the time of all tables", () => {
+test("a table is reported as mainTable only if it takes more than half of all tables' time", () => {
   const mainOf = (...totalsMs: number[]) => {
     const load = new ThreadLoad();
     load.report(sampleAt(0));

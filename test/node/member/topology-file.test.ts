@@ -17,8 +17,8 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-describe("the persisted topology", () => {
-  test("is what was written last, beside one spare file", async () => {
+describe("the topology file", () => {
+  test("returns the topology that was written last", async () => {
     expect(await readTopologyFile(directory, CLUSTER)).toBeUndefined();
     await writeTopologyFile(directory, topology);
     await writeTopologyFile(directory, { ...topology, epoch: 2000 });
@@ -26,7 +26,7 @@ describe("the persisted topology", () => {
     expect(await readdir(directory)).toEqual(["topology.json", "topology.json.new"]);
   });
 
-  test.skipIf(!canMount())("is written, and grows, on a disk that others keep full to the last byte", async () => {
+  test.skipIf(!canMount())("can be replaced by a larger topology on a completely full disk", async () => {
     const disk = new SmallDisk(directory, 1);
     try {
       // As 0.3.0 has left it.
@@ -44,7 +44,7 @@ describe("the persisted topology", () => {
     }
   });
 
-  test("of another cluster, torn or not understood is an error that says what to do", async () => {
+  test("is rejected with BadTopologyFile if it is from another cluster, truncated or of an unknown version", async () => {
     await writeTopologyFile(directory, topology);
     const other = readTopologyFile(directory, "d".repeat(32) as ClusterId);
     await expect(other).rejects.toMatchObject({

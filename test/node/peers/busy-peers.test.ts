@@ -42,12 +42,12 @@ describe.each(["dialer", "acceptor"])("the %s of a link", (role) => {
     ["has only short stalls", () => 400, 5],
     ["is blocked for 20 s and then stops answering", (ms: number) => (ms <= 21_000 ? ms : 0), 25],
     ["is blocked for ever", (ms: number) => ms - 1000, 34],
-  ])("closes it on time if the peer %s", async (_name, stallAt, second) => {
+  ])("closes a silent link after the expected delay if the peer %s", async (_name, stallAt, second) => {
     expect(await closingSecond(stallAt)).toBe(second);
   });
 });
 
-test("the probe believes only the node that it asked for", async () => {
+test("the liveness probe ignores a reply with another node's id", async () => {
   const id = nodeIdOf(1);
   const metrics = { contentType: "", text: async () => "" };
   const deps = { log: { error() {} }, metrics, hanging: () => [], unready: () => [] };

@@ -31,13 +31,13 @@ function tableOf(seen: unknown[]) {
   });
 }
 
-it("gives a message to its handler, with where it came from", () => {
+it("dispatch passes a decoded message and its link to the handler", () => {
   const seen: unknown[] = [];
   tableOf(seen).dispatch("link", frameOf(MESSAGES.unwatch.type, Buffer.from([0, 0, 0, 9])));
   expect(seen).toEqual([["link", 7, 9]]);
 });
 
-it("refuses what the other side does not send, and payloads that do not fit", () => {
+it("dispatch throws a protocol error for an unexpected message type or a wrong payload size", () => {
   const refused = (type: number, payload: Buffer) => {
     try {
       tableOf([]).dispatch("link", frameOf(type, payload));

@@ -4,7 +4,7 @@ import { MESSAGES } from "../../../node/wire/messages.ts";
 
 const cut = (type: number, pieces: Buffer[]) => ({ type, id: 1, buf: Buffer.alloc(0), start: 0, end: 0, pieces });
 
-it("joins one piece in a step, empty ones too", () => {
+it("a JoinQueue reassembles a message at one fragment per step, including empty fragments", () => {
   const queue = new JoinQueue();
   queue.push(
     cut(
@@ -16,7 +16,7 @@ it("joins one piece in a step, empty ones too", () => {
   expect(queue.isEmpty).toBe(true);
 });
 
-it("has room behind bulk of any size, but only for so much", () => {
+it("a JoinQueue still has room after one 20 MiB replication message, but not after two", () => {
   const queue = new JoinQueue();
   const message = cut(MESSAGES.binlogSync.type, new Array(20).fill(Buffer.alloc(1024 * 1024)));
   queue.push(message);

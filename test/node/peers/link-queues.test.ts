@@ -33,7 +33,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     return { clock, arrived, near, far, dialer, acceptor: await waitFor(() => [...far.links][0]) };
   }
 
-  it("lets a small message wait behind one window, however late the peer reads", async () => {
+  it("delays a small message by at most one flow-control window of large messages", async () => {
     const { arrived, near, dialer, acceptor } = await linked();
     acceptor.hold();
     let count = 0;
@@ -48,7 +48,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     expect(near.drainCount).toBe(1);
   });
 
-  it("lives on while its acceptor holds it", async () => {
+  it("does not time out while the acceptor has paused reading", async () => {
     const { clock, arrived, near, far, dialer, acceptor } = await linked();
     acceptor.hold();
     dialer.send("cancel", 0, {});
@@ -61,7 +61,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     await waitFor(() => arrived.length === 1);
   });
 
-  it("writes more than a window while it is held, and tells of room for bulk again", async () => {
+  it("keeps writing beyond its flow-control window while its reading is paused, and signals when it has drained", async () => {
     const { far, acceptor } = await linked();
     acceptor.hold();
     acceptor.send("binlogSync", 1, { term: 1, lastIndex: 1, entries: [Buffer.alloc(16 * windowBytes)] });

@@ -34,38 +34,38 @@ async function read(chunks: readonly Buffer[], messageMs = 0, version = 3) {
   return taken;
 }
 
-it("joins a cut forward over several turns, and in protocol 3 no forward passes it", async () => {
+it("in protocol 3, a forwarded command does not overtake a large one that is still being reassembled", async () => {
   const [long, short] = await read([framesOf(forward.type, 1, LONG), framesOf(forward.type, 2, SHORT)]);
   expect([long?.isCut, long?.payload.equals(LONG), short?.id]).toEqual([false, true, 2]);
   expect(long?.turn).toBeGreaterThanOrEqual(3);
 });
 
-it("lets forwards of other lanes pass one that is being joined, but not its Cancel", async () => {
+it("in protocol 4, other commands may overtake a command that is being reassembled, but a Cancel may not", async () => {
   const large = [framesOf(forward.type, 1, LONG), framesOf(MESSAGES.cancel.type, 2, SHORT)];
   const taken = await read([...large, framesOf(forward.type, 3, SHORT)], 0, 4);
   expect(taken.map(({ id }) => id)).toEqual([3, 1, 2]);
 });
 
-it("lets replies pass bulk that is being joined, but no other bulk", async () => {
+it("a reply may overtake a replication message that is being reassembled, but another replication message may not", async () => {
   const bulk = [framesOf(binlogSync.type, 1, LONG), framesOf(binlogSync.type, 2, SHORT)];
   const taken = await read([...bulk, framesOf(forwardReply.type, 3, SHORT)]);
   expect(taken.map(({ id }) => id)).toEqual([3, 1, 2]);
 });
 
-it("hands on the pieces where they are wanted", async () => {
+it("a large reply is delivered as fragments if its handler accepts fragments", async () => {
   const [long] = await read([framesOf(forwardReply.type, 1, LONG)]);
   expect([long?.isCut, long?.payload.equals(LONG)]).toEqual([true, true]);
 });
 
 it.each([
-  ["many bytes", TURN_READ_BYTES / 2, 0],
-  ["much work", 20_000, 2],
-])("spreads %s over turns", async (_what, sizeBytes, messageMs) => {
+  ["large messages", TURN_READ_BYTES / 2, 0],
+  ["slow handlers", 20_000, 2],
+])("the reader spreads incoming messages over several ticks: %s", async (_what, sizeBytes, messageMs) => {
   const taken = await read(new Array(10).fill(framesOf(forward.type, 1, Buffer.alloc(sizeBytes))), messageMs);
   expect(taken.at(-1)?.turn).toBeGreaterThanOrEqual(3);
 });
 
-it("hands on all that was read from a socket before it failed, also what waits to be joined", async () => {
+it("after a socket error, the reader still delivers every message that had fully arrived", async () => {
   const socket = new Readable({ read() {} });
   const taken: [id: number, sizeBytes: number][] = [];
   const reader = new LinkReader(socket as Socket, new VirtualClock(), {

@@ -26,7 +26,7 @@ function open() {
   return { writer, written, arrived, order: async () => (await arrived()).map(({ id }) => id) };
 }
 
-it("writes a bounded amount of a large message in a turn, and small ones pass it", async () => {
+it("a large message is written in bounded parts per tick, so small messages can overtake it", async () => {
   const { writer, written, order } = open();
   writer.addLarge(REPLY.type, 1, [Buffer.alloc(5 * MIB)]);
   writer.addLarge(REPLY.type, 2, [Buffer.alloc(1)]);
@@ -37,7 +37,7 @@ it("writes a bounded amount of a large message in a turn, and small ones pass it
   expect(await order()).toEqual([3, 1, 2]);
 });
 
-it("keeps a small message out of a cut one of the same type and id", async () => {
+it("a small message does not overtake a partly written message with the same type and id", async () => {
   const { writer, arrived } = open();
   writer.addLarge(REPLY.type, 1, [Buffer.alloc(3 * MIB)]);
   writer.pump();
@@ -45,7 +45,7 @@ it("keeps a small message out of a cut one of the same type and id", async () =>
   expect((await arrived()).map(({ payload }) => payload.length)).toEqual([3 * MIB, 1]);
 });
 
-it("lets a large message wait for earlier small ones, but not for all later ones", async () => {
+it("a large message waits for earlier small messages, but later ones do not starve it", async () => {
   const { writer, order } = open();
   for (const id of [1, 2, 3]) writer.add(REPLY, id, Buffer.alloc(PART_BYTES));
   writer.addLarge(REPLY.type, 4, [Buffer.alloc(2 * PART_BYTES)]);
@@ -53,7 +53,7 @@ it("lets a large message wait for earlier small ones, but not for all later ones
   expect(await order()).toEqual([1, 2, 3, 5, 4, 6, 7]);
 });
 
-it("lets bulk and large take turns, and small ones pass both", async () => {
+it("replication messages and large replies alternate, and small messages overtake both", async () => {
   const { writer, order } = open();
   for (const id of [1, 2, 3, 4]) writer.add(LOG, id, Buffer.alloc(id === 1 ? PART_BYTES / 2 : PART_BYTES));
   for (const id of [11, 12, 13]) writer.addLarge(REPLY.type, id, [Buffer.alloc(PART_BYTES)]);
@@ -61,7 +61,7 @@ it("lets bulk and large take turns, and small ones pass both", async () => {
   expect(await order()).toEqual([1, 20, 11, 2, 12, 3, 13, 4]);
 });
 
-it("writes a little bulk and the replies of a turn with one call", () => {
+it("a tick's small replication messages and replies are sent in one socket write", () => {
   const { writer, written } = open();
   writer.add(LOG, 1, Buffer.alloc(100));
   writer.add(REPLY, 2, Buffer.alloc(5));
@@ -69,7 +69,7 @@ it("writes a little bulk and the replies of a turn with one call", () => {
   expect(written.map((bytes) => messagesIn(bytes).length)).toEqual([2]);
 });
 
-it("sends a large log entry a bounded amount in a turn, between the small ones of its message", async () => {
+it("a message with a large log entry is written in bounded parts per tick, and arrives intact", async () => {
   const { writer, written, arrived } = open();
   const message = { term: 1, lastIndex: 3, entries: [Buffer.from("a"), Buffer.alloc(3 * MIB, "bc"), Buffer.from("d")] };
   writer.add(MESSAGES.binlogSync, 1, message);

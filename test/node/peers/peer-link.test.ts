@@ -84,7 +84,7 @@ async function until(clock: VirtualClock, isDone: () => boolean, step: Step) {
 }
 
 describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
-  it("executes at most once and never lies about it, wherever the stream is cut or changed", async () => {
+  it("executes a command at most once and reports its outcome truthfully, even if the stream is cut or corrupted", async () => {
     const fault = fc.record({ bytes: fc.nat(1500), isToAcceptor: fc.boolean(), flips: fc.boolean() });
     await fc.assert(
       fc.asyncProperty(fault, fc.integer({ min: 1, max: 30 }), async (where, count) => {
@@ -121,7 +121,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     );
   });
 
-  it("takes the answers that have arrived although a write finds the connection broken first", async () => {
+  it("delivers replies that have already arrived, even if a write detects the broken connection first", async () => {
     const client = new PeerNode({ tls, number: 1, clock: new VirtualClock() });
     const responder = new PeerNode({ tls, number: 2, handlers: answering((argv) => argv.view(1)) });
     let kept: Buffer[] | undefined;
@@ -155,7 +155,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     await waitFor(() => !link.isOpen);
   });
 
-  it("tells of room again whenever it said that there was none, and only then", async () => {
+  it("signals a drain exactly once after each time that its queue was full", async () => {
     const client = new PeerNode({ tls, number: 1, limits: { maxLargeQueuedBytes: 20_000 } });
     const responder = new PeerNode({ tls, number: 2 });
     for (const node of [client, responder]) {
@@ -175,7 +175,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     expect(client.drainCount).toBe(5);
   });
 
-  it("carries long messages in both directions at once, though each side has more to write than it may", async () => {
+  it("does not deadlock when both sides send messages larger than their queue limits", async () => {
     const value = Buffer.alloc(LONG_BYTES, 1);
     const handlers = answering((argv) => value.subarray(0, argv.text(0) === "GET" ? value.length : 1));
     const limits = { maxQueuedBytes: 64 * 1024, maxBulkQueuedBytes: 16 * 1024 };
@@ -193,7 +193,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     expect([...client.closed, ...responder.closed]).toEqual([]);
   });
 
-  it("takes a message that arrives slowly for a sign of life, and its absence not", async () => {
+  it("stays open while a message is arriving slowly, and times out when no bytes arrive", async () => {
     const clock = new VirtualClock();
     // Without a window, as towards a peer of protocol 3: nothing at all comes back while the message is on its way.
     const limits = { pingIntervalMs: 100, maxSilentIntervals: 5, windowBytes: Number.POSITIVE_INFINITY };

@@ -21,7 +21,7 @@ async function started(options: PeerNodeOptions): Promise<PeerNode> {
 
 const portOf = (node: PeerNode) => ({ number: node.number, port: node.server.port });
 
-it("links to every other node of the topology, and not to itself", async () => {
+it("the pool connects to every node of the topology except its own", async () => {
   const nodes = await Promise.all([1, 2, 3].map((number) => started({ number })));
   for (const node of nodes) node.knows(nodes.map(portOf));
   for (const from of nodes) for (const to of nodes) if (from !== to) await from.linked(to);
@@ -31,7 +31,7 @@ it("links to every other node of the topology, and not to itself", async () => {
   }
 });
 
-it("dials again until the node is there, and again when it came back at another port", async () => {
+it("the pool connects to an unreachable peer once it returns on another port", async () => {
   const dialer = await started({ number: 1 });
   const gone = new PeerNode({ number: 2 });
   await gone.start();
@@ -47,7 +47,7 @@ it("dials again until the node is there, and again when it came back at another 
   expect(dialer.pool.status()[0]).toMatchObject({ isLinked: true, lastFailure: undefined });
 });
 
-it("dials again after a link broke", async () => {
+it("the pool reconnects after a link breaks", async () => {
   const [dialer, acceptor] = [await started({ number: 1 }), await started({ number: 2 })];
   dialer.knows([portOf(acceptor)]);
   const link = await dialer.linked(acceptor);
@@ -56,7 +56,7 @@ it("dials again after a link broke", async () => {
   expect(dialer.closed).toEqual(["a test"]);
 });
 
-it("hangs up on nodes that are retired or gone", async () => {
+it("the pool disconnects from nodes that are retired or removed from the topology", async () => {
   const nodes = await Promise.all([1, 2, 3].map((number) => started({ number })));
   const [dialer, second, third] = nodes as [PeerNode, PeerNode, PeerNode];
   dialer.knows(nodes.map(portOf));
@@ -72,7 +72,7 @@ it("hangs up on nodes that are retired or gone", async () => {
   await waitFor(() => second.server.linkCount === 0 && third.server.linkCount === 0);
 });
 
-it("gives up a link whose other side says nothing", async () => {
+it("the pool closes a link whose peer stops responding", async () => {
   const limits = { pingIntervalMs: 5, maxSilentIntervals: 3 };
   const dialer = await started({ number: 1, limits });
   const deaf = await started({ number: 2 });
@@ -96,12 +96,12 @@ it("gives up a link whose other side says nothing", async () => {
   expect(dialer.closed).toContain("the peer is silent");
 });
 
-it("has no link to a node that it does not know", async () => {
+it("the pool has no link to an unknown node", async () => {
   const dialer = await started({ number: 1 });
   expect(dialer.pool.link(nodeIdOf(7))).toBeUndefined();
 });
 
-it("waits for nodes that do not listen yet when it starts, and tells of them after a while", async () => {
+it("at startup, an unreachable peer is logged first as info, and later as a warning", async () => {
   const real = new SystemClock();
   let aheadMs = 0;
   const clock: Clock = {

@@ -40,7 +40,7 @@ it.each([
   ["the wrong secret", { secret: "guess" }, {}, /does not know this cluster's secret/],
   ["another cluster", { cluster: "d".repeat(32) as ClusterId }, {}, /this node is of cluster c{32}/],
   ["a retired id", {}, { isRetired: () => true }, /is retired/],
-])("turns a dialer with %s away, and tells it why", async (_what, dialerOptions, acceptorOptions, why) => {
+])("the server rejects a dialer and sends it the reason: %s", async (_what, dialerOptions, acceptorOptions, why) => {
   const acceptor = await started({ number: 2, ...acceptorOptions });
   const dialer = await started({ number: 1, ...dialerOptions });
   dialer.knows([portOf(acceptor)]);
@@ -49,14 +49,14 @@ it.each([
   expect(dialer.pool.link(acceptor.id)).toBeUndefined();
 });
 
-it("turns a dialer away whose address book is wrong", async () => {
+it("the server rejects a dialer that expects another node at this address", async () => {
   const acceptor = await started({ number: 2 });
   const dialer = await started({ number: 1 });
   dialer.knows([{ number: 3, port: acceptor.server.port }]);
   await waitFor(() => /this is node 0+2/.test(failureOf(dialer) ?? ""));
 });
 
-it("closes on whatever is no handshake, and says nothing to it", async () => {
+it("the server closes a connection without a reply if it sends anything but a handshake", async () => {
   const acceptor = await started({ number: 2, limits: { handshakeMs: 600_000 } });
   const early = new FrameWriter();
   early.beginFrame(16, 1);
@@ -73,13 +73,13 @@ it("closes on whatever is no handshake, and says nothing to it", async () => {
   }
 });
 
-it("gives a handshake a bounded time", async () => {
+it("the server closes a connection that does not complete the handshake in time", async () => {
   const acceptor = await started({ number: 2, limits: { handshakeMs: 20 } });
   const { isClosed } = await stranger(acceptor.server.port);
   await waitFor(isClosed);
 });
 
-it("keeps one link for each node: the newest", async () => {
+it("a new link from a node replaces that node's older link", async () => {
   const acceptor = await started({ number: 2 });
   const first = await started({ number: 1 });
   first.knows([portOf(acceptor)]);
@@ -91,7 +91,7 @@ it("keeps one link for each node: the newest", async () => {
   expect(acceptor.server.linkCount).toBe(1);
 });
 
-it("says which port it cannot have", async () => {
+it("starting on a peer port that is in use fails with an error that names the port", async () => {
   const acceptor = await started({ number: 2 });
   const other = new PeerNode({ number: 3, port: acceptor.server.port });
   await expect(other.start()).rejects.toMatchObject({
@@ -100,7 +100,7 @@ it("says which port it cannot have", async () => {
   });
 });
 
-it("holds so many strangers, and takes the next one once they are gone", async () => {
+it("the server allows at most 256 unauthenticated connections at a time", async () => {
   const acceptor = await started({ number: 2 });
   const strangers = await Promise.all(Array.from({ length: 256 }, () => stranger(acceptor.server.port)));
   const next = await stranger(acceptor.server.port);
@@ -112,7 +112,7 @@ it("holds so many strangers, and takes the next one once they are gone", async (
   await dialer.linked(acceptor);
 });
 
-it("turns dialers beyond the highest number of links away as busy", { timeout: 60_000 }, async () => {
+it("the server rejects a dialer as busy once it has 1024 links", { timeout: 60_000 }, async () => {
   const acceptor = await started({ number: 1 });
   const dialers = Array.from({ length: 1024 }, (_, i) => new PeerNode({ number: i + 2 }));
   cleanups.push(() => Promise.all(dialers.map((dialer) => dialer.pool.stop())).then(() => {}));

@@ -86,7 +86,7 @@ async function failureOf(dialer: TlsSource | undefined, acceptor: Started): Prom
 }
 
 describe("links over TLS", () => {
-  it("are made where both sides are of the authority, and carry what nodes say", async () => {
+  it("are established if both certificates come from the trusted CA", async () => {
     const acceptor = await start(2, fixedTls(good));
     const { node } = await start(1, fixedTls(await authority.identity("another")));
     node.knows([{ number: 2, port: acceptor.port }]);
@@ -95,12 +95,12 @@ describe("links over TLS", () => {
     expect(acceptor.node.server.linkCount).toBe(1);
   });
 
-  it("still want the cluster's secret", async () => {
+  it("still require the cluster secret", async () => {
     const acceptor = await start(2, fixedTls(good), { secret: "right" });
     expect(await failureOf(fixedTls(good), acceptor)).toMatch(/does not know this cluster's secret/);
   });
 
-  it("are refused to a dialer of another authority, an expired one and one that shows nothing; both sides say why", async () => {
+  it("are refused if the dialer's certificate is untrusted, expired or missing, and both sides report why", async () => {
     const acceptor = await start(2, fixedTls(good));
     for (const [tls, why] of [
       [fixedTls(stranger), /its certificate was issued by a CA that is not trusted/],
@@ -114,7 +114,7 @@ describe("links over TLS", () => {
     }
   });
 
-  it("are not made by a dialer that finds another authority, an expired certificate, or another name", async () => {
+  it("are refused if the acceptor's certificate is untrusted, expired or for another host name", async () => {
     const cases: readonly [Identity, RegExp][] = [
       [stranger, /its certificate was issued by a CA that is not trusted here/],
       [expired, /its certificate has expired/],
@@ -130,7 +130,7 @@ describe("links over TLS", () => {
     }
   });
 
-  it("are not made between plain and TLS, and nobody hangs", async () => {
+  it("fail without hanging if only one side uses TLS", async () => {
     const plain = await start(2, undefined);
     expect(await failureOf(fixedTls(good), plain)).toMatch(/TLS|closed/);
     const secure = await start(2, fixedTls(good));
@@ -138,7 +138,7 @@ describe("links over TLS", () => {
     await waitFor(() => secure.rejected.some((reason) => /does not speak TLS/.test(reason)), { what: "its word" });
   });
 
-  it("say nothing to garbage, and are not held up by connections that say nothing", async () => {
+  it("can still be established after the server has received garbage and a flood of idle connections", async () => {
     const acceptor = await start(2, fixedTls(good));
     const silent = Array.from({ length: 300 }, () => connectPlain(acceptor.port, "127.0.0.1"));
     for (const socket of silent) socket.on("error", () => undefined);
@@ -157,7 +157,7 @@ describe("links over TLS", () => {
     await node.linked(acceptor.node);
   });
 
-  it("end with their node at once, handshakes that are under way too", async () => {
+  it("are closed immediately when the node stops, even in mid-handshake", async () => {
     const acceptor = await start(2, fixedTls(good));
     const socket = connectPlain(acceptor.port, "127.0.0.1");
     const closed = new Promise((resolve) => socket.on("close", resolve));
@@ -167,7 +167,7 @@ describe("links over TLS", () => {
     await closed;
   });
 
-  it("resume no session: each is checked anew", async () => {
+  it("never resume a TLS session, so every connection's certificate is verified", async () => {
     const acceptor = await start(2, fixedTls(good));
     /** Whether the session was resumed, and those that it may be resumed by. */
     const dial = async (session?: Buffer): Promise<{ isResumed: boolean; sessions: Buffer[] }> => {
@@ -191,8 +191,8 @@ describe("links over TLS", () => {
   });
 });
 
-describe("the next authority", () => {
-  it("takes over while links live on, and new links are made at each step", async () => {
+describe("a CA rotation", () => {
+  it("keeps existing links open, and allows new links at every step", async () => {
     const both = `${authority.ca}\n${other.ca}`;
     const sources = [new RenewedTls(good), new RenewedTls(good)] as const;
     const [first, second] = [await start(1, sources[0]), await start(2, sources[1])];

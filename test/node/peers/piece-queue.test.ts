@@ -6,7 +6,7 @@ import { FRAME_HEADER_BYTES, FrameWriter, PART_BYTES } from "../../../node/wire/
 import { budget } from "../../support/random-budget.ts";
 import { messagesIn } from "../../support/replication/link-ends.ts";
 
-it("frames pieces of any sizes, at most two parts at a time", () => {
+it("a PieceQueue frames messages of any size, and emits at most about 2 × PART_BYTES per call", () => {
   const size = fc.constantFrom(0, 1, 100, PART_BYTES - 1, PART_BYTES, 3 * PART_BYTES + 1);
   const property = fc.property(fc.array(fc.array(size, { maxLength: 4 }), { maxLength: 3 }), (messages) => {
     const queue = new PieceQueue();

@@ -39,14 +39,14 @@ function crash(): CrashCheck {
 const note = () =>
   existsSync(join(directory, "crash-check")) ? readFileSync(join(directory, "crash-check"), "utf8") : "";
 
-test("nothing is looked at after a stop in order, nor while another process works there", () => {
+test("no crash check runs after a clean stop, or while a live process holds the directory's lock", () => {
   expect(CrashCheck.afterCrash(directory, clock)).toBeUndefined();
   const { startTime } = markOf(process.pid);
   writeFileSync(join(directory, "lock"), `${process.pid} ${startTime}\n`);
   expect(CrashCheck.afterCrash(directory, clock)).toBeUndefined();
 });
 
-test("after a crash all tables are read beside the work, once", async () => {
+test("after a first crash, the SST files are checked once in the background", async () => {
   const check = crash();
   expect(await check.findDamage(signal)).toBeUndefined();
   expect(note()).toBe("1 0\n");
@@ -54,13 +54,13 @@ test("after a crash all tables are read beside the work, once", async () => {
   expect(note()).toBe("");
 });
 
-test("a table that was cut short is found before the database is opened", async () => {
+test("a truncated SST file is detected before the database is opened", async () => {
   const table = listLevelTables(join(directory, "database")).at(-1);
   truncateSync(table?.path ?? "", 10);
   expect(await crash().findDamage(signal)).toMatchObject({ path: table?.path });
 });
 
-test("who is ended again and again goes on reading where it stopped, in the end before it opens the database", async () => {
+test("after the third crash in a row, the remaining SST files are checked before the database is opened", async () => {
   const stopped = AbortSignal.abort();
   for (const ends of [1, 2]) {
     const check = crash();
@@ -74,7 +74,7 @@ test("who is ended again and again goes on reading where it stopped, in the end 
   expect(note()).toBe(`3 ${last}\n`);
 });
 
-test("that no other node takes over is known after the next crash, and forgotten with a stop in order", () => {
+test("a refused request to replace the node's data is remembered across a crash, and forgotten at a clean stop", () => {
   const check = crash();
   expect(check.wasRefused).toBe(false);
   check.noteRefused();

@@ -45,7 +45,7 @@ function report(files: MemoryFileSystem, paths: readonly string[], isJson = fals
   return { lines, error };
 }
 
-test("a SELECT stands before the commands of another database", () => {
+test("the report prints a SELECT whenever the database changes between commands", () => {
   const body = entry(3, ["DEL", "a"], ["DEL", "b"]);
   // The database is in the top bits of the first command's count.
   body[ENTRY_HEADER_BYTES] = 15 << 3;
@@ -53,7 +53,7 @@ test("a SELECT stands before the commands of another database", () => {
   expect(report(files, [path]).lines[0]).toMatch(/Z "SELECT" "15" ; "DEL" "a" ; "SELECT" "0" ; "DEL" "b"$/);
 });
 
-test("an entry is a line: whose it is, when, and its commands, quoted and cut", () => {
+test("each entry is printed as one line with its log position, time and quoted, shortened commands", () => {
   const { files, path } = write(
     entry(3, ["SET", 'k"\n', Buffer.from([0, 0xff, 0x41])]),
     entry(4, ["DEL", "a"], ["SET", "b", "x".repeat(1000)]),
@@ -70,7 +70,7 @@ test("an entry is a line: whose it is, when, and its commands, quoted and cut", 
   });
 });
 
-test("as JSON arguments are whole, and base64 where they are no UTF-8", () => {
+test("JSON output has complete arguments, in base64 if they are not UTF-8", () => {
   const { files, path } = write(entry(3, ["SET", "ключ", Buffer.from([0xff, 0xfe])], ["SET", "b", "x".repeat(1000)]));
   const { lines, error } = report(files, [path], true);
   expect(error).toBeUndefined();
@@ -90,7 +90,7 @@ test("as JSON arguments are whole, and base64 where they are no UTF-8", () => {
   ]);
 });
 
-test("a tail that is torn anywhere is named, after what lies before it", () => {
+test("for a truncated file, the report prints the complete entries and then names the incomplete bytes", () => {
   const bodies = [entry(3, ["SET", "a", "1"]), entry(4, ["SET", "b", "2"])];
   const firstBytes = 8 + (bodies[0]?.length ?? 0);
   const wholeBytes = firstBytes + 8 + (bodies[1]?.length ?? 0);
@@ -103,7 +103,7 @@ test("a tail that is torn anywhere is named, after what lies before it", () => {
   }
 });
 
-test("damage is named with its place, and the other files are read", () => {
+test("a corrupt file is reported with the offset, and the remaining files are still read", () => {
   const body = entry(3, ["SET", "a", "1"]);
   const fileBytes = 8 + body.length;
   for (let offset = 4; offset < fileBytes; offset++) {
@@ -119,7 +119,7 @@ test("damage is named with its place, and the other files are read", () => {
   }
 });
 
-test("what is no such file is said to be none", () => {
+test("a missing file or a file in another format is reported as an error", () => {
   const files = new MemoryFileSystem();
   const text = Buffer.from('{"a file": "of another kind", "that": "is long enough"}');
   files.open("/other", "create").write(text, { start: 0, end: text.length }, 0);
@@ -128,14 +128,14 @@ test("what is no such file is said to be none", () => {
   expect(String(report(others, [path]).error)).toMatch(/holds no entry/);
 });
 
-test("a line of a copy of keys says so", () => {
+test("lines from a saved copy of a slot's keys are marked with `key`", () => {
   const files = new MemoryFileSystem();
   const bodies = [entry(3, ["SET", "k", "v"])];
   const path = writeLostWrites(files, "/lost", { table: 1, slot: 5, term: 7, firstIndex: 3, keysPart: 1, bodies });
   expect(report(files, [path]).lines).toEqual([expect.stringMatching(/Z key "SET" "k" "v"$/)]);
 });
 
-test("a directory stands for its files of lost writes, each slot's in the order of its log", () => {
+test("given a directory, the report prints its lost-writes files in log order", () => {
   const files = new MemoryFileSystem();
   const tails = [
     [10, "third"],
@@ -161,7 +161,7 @@ test.each([
   ["/data", "/data: holds no file of lost writes; a node keeps them in <data directory>/lost-writes"],
   ["/data/lost-writes", "/data/lost-writes: does not exist; a node creates <data directory>/lost-writes when"],
   ["/data/README", "/data/README: it is no file of lost writes, or its last 16 bytes"],
-])("%s, which has no lost writes, gets an error that says so", (path, text) => {
+])("a path without lost writes gets an explanatory error: %s", (path, text) => {
   const files = new MemoryFileSystem();
   files.makeDirectory("/data");
   files.open("/data/README", "create").write(Buffer.from("# Some headline\n"), { start: 0, end: 16 }, 0);

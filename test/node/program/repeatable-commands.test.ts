@@ -63,7 +63,7 @@ test.each<[string, Words[]]>([
   ["a sorted set", [...many((i) => ["ZADD", "next", i, i + VALUE]), ["COPY", "next", "live", "DB", 3]]],
   ["a list in a transaction", [...many((i) => ["RPUSH", "next", i + VALUE]), ["MULTI"], RENAME, ["EXEC"]]],
   ["a stream", [...many((i) => ["XADD", "next", `${i + 1}-0`, "f", VALUE]), RENAME]],
-])("the staged pages of %s become a RESTORE", async (_, commands) => {
+])("a value that was logged as raw pages is printed as a RESTORE command: %s", async (_, commands) => {
   const { node, client } = await start();
   await client.askAll(commands);
   let hasPages = false;
@@ -76,7 +76,7 @@ test.each<[string, Words[]]>([
   expect(await readTable(await repeat(lines))).toEqual(await readTable(client));
 });
 
-test("a value whose first piece was replicated becomes a note with its key", async () => {
+test("a value whose first pages are not among the lost writes is printed as a note that names its key", async () => {
   const { node, client } = await start();
   await client.askAll([...many((i) => ["HSET", "next", `f${i}`, VALUE.repeat(8)]), RENAME]);
   let pieceCount = 0;
@@ -86,14 +86,14 @@ test("a value whose first piece was replicated becomes a note with its key", asy
   expect(await (await repeat(lines)).ask("EXISTS", "live")).toBe(0);
 });
 
-test("writes of function libraries become the FUNCTION commands that made them", async () => {
+test("changes to function libraries are printed as the original FUNCTION commands", async () => {
   const { node, client } = await start();
   const commands = [load("a"), ["FUNCTION", "FLUSH"], load("b"), load("c"), ["FUNCTION", "DELETE", "b"]];
   await client.askAll(commands);
   expect(print(node).flatMap((line) => line.commands)).toEqual(commands);
 });
 
-test("FUNCTION RESTORE with FLUSH keeps its flush", async () => {
+test("FUNCTION RESTORE with FLUSH is printed as FUNCTION FLUSH followed by FUNCTION LOAD", async () => {
   const { node, client } = await start();
   await client.ask(...load("a"));
   const dump = Buffer.from(String(await client.ask("FUNCTION", "DUMP")), "latin1");
@@ -106,13 +106,13 @@ test("FUNCTION RESTORE with FLUSH keeps its flush", async () => {
   ]);
 });
 
-test("a hash with expiring fields becomes a note, because reading them needs the table's hash seed", async () => {
+test("a renamed hash with expiring fields is printed as a note, because decoding it needs the table's hash seed", async () => {
   const { node, client } = await start();
   await client.askAll([...HASH, ["HPEXPIREAT", "next", 4e12, "FIELDS", 1, "f7"], RENAME]);
   expect(print(node).flatMap(({ notes }) => notes ?? [])).toMatchObject([{ key: "live" }]);
 });
 
-test("a flush before a load becomes a note below level 6, where a plain load can log the same", () => {
+test("below feature level 6, a FUNCTION FLUSH before a load is printed as a note, because the log entry is ambiguous", () => {
   const logged = (name: string) => ({ database: INTERNAL_DATABASE, args: [Buffer.from(name), Buffer.from(LIBRARIES)] });
   const header = Object.assign(new EntryHeader(), { level: 5 });
   const [first] = new RepeatableCommands().translate(header, [logged("del"), logged("hset")]);

@@ -26,7 +26,7 @@ class StillClock extends SystemClock {
   }
 }
 
-test("a node that was refused before as the last copy waits no longer than to be told so again", async () => {
+test("a node with the last copy of a slot stops waiting for its replacement as soon as the manager refuses it again", async () => {
   const { manager } = await play.manager(await play.embedded());
   await waitForLeader([manager]);
   const client = play.client([manager]);

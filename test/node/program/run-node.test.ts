@@ -46,7 +46,7 @@ function flags(managers: readonly string[]): Record<string, string> {
   };
 }
 
-test("SIGTERM ends a process in order that waits for managers at its first start", async () => {
+test("SIGTERM cleanly stops a node that is waiting for managers at its first start", async () => {
   const args = Object.entries(flags(["http://127.0.0.1:1"])).flatMap(([name, value]) => [
     `--${name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`,
     value,
@@ -67,7 +67,7 @@ test("SIGTERM ends a process in order that waits for managers at its first start
   DataDirectory.open({ path: join(directory, "data"), cluster: undefined }).release();
 });
 
-test("a node that does not come to its end is given up", async () => {
+test("runNode fails with NotStopped if the shutdown exceeds its time limit", async () => {
   const closing = Promise.withResolvers<void>();
   const closeNow = RocksStore.prototype.close;
   const close = vi.spyOn(RocksStore.prototype, "close").mockImplementation(function (this: RocksStore) {
@@ -87,7 +87,7 @@ test("a node that does not come to its end is given up", async () => {
   await waitFor(() => !existsSync(join(directory, "data", "lock")), { what: "the data directory to be free" });
 });
 
-test("a disk that answers no more does not keep a node from its end", async () => {
+test("a hanging disk read of the crash check does not keep the node from exiting", async () => {
   const check = { findDamage: async () => undefined, readRest: () => new Promise<undefined>(() => {}) };
   const afterCrash = vi.spyOn(CrashCheck, "afterCrash").mockReturnValue(check as unknown as CrashCheck);
   onTestFinished(() => afterCrash.mockRestore());
@@ -102,7 +102,7 @@ test("a disk that answers no more does not keep a node from its end", async () =
   await waitFor(() => !existsSync(join(directory, "data", "lock")), { what: "the data directory to be free" });
 });
 
-test("a fatal refusal while it waits for managers ends it with that error", async () => {
+test("a starting node exits with WrongCluster if its managers belong to another cluster", async () => {
   const { manager } = await play.manager(await play.embedded());
   await waitForLeader([manager]);
   await play.client([manager]).putCluster(putClusterRequest(1));
@@ -117,65 +117,68 @@ test("a fatal refusal while it waits for managers ends it with that error", asyn
   await expect(runNode(options, { signal, programVersion: "0" })).rejects.toMatchObject({ code: "WrongCluster" });
 });
 
-test.each(["leveldb", "rocksdb"])("a member with a truncated SST file of %s is refilled", async (engine) => {
-  const { manager } = await play.manager(await play.embedded());
-  await waitForLeader([manager]);
-  const client = play.client([manager]);
-  await client.putCluster(putClusterRequest(2));
-  await client.putTable("default", putTableRequest({ slots: 2, replicas: 2 }));
-  /** Starts a member; once it answers, `key` is what it says. */
-  const start = async (name: string, key: string, followers = 0) => {
-    const port = await freePort();
-    const ports = { port: `${port}`, peerPort: `${await freePort()}`, httpPort: `${await freePort()}` };
-    const values = {
-      ...flags([manager.url]),
-      ...ports,
-      name,
-      engine,
-      dataDir: join(directory, name),
-      logLevel: "silent",
+test.each(["leveldb", "rocksdb"])(
+  "a node with a truncated SST file gets its data again from the other replicas: %s",
+  async (engine) => {
+    const { manager } = await play.manager(await play.embedded());
+    await waitForLeader([manager]);
+    const client = play.client([manager]);
+    await client.putCluster(putClusterRequest(2));
+    await client.putTable("default", putTableRequest({ slots: 2, replicas: 2 }));
+    /** Starts a member; once it answers, `key` is what it says. */
+    const start = async (name: string, key: string, followers = 0) => {
+      const port = await freePort();
+      const ports = { port: `${port}`, peerPort: `${await freePort()}`, httpPort: `${await freePort()}` };
+      const values = {
+        ...flags([manager.url]),
+        ...ports,
+        name,
+        engine,
+        dataDir: join(directory, name),
+        logLevel: "silent",
+      };
+      const stopping = new AbortController();
+      const options = readOptions(nodeOptions, [{ describe: (option) => option, values }]);
+      const ended = runNode(options, { signal: stopping.signal, programVersion: "0" });
+      const stop = async () => {
+        stopping.abort();
+        await ended;
+      };
+      const ask = async (...command: string[]) => {
+        const client = await RespClient.connect(port, { protocol: 2 });
+        // Behind a write: until a follower has it.
+        return (await client.askAll([command, ["WAIT", followers, 30_000]]).finally(() => client.close()))[0];
+      };
+      await waitFor(() => ask("SET", key, name), { timeoutMs: 60_000, what: `${name} to serve` });
+      return { stop, ask };
     };
-    const stopping = new AbortController();
-    const options = readOptions(nodeOptions, [{ describe: (option) => option, values }]);
-    const ended = runNode(options, { signal: stopping.signal, programVersion: "0" });
-    const stop = async () => {
-      stopping.abort();
-      await ended;
-    };
-    const ask = async (...command: string[]) => {
-      const client = await RespClient.connect(port, { protocol: 2 });
-      // Behind a write: until a follower has it.
-      return (await client.askAll([command, ["WAIT", followers, 30_000]]).finally(() => client.close()))[0];
-    };
-    await waitFor(() => ask("SET", key, name), { timeoutMs: 60_000, what: `${name} to serve` });
-    return { stop, ask };
-  };
-  const other = start("other", "a");
-  const first = await start("one", "b");
-  const running = await other;
-  await waitFor(async () => (await client.status()).isReady, {
-    timeoutMs: 60_000,
-    what: "a cluster with all replicas",
-  });
-  await first.stop();
-  // LevelDB makes tables of its log when it is opened again.
-  await (await start("one", "c", 1)).stop();
-  const path = join(directory, "one");
-  const before = identityOf(path)?.node;
-  truncateSync(globSync(join(path, "database/*.{ldb,sst}"))[0] ?? "", 5);
-  await writeFile(join(path, "lock"), "999999999 1\n");
-  const again = await start("one", "d");
-  expect(existsSync(join(path, `retired-${before}`))).toBe(true);
-  expect(identityOf(path)?.node).not.toBe(before);
-  await waitFor(async () => (await client.status()).isReady, {
-    timeoutMs: 60_000,
-    what: "its replicas to be filled again",
-  });
-  expect(await Promise.all(["a", "b", "c", "d"].map((key) => again.ask("GET", key)))).toEqual([
-    "other",
-    "one",
-    "one",
-    "one",
-  ]);
-  await Promise.all([again.stop(), running.stop()]);
-});
+    const other = start("other", "a");
+    const first = await start("one", "b");
+    const running = await other;
+    await waitFor(async () => (await client.status()).isReady, {
+      timeoutMs: 60_000,
+      what: "a cluster with all replicas",
+    });
+    await first.stop();
+    // LevelDB makes tables of its log when it is opened again.
+    await (await start("one", "c", 1)).stop();
+    const path = join(directory, "one");
+    const before = identityOf(path)?.node;
+    truncateSync(globSync(join(path, "database/*.{ldb,sst}"))[0] ?? "", 5);
+    await writeFile(join(path, "lock"), "999999999 1\n");
+    const again = await start("one", "d");
+    expect(existsSync(join(path, `retired-${before}`))).toBe(true);
+    expect(identityOf(path)?.node).not.toBe(before);
+    await waitFor(async () => (await client.status()).isReady, {
+      timeoutMs: 60_000,
+      what: "its replicas to be filled again",
+    });
+    expect(await Promise.all(["a", "b", "c", "d"].map((key) => again.ask("GET", key)))).toEqual([
+      "other",
+      "one",
+      "one",
+      "one",
+    ]);
+    await Promise.all([again.stop(), running.stop()]);
+  },
+);

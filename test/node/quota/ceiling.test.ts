@@ -79,7 +79,7 @@ async function seed(nodes: LinkedNodes, client: RespClient): Promise<void> {
   nodes.limit(TIGHT);
 }
 
-test("above the ceiling no write command grows the table, in any way and with a long name in any place", async () => {
+test("above the quota's hard ceiling, no write command can grow the table, however it is sent", async () => {
   const nodes = await openAboveCeiling();
   const client = nodes.client(0);
   const writes = dataCommands.filter(({ isWrite, isProgram }) => isWrite && !isProgram);
@@ -114,7 +114,7 @@ test("above the ceiling no write command grows the table, in any way and with a 
   expect(nodes.complaints).toEqual([]);
 });
 
-test("a refusal changes nothing, the exemptions hold, and there is a way down", async () => {
+test("above the hard ceiling, a refused write changes nothing, and deletions still work", async () => {
   const nodes = await openAboveCeiling();
   const [client, far] = [nodes.client(0), nodes.client(2)];
   const run = (script: string) => far.call(["EVAL", script, "0"]);
@@ -164,7 +164,7 @@ test("a refusal changes nothing, the exemptions hold, and there is a way down", 
   expect(nodes.complaints).toEqual([]);
 });
 
-test("a command over several slots is judged by its own table, whichever table ran the last transaction", async () => {
+test("a multi-slot command is checked against its own table's ceiling, not that of the previous transaction", async () => {
   const nodes = await openNodes({ quota: ROOMY });
   const client = nodes.client(0);
   const keys = [1, 2].map((slot) => `${nodes.tagOf(slot)}x`);

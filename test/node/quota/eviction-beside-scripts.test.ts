@@ -7,7 +7,7 @@ import { waitFor } from "../../support/wait-for.ts";
 
 const VALUE = "v".repeat(1000);
 
-test("read-only scripts that follow each other in slices do not keep the writes of a full cache waiting", async () => {
+test("back-to-back long read-only scripts do not starve writes that wait for eviction", async () => {
   const nodes = await openNodes({ quota: { maxBytes: 200_000, evictionPolicy: "allkeys-lru" } });
   const { runner } = nodes.node(0).calls.scripting;
   runner.stepLimitMs = () => 0;

@@ -25,7 +25,7 @@ function settled(nodes: LinkedNodes, limitBytes = maxBytes): Promise<unknown> {
 }
 
 test.each(EVICTION_POLICIES.slice(1))(
-  "%s takes every write, stays near the limit, and its follower agrees",
+  "an evicting table accepts every write and stays near its limit: %s",
   async (evictionPolicy) => {
     // The data is larger than the record cache, so victims are both stored and dirty.
     const nodes = await openNodes({ quota: { maxBytes, evictionPolicy }, cacheBytes: 128 * 1024 });
@@ -50,25 +50,28 @@ test.each([
   ["allkeys-lru", "GET"],
   ["allkeys-lfu", "GET"],
   ["volatile-lru", "TOUCH"],
-] as const)("%s keeps the keys that %s uses, and reads write nothing", async (evictionPolicy, command) => {
-  const nodes = await openNodes({ quota: { maxBytes, evictionPolicy } });
-  const client = nodes.client(0);
-  await write(client, 20, (i) => `SET hot${i} ${VALUE} EX 1000`);
-  await write(client, 20, (i) => `SET asked${i} ${VALUE} EX 1000`);
-  const written = () => [nodes.node(0).plane.engine.stats.dirtyBytes, nodes.leaders.map(({ state }) => state.index)];
-  const before = written();
-  for (let i = 0; i < 5; i++) await sendMany(client, 20, (key) => `${command} hot${key}`);
-  expect(written()).toEqual(before);
-  for (let round = 0; round < 12; round++) {
-    await sendMany(client, 20, (i) => `${command} hot${i}`);
-    await sendMany(client, 20, (i) => `TTL asked${i}`);
-    await write(client, 50, (i) => `SET cold${round}-${i} ${VALUE} EX 1000`);
-  }
-  expect(await countExisting(client, 20, "hot")).toBe(20);
-  expect(await countExisting(client, 20, "asked")).toBeLessThan(15);
-});
+] as const)(
+  "%s keeps the keys that %s accesses, without writing to the log or the database",
+  async (evictionPolicy, command) => {
+    const nodes = await openNodes({ quota: { maxBytes, evictionPolicy } });
+    const client = nodes.client(0);
+    await write(client, 20, (i) => `SET hot${i} ${VALUE} EX 1000`);
+    await write(client, 20, (i) => `SET asked${i} ${VALUE} EX 1000`);
+    const written = () => [nodes.node(0).plane.engine.stats.dirtyBytes, nodes.leaders.map(({ state }) => state.index)];
+    const before = written();
+    for (let i = 0; i < 5; i++) await sendMany(client, 20, (key) => `${command} hot${key}`);
+    expect(written()).toEqual(before);
+    for (let round = 0; round < 12; round++) {
+      await sendMany(client, 20, (i) => `${command} hot${i}`);
+      await sendMany(client, 20, (i) => `TTL asked${i}`);
+      await write(client, 50, (i) => `SET cold${round}-${i} ${VALUE} EX 1000`);
+    }
+    expect(await countExisting(client, 20, "hot")).toBe(20);
+    expect(await countExisting(client, 20, "asked")).toBeLessThan(15);
+  },
+);
 
-test("keys with an expiry are evicted although the leader's wall clock has jumped past it", async () => {
+test("volatile-ttl still evicts after the leader's wall clock jumps past all expiry times", async () => {
   const nodes = await openNodes({ quota: { maxBytes, evictionPolicy: "volatile-ttl" } });
   const { now } = Date;
   for (const index of [0, 1, 2]) nodes.node(index).plane.time.useMajority(now() - performance.now(), false);
@@ -78,7 +81,7 @@ test("keys with an expiry are evicted although the leader's wall clock has jumpe
   await settled(nodes);
 });
 
-test("reads at a follower and in scripts count as uses", async () => {
+test("reads on a follower and in scripts protect a key from LRU eviction", async () => {
   const nodes = await openNodes({ quota: { maxBytes, evictionPolicy: "allkeys-lru" } });
   const [client, reader] = [nodes.client(0), nodes.client(1)];
   await client.pipeline(`SET followed ${VALUE}`, `SET scripted ${VALUE}`, `SET unused ${VALUE}`);
@@ -102,7 +105,7 @@ test("reads at a follower and in scripts count as uses", async () => {
   expect(await client.pipeline("EXISTS followed", "EXISTS scripted", "EXISTS unused")).toEqual([1, 1, 0]);
 });
 
-test("volatile-ttl evicts the keys that expire first, stored or not", async () => {
+test("volatile-ttl evicts the keys that expire first, whether or not they are flushed", async () => {
   const nodes = await openNodes({ quota: { maxBytes, evictionPolicy: "volatile-ttl" } });
   const client = nodes.client(0);
   await write(client, 80, (i) => `SET late${i} ${VALUE} EX 9000`);
@@ -116,7 +119,7 @@ test("volatile-ttl evicts the keys that expire first, stored or not", async () =
   expect([await countExisting(client, 80, "late"), await countExisting(client, 90, "lasting")]).toEqual([80, 90]);
 });
 
-test("volatile-lru finds a few keys with an expiry among many, and then answers OOM", async () => {
+test("volatile-lru evicts all of the few keys with a TTL before it answers OOM", async () => {
   const nodes = await openNodes({ quota: { maxBytes, evictionPolicy: "volatile-lru" }, isSpread: true });
   const client = nodes.client(0);
   await write(client, 10, (i) => `SET ${nodes.tagOf(1)}volatile${i} ${VALUE} EX 1000`);
@@ -132,7 +135,7 @@ test("volatile-lru finds a few keys with an expiry among many, and then answers 
   expect(nodes.table(0).status.isFull).toBe(true);
 });
 
-test("a victim that has lost its expiry since it was sampled is kept", async () => {
+test("volatile-random does not evict a key whose TTL was removed after it was sampled", async () => {
   const nodes = await openNodes({ quota: { maxBytes, evictionPolicy: "volatile-random" }, slots: 1 });
   const client = nodes.client(0);
   await write(client, 190, (i) => `SET k${i} ${VALUE} EX 1000`);
@@ -143,7 +146,7 @@ test("a victim that has lost its expiry since it was sampled is kept", async () 
   expect(await countExisting(client, 190, "k")).toBe(190);
 });
 
-test("an eviction raises `evicted` and no `del`, breaks WATCH and invalidates tracked keys", async () => {
+test("an eviction publishes `evicted` instead of `del`, aborts a WATCH, and invalidates client-side caches", async () => {
   const nodes = await openNodes({ quota: { maxBytes, evictionPolicy: "volatile-ttl" } });
   const [client, subscriber, watcher, tracker] = [0, 2, 2, 1].map((index) => nodes.client(index)) as [
     RespClient,
@@ -161,7 +164,7 @@ test("an eviction raises `evicted` and no `del`, breaks WATCH and invalidates tr
   expect((await watcher.pipeline("MULTI", "GET victim", "EXEC")).at(-1)).toBe(null);
 });
 
-test("all databases are evicted from, and function libraries never", async () => {
+test("eviction covers all numbered databases, but never removes function libraries", async () => {
   const nodes = await openNodes({ quota: { maxBytes, evictionPolicy: "allkeys-lru" } });
   const client = nodes.client(0);
   await client.call(["FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 7 end)"]);
@@ -177,7 +180,7 @@ test("all databases are evicted from, and function libraries never", async () =>
   expect(await client.call("FCALL f 0")).toBe(7);
 });
 
-test("large collections are evicted only as far as needed", async () => {
+test("no more large collections are evicted than the limit requires", async () => {
   const nodes = await openNodes({ quota: { maxBytes: 1_000_000, evictionPolicy: "allkeys-lru" } });
   const client = nodes.client(0);
   const fields = Array.from({ length: 200 }, (_, i) => `f${i} ${"v".repeat(200)}`).join(" ");
@@ -202,7 +205,7 @@ test("the node with the coldest keys evicts, not the one that is written to", as
   expect(await countExisting(client, 130, `${nodes.tagOf(0)}late`)).toBeGreaterThan(127);
 });
 
-test("a consistent table evicts, also after a failover", async () => {
+test("a consistent table keeps evicting after a failover", async () => {
   const nodes = await openNodes({ quota: { maxBytes, evictionPolicy: "allkeys-lfu" }, isConsistent: true });
   const old = await nodes.elected();
   const index = [0, 1, 2].findIndex((one) => nodes.node(one) !== old);
@@ -218,7 +221,7 @@ test("a consistent table evicts, also after a failover", async () => {
   expect(nodes.complaints).toEqual([]);
 });
 
-test("a table that is being restored is full instead of evicting", async () => {
+test("a table that is being restored answers OOM instead of evicting", async () => {
   const nodes = await openNodes();
   await write(nodes.client(0), 210, (i) => `SET k${i} ${VALUE}`);
   nodes.limit({ maxBytes, evictionPolicy: "allkeys-lru" }, { isRestoring: true });

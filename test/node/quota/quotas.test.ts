@@ -9,7 +9,7 @@ import { LiveNode } from "../../support/nodes/live-node.ts";
 import { openNodes } from "../../support/nodes/open-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-test("a node has a timer only while a table has a limit", async () => {
+test("the quota timer runs only while some table has a limit", async () => {
   const node = await LiveNode.start();
   const clock = new VirtualClock();
   const { calls, plane } = node;
@@ -31,7 +31,7 @@ test("a node has a timer only while a table has a limit", async () => {
   await node.stop();
 });
 
-test("every replica's size is verified, and a wrong one is corrected at all nodes", async () => {
+test("setting a quota recounts each replica's size, and corrects a wrong size on all nodes", async () => {
   const nodes = await openNodes({ slots: 1 });
   const client = nodes.client(0);
   await sendMany(client, 10, (i) => `SET k${i} 1234567`);
@@ -48,7 +48,7 @@ test("every replica's size is verified, and a wrong one is corrected at all node
   expect(spaces[1]?.flushed).toMatchObject({ isSizeVerified: true });
 });
 
-test("a size that is too high evicts nothing at any node, and eviction begins once it is verified", async () => {
+test("no node evicts because of an overstated size: eviction waits until the size is verified", async () => {
   const nodes = await openNodes({ slots: 2, isSpread: true });
   const client = nodes.client(0);
   await sendMany(client, 100, (i) => `SET ${nodes.tagOf(i % 2)}${i} ${"v".repeat(100)}`);
@@ -69,7 +69,7 @@ test("a size that is too high evicts nothing at any node, and eviction begins on
   expect(await client.call("DBSIZE")).toBeGreaterThan(40);
 });
 
-test("CONFIG SET of Redis's memory limits warns, and names the quota", async () => {
+test("CONFIG SET of maxmemory or maxmemory-policy logs a warning that points to the table's quota", async () => {
   const node = await LiveNode.start();
   node.server.config.set([
     ["maxmemory", "0"],

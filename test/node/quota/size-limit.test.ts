@@ -23,7 +23,7 @@ async function fill(client: RespClient, prefix = "k"): Promise<void> {
 test.each([
   ["the leader", 0],
   ["a node that forwards", 2],
-])("a full table refuses growth and takes reads and deletions, at %s", async (_, index) => {
+])("a full table refuses writes that add data, but serves reads and deletions: client at %s", async (_, index) => {
   const nodes = await openNodes({ quota: { maxBytes } });
   const client = nodes.client(index);
   await fill(client);
@@ -37,7 +37,7 @@ test.each([
   expect(nodes.complaints).toEqual([]);
 });
 
-test("MULTI fails as a whole, whether the table is full while a command is queued or at EXEC", async () => {
+test("a whole transaction is aborted if the table is full when a write is queued or at EXEC", async () => {
   const nodes = await openNodes({ quota: { maxBytes } });
   const [early, late] = [nodes.client(2), nodes.client(2)];
   await early.pipeline("MULTI", "DEL k0", "SET a 1");
@@ -50,7 +50,7 @@ test("MULTI fails as a whole, whether the table is full while a command is queue
   expect((await late.pipeline("MULTI", "STRLEN k0", "DEL k0", "EXEC")).at(-1)).toEqual([1000, 1]);
 });
 
-test("scripts are refused as in Redis, by their flags or at their first write", async () => {
+test("a full table refuses scripts as Redis does, based on their flags or at their first write", async () => {
   const nodes = await openNodes({ quota: { maxBytes } });
   const client = nodes.client(2);
   const library = "#!lua name=l\nredis.register_function('f', function() return 1 end)";
@@ -76,8 +76,8 @@ test.each([
   ["LTRIM", LARGE("RPUSH big"), ["LTRIM big 0 0"]],
   ["XTRIM", LARGE("XADD big *"), ["XTRIM big MAXLEN 1"]],
   ["FLUSHALL", (i: number) => `SET k${i} ${VALUE}`, ["FLUSHALL"]],
-  ["FLUSHDB beside another database", (i: number) => `SET k${i} ${VALUE}`, ["FLUSHDB"]],
-])("the very next write is taken after %s", async (_, lineOf, lines) => {
+  ["FLUSHDB of one of two databases", (i: number) => `SET k${i} ${VALUE}`, ["FLUSHDB"]],
+])("a full table accepts writes again immediately after %s", async (_, lineOf, lines) => {
   const nodes = await openNodes({ quota: { maxBytes }, slots: 1, cacheBytes: 64 * 1024 });
   const client = nodes.client(0);
   await client.pipeline("SELECT 1", "SET other 1", "SELECT 0");
@@ -87,7 +87,7 @@ test.each([
   expect(nodes.usedBytes).toBeLessThan(0.25 * maxBytes);
 });
 
-test("expiry makes room without a command", async () => {
+test("a full table accepts writes again after keys expire", async () => {
   const nodes = await openNodes({ quota: { maxBytes } });
   const client = nodes.client(0);
   await fill(client);
@@ -98,7 +98,7 @@ test("expiry makes room without a command", async () => {
 test.each([
   ["evenly", [0, 1, 2]],
   ["to one slot", [1, 1, 1]],
-])("fast writers at three nodes that write %s stay within 10 % of the limit", async (_, slots) => {
+])("fast writers on three nodes exceed the limit by less than 10 percent: writing %s", async (_, slots) => {
   const nodes = await openNodes({ quota: { maxBytes: 500_000 }, isSpread: true });
   const write = (slot: number, index: number) =>
     sendMany(nodes.client(index), 600, (i) => `SET ${nodes.tagOf(slot)}${index}-${i} ${VALUE}`);
@@ -108,7 +108,7 @@ test.each([
   expect(nodes.usedBytes).toBeLessThan(550_000);
 });
 
-test("the slots of a node that is down still count, once", async () => {
+test("the slots of a node that is down still count towards the limit", async () => {
   const nodes = await openNodes({ quota: { maxBytes }, isSpread: true });
   await sendMany(nodes.client(1), 60, (i) => `SET ${nodes.tagOf(1)}${i} ${VALUE}`);
   const { usedBytes } = nodes;
@@ -119,7 +119,7 @@ test("the slots of a node that is down still count, once", async () => {
   expect(replies.filter((reply) => reply === "OK")).toHaveLength(40);
 });
 
-test("the new leader of a consistent table holds the limit", async () => {
+test("the new leader of a consistent table enforces the size limit", async () => {
   const nodes = await openNodes({ quota: { maxBytes }, isConsistent: true });
   const old = await nodes.elected();
   const index = [0, 1, 2].findIndex((one) => nodes.node(one) !== old);
@@ -131,7 +131,7 @@ test("the new leader of a consistent table holds the limit", async () => {
   expect(nodes.usedBytes).toBeLessThan(1.1 * maxBytes);
 });
 
-test("a quota can be added to a table with data, raised and removed; followers replay beyond it", async () => {
+test("adding, raising or removing the quota of a table with data takes effect immediately", async () => {
   const nodes = await openNodes();
   const client = nodes.client(0);
   await sendMany(client, 150, (i) => `SET k${i} ${VALUE}`);
@@ -149,7 +149,7 @@ test("a quota can be added to a table with data, raised and removed; followers r
   expect(nodes.leaders.map(({ quota }) => quota)).toEqual([undefined, undefined, undefined, undefined]);
 });
 
-test("INFO, CONFIG GET and the metrics show the table's limit, and CONFIG SET changes nothing", async () => {
+test("INFO, CONFIG GET and the metrics show the table's quota, even after CONFIG SET maxmemory", async () => {
   const nodes = await openNodes({ quota: { maxBytes } });
   const client = nodes.client(0);
   const metrics = new Metrics();

@@ -80,7 +80,7 @@ class Simulation {
 const sum = (numbers: readonly number[]) => numbers.reduce((all, one) => all + one, 0);
 const at = (...nodes: number[]) => nodes.map((node) => ({ node }));
 
-describe("in virtual time", () => {
+describe("the rate limit in a simulation", () => {
   test.each<[string, number, readonly Load[]]>([
     ["one node", 1000, at(0, 0, 0)],
     ["all nodes", 1000, at(0, 1, 2, 0, 1, 2)],
@@ -88,13 +88,13 @@ describe("in virtual time", () => {
     ["long and short pipelines", 1000, [{ node: 0, depth: 1000 }, { node: 0 }, { node: 1, depth: 50 }]],
     ["a high limit", 50_000, [0, 1, 1].map((node) => ({ node, depth: 1000 }))],
     ["a low limit", 10, at(0, 1, 2)],
-  ])("the limit holds within five percent, and connections get equal shares: %s", (_, limit, loads) => {
+  ])("holds within five percent, and is shared fairly among connections: %s", (_, limit, loads) => {
     const rates = new Simulation(limit).run(loads, limit < 100 ? 30 : 5);
     expect(Math.abs(sum(rates) / limit - 1)).toBeLessThan(0.05);
     expect(Math.min(...rates) / Math.max(...rates)).toBeGreaterThan(0.75);
   });
 
-  test("a light client keeps its rate beside a greedy one, which gets the rest", () => {
+  test("lets a light client keep its rate, and gives the rest to a greedy client", () => {
     const [light = 0, greedy = 0] = new Simulation(1000).run(
       [
         { node: 0, pauseMs: 20 },
@@ -106,7 +106,7 @@ describe("in virtual time", () => {
     expect(Math.abs(light + greedy - 1000)).toBeLessThan(50);
   });
 
-  test("the calls of scripts that run on another node count", () => {
+  test("counts the redis.call commands of scripts that run on another node", () => {
     const rates = new Simulation(1000).run(
       [
         { node: 0, calls: 19 },
@@ -117,12 +117,12 @@ describe("in virtual time", () => {
     expect(Math.abs(sum(rates) - 1000)).toBeLessThan(100);
   });
 
-  test("twenty nodes that begin at once hold the limit", () => {
+  test("holds when the clients of twenty nodes start at the same time", () => {
     const rates = new Simulation(2000, 20).run(at(...Array.from({ length: 20 }, (_, node) => node)), 3);
     expect(Math.abs(sum(rates) - 2000)).toBeLessThan(200);
   });
 
-  test("the share of a node that is down goes to the others", () => {
+  test("redistributes the share of a node that is down", () => {
     const simulation = new Simulation(1000);
     simulation.run(at(0, 1, 1, 1), 2);
     simulation.downNode = 1;
@@ -130,8 +130,8 @@ describe("in virtual time", () => {
   });
 });
 
-describe("on linked nodes", () => {
-  test("commands count once, wherever they run: pipelined, queued, published and in scripts", async () => {
+describe("the rate limit on real nodes", () => {
+  test("counts each command once, whether it is forwarded, pipelined, in a MULTI or in a script", async () => {
     const nodes = await openNodes({ quota: { maxOpsPerSecond: 1000 } });
     const client = nodes.client(2);
     const counts = () => [0, 1, 2].map((index) => nodes.table(index).counts.opCount);
@@ -143,7 +143,7 @@ describe("on linked nodes", () => {
     expect(counts()).toEqual([5, 0, 205]);
   });
 
-  test("scripts pay for what they publish, and for their calls when they are rolled back", async () => {
+  test("counts a script's PUBLISH calls, and its commands even if they are rolled back", async () => {
     const nodes = await openNodes({ quota: { maxOpsPerSecond: 1_000_000 } });
     const client = nodes.client(0);
     const { counts } = nodes.table(0);
@@ -167,7 +167,7 @@ describe("on linked nodes", () => {
     expect(counts.opCount).toBe(12);
   });
 
-  test("commands of the connection count if they read keys or make other nodes or the managers work", async () => {
+  test("counts administrative commands only if they read keys or involve other nodes or the managers", async () => {
     const nodes = await openNodes({ quota: { maxOpsPerSecond: 1000 } });
     const client = nodes.client(0);
     const { counts } = nodes.table(0);
@@ -190,7 +190,7 @@ describe("on linked nodes", () => {
     expect(counts.opCount).toBe(counted.length);
   });
 
-  test("PKRESTORE BEGIN lifts the limit only for the restore that the table's spec declares", async () => {
+  test("is lifted by PKRESTORE BEGIN only for a restore that the table's spec declares", async () => {
     const quota = { maxOpsPerSecond: 1000 };
     const nodes = await openNodes({ quota });
     const client = nodes.client(0);
@@ -214,7 +214,7 @@ describe("on linked nodes", () => {
     expect(await countRestore()).toBe(100);
   });
 
-  test("a throttled table delays no login and no other table, and its clients go on when the limit is lifted", async () => {
+  test("delays neither logins nor the clients of other tables", async () => {
     const nodes = await openNodes({ quota: { maxOpsPerSecond: 1 }, isConsistent: true });
     const [slowed, other] = [nodes.client(0), nodes.client(0)];
     const replies = sendMany(slowed, 500, () => "INCR n");
@@ -226,7 +226,7 @@ describe("on linked nodes", () => {
     expect((await replies).at(-1)).toBe(500);
   });
 
-  test("the administrator is neither slowed nor counted", async () => {
+  test("neither delays nor counts the administrator's commands", async () => {
     const nodes = await openNodes();
     nodes.adminPassword = "secret";
     nodes.limit({ maxOpsPerSecond: 1 });

@@ -48,7 +48,7 @@ test.each<[EvictionPolicy, LinkedOptions]>([
   ["volatile-ttl", { slots: 2, isConsistent: true }],
   ["volatile-lru", { firstKeys: ["", "h5"] }],
   ["volatile-random", { slots: 1 }],
-])("%s finds the keys with an expiry behind many hashes with expiring fields: %j", async (policy, options) => {
+])("%s finds the keys with a TTL among many hashes that have only expiring fields: %j", async (policy, options) => {
   const nodes = await openRoomy(policy, options);
   const client = nodes.client(0);
   await client.call("SELECT 2");
@@ -68,7 +68,7 @@ test.each<[EvictionPolicy, LinkedOptions]>([
   expect(nodes.complaints).toEqual([]);
 });
 
-test("volatile-ttl goes by a hash's own expiry, and not by that of its fields", async () => {
+test("volatile-ttl ranks a hash by its own TTL, not by the TTLs of its fields", async () => {
   const nodes = await openRoomy("volatile-ttl", { slots: 1 });
   const client = nodes.client(0);
   await writeHashes(client, 1500, 20_000);
@@ -84,7 +84,7 @@ test("volatile-ttl goes by a hash's own expiry, and not by that of its fields", 
   expect(await countExisting(client, 100, (i) => `s${i}`)).toBe(0);
 });
 
-test("volatile-lru keeps hot keys that lie together in the expiry index", async () => {
+test("volatile-lru keeps hot keys even if they are adjacent in the expiry index", async () => {
   const nodes = await openRoomy("volatile-lru", { slots: 1 });
   const client = nodes.client(0);
   const loop = (count: number, call: string) => client.call(["EVAL", `for i = 0, ${count - 1} do ${call} end`, "0"]);
@@ -110,7 +110,7 @@ test.each<[EvictionPolicy, LinkedOptions]>([
   ["volatile-lru", SPREAD],
   ["volatile-lfu", SPREAD],
   ["volatile-ttl", SPREAD],
-])("%s keeps the hot keys of all slots while one slot has the cold ones: %j", async (policy, options) => {
+])("%s evicts no hot keys if all cold keys are in one slot: %j", async (policy, options) => {
   const nodes = await openRoomy(policy, options);
   const client = nodes.client(0);
   const hot = (i: number) => `hot${i}`;
@@ -144,7 +144,7 @@ test("allkeys-random does not empty the nodes and databases that have few keys",
 });
 
 test.each(["fails", "does not try"])(
-  "nodes with warm keys evict when the node with the cold ones %s",
+  "other nodes evict their warmer keys if the node with the coldest keys %s",
   async (fault) => {
     const nodes = await openRoomy("volatile-ttl", { isSpread: true });
     const client = nodes.client(0);

@@ -20,7 +20,7 @@ function connect(world: ArchiverWorld, node: number) {
   return { source, channel, sent, fetch };
 }
 
-test("only the leader states the time, and a follower answers only when it is asked to", async () => {
+test("a follower serves the archiver only if the request allows followers, and omits the slot's current time", async () => {
   const world = await ArchiverWorld.create();
   const writtenMs = await world.write(3);
   const [led] = connect(world, 0).fetch();
@@ -30,7 +30,7 @@ test("only the leader states the time, and a follower answers only when it is as
   expect(connect(world, 1).fetch({ acceptsFollower: true })[0]).toEqual({ ...led, state: "more", nowMs: 0 });
 });
 
-test("a table that is not archived, or has another hash seed, is refused", async () => {
+test("the archiver's request is refused if the table is not archived or has another hash seed", async () => {
   const world = await ArchiverWorld.create();
   const { fetch, source, channel, sent } = connect(world, 0);
   expect(fetch({ hashSeed: Buffer.alloc(8) })[0]?.state).toBe("refused");
@@ -40,7 +40,7 @@ test("a table that is not archived, or has another hash seed, is refused", async
   expect(sent).toEqual([{ name: "snapshotAbort", message: { text: "the node has no such replica" } }]);
 });
 
-test("of a consistent table only committed entries leave", async () => {
+test("a consistent table sends only committed entries to the archiver", async () => {
   const world = await ArchiverWorld.create();
   await world.write(5);
   const replica = world.machine(0).replica(0);
@@ -52,7 +52,7 @@ test("of a consistent table only committed entries leave", async () => {
   expect(fetch({ slots: [{ slot: 0, known: [] }] })[0]).toMatchObject({ state: "more", from: committed, entries: [] });
 });
 
-test("the log continues from the newest position that it has", async () => {
+test("a fetch resumes from the archiver's newest position that matches the node's log", async () => {
   const world = await ArchiverWorld.create();
   await world.write(5);
   const known = world.machine(0).replica(0).positionAt(2) ?? START;
@@ -63,7 +63,7 @@ test("the log continues from the newest position that it has", async () => {
   expect(answer).toMatchObject({ state: "all", from: known, entries: { length: 3 } });
 });
 
-test("an answer ends at its byte limit, and leaves the other slots for the next request", async () => {
+test("a reply to the archiver stops at its byte limit, and leaves the other slots for the next request", async () => {
   const world = await ArchiverWorld.create();
   await world.write(8000, { isReplicated: false });
   expect(connect(world, 0).fetch()).toMatchObject([{ state: "more" }]);
@@ -73,12 +73,15 @@ test.each([
   [6, 9, true],
   [5, 9, false],
   [6, 10, false],
-])("at feature level %i, a base copy over protocol %i is refused: %s", async (level, version, isRefused) => {
-  const world = await ArchiverWorld.create();
-  world.featureLevel = level;
-  const { source, channel, sent } = connect(world, 0);
-  const link = { ...channel, version };
-  source.handlers.archiveCopy(link, 2, { ...TABLE, slot: 0, leastIndex: 0 });
-  expect(sent.some(({ name }) => name === "snapshotAbort")).toBe(isRefused);
-  source.onClose(link);
-});
+])(
+  "a base copy needs protocol 10 from feature level 6: level %i, protocol %i, refused %s",
+  async (level, version, isRefused) => {
+    const world = await ArchiverWorld.create();
+    world.featureLevel = level;
+    const { source, channel, sent } = connect(world, 0);
+    const link = { ...channel, version };
+    source.handlers.archiveCopy(link, 2, { ...TABLE, slot: 0, leastIndex: 0 });
+    expect(sent.some(({ name }) => name === "snapshotAbort")).toBe(isRefused);
+    source.onClose(link);
+  },
+);

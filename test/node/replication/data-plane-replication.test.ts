@@ -134,7 +134,7 @@ async function write(machine: ReplicaMachine, from: number, to: number): Promise
   machine.plane.executors.endTurn();
 }
 
-it("brings followers to the state of their leader, by the log", async () => {
+it("followers reach the leader's state by applying its log", async () => {
   const cluster = await started();
   cluster.publish([1]);
   const leader = await cluster.leads(1);
@@ -146,7 +146,7 @@ it("brings followers to the state of their leader, by the log", async () => {
   expect(follower.replica(0).shard.isServing).toBe(false);
 });
 
-it("brings back a node that was killed, by the log and by a snapshot", async () => {
+it("a killed follower catches up from the log, or from a snapshot once the log is deleted", async () => {
   const cluster = await started();
   cluster.publish([1]);
   const leader = await cluster.leads(1);
@@ -173,7 +173,7 @@ it("brings back a node that was killed, by the log and by a snapshot", async () 
   await cluster.agree();
 });
 
-it("has a killed follower execute what only its log has, though nobody writes any more", async () => {
+it("a restarted follower applies its logged entries even if no new writes arrive", async () => {
   const cluster = await started();
   cluster.publish([1]);
   const leader = await cluster.leads(1);
@@ -189,7 +189,7 @@ it("has a killed follower execute what only its log has, though nobody writes an
   await cluster.agree();
 });
 
-it("copies a follower once, however long that takes beside the kept log", async () => {
+it("a follower needs only one snapshot, even if writes during the transfer exceed the usual log retention", async () => {
   const cluster = await started();
   cluster.publish([1]);
   const leader = await cluster.leads(1);
@@ -232,7 +232,7 @@ it("copies a follower once, however long that takes beside the kept log", async 
   await letGo(starts[0] as number);
 });
 
-it("catches up by itself after a follower's disk was full, also when nothing more is written", async () => {
+it("a follower catches up after its disk was full, even if no new writes arrive", async () => {
   const cluster = await started();
   cluster.publish([1]);
   const leader = await cluster.leads(1);
@@ -247,7 +247,7 @@ it("catches up by itself after a follower's disk was full, also when nothing mor
   await cluster.agree();
 });
 
-it("takes a new leader after the old one died, and the old one back with its tail set aside", async () => {
+it("after a failover, the old leader rejoins and saves its unreplicated entries as lost writes", async () => {
   const cluster = await started();
   cluster.publish([1]);
   const old = await cluster.leads(1);
@@ -271,7 +271,7 @@ it("takes a new leader after the old one died, and the old one back with its tai
   expect(back.plane.lostEntryCount).toBeGreaterThanOrEqual(SLOTS);
 });
 
-it("loses nothing that followers have when the leader loses its power and leads again", async () => {
+it("after a power cut, a leader recovers its lost entries from the followers before it leads again", async () => {
   const cluster = await started({ ...SHORT_LOGS, fsync: "no" });
   cluster.publish([1]);
   const old = await cluster.leads(1);
@@ -293,7 +293,7 @@ it("loses nothing that followers have when the leader loses its power and leads 
   await cluster.agree();
 });
 
-it("brings large entries to followers in their order, also those that are only in the files", async () => {
+it("large entries reach the followers in order, even if the leader must read them from disk", async () => {
   const cluster = await started();
   cluster.publish([1]);
   const leader = await cluster.leads(1);
@@ -309,7 +309,7 @@ it("brings large entries to followers in their order, also those that are only i
 });
 
 describe("nodes with four slots", () => {
-  it("replicate what their leaders write, and tell how far behind they are", async () => {
+  it("replicate from several leaders, and report zero lag once they have caught up", async () => {
     const cluster = await started({}, 4);
     cluster.publish([1, 2, 3]);
     const led = await cluster.leads(1, [0]);
@@ -333,7 +333,7 @@ describe("nodes with four slots", () => {
     expect([2, 3].flatMap((number) => cluster.machine(number).watch.copiedSlots)).toEqual([]);
   });
 
-  it("bring a node that was away up to date by the log, and by a snapshot after the log is gone", async () => {
+  it("update a returning node from the log, and use a snapshot only once the log is deleted", async () => {
     const cluster = await started({}, 4);
     cluster.publish([1, 2]);
     const led = await cluster.leads(1, [0]);
@@ -358,7 +358,7 @@ describe("nodes with four slots", () => {
     expect(cluster.machine(3).watch.copiedSlots).toContain(0);
   });
 
-  it("follow a new leader, which fetches what the old one has more before it leads", async () => {
+  it("lose no entries in a leader change, because the new leader first fetches them from the old one", async () => {
     const cluster = await started({}, 4);
     cluster.publish([1]);
     const old = await cluster.leads(1, [0]);
@@ -378,7 +378,7 @@ describe("nodes with four slots", () => {
     expect(old.replica(0).last.index).toBe(5);
   });
 
-  it("give replicas up that the topology takes away", async () => {
+  it("drop the replicas that the topology no longer assigns to them", async () => {
     const cluster = await started({}, 4);
     cluster.publish([1]);
     (await cluster.leads(1, [0])).write(0);

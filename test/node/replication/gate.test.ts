@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { Gate } from "../../../node/replication/gate.ts";
 import { settle } from "../../support/clocks/virtual-clock.ts";
 
-it("runs no more than its limit at once, in order, and goes on after a failure", async () => {
+it("a Gate starts tasks in order up to its concurrency limit, and continues after a task fails", async () => {
   const gate = new Gate(2);
   const finish: (() => void)[] = [];
   const started: number[] = [];

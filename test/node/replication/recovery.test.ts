@@ -8,7 +8,7 @@ import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { testMemory } from "../../support/limits/test-memory.ts";
 import { NODE_COUNT, ScriptedReplicas, SLOT_COUNT, TABLE } from "../../support/replication/scripted-replicas.ts";
 
-it("hears also who comes while it fetches from another", async () => {
+it("a recovering leader also fetches from a replica that returns while it is fetching from another", async () => {
   const cluster = await withUnsyncedLeader(16);
   await cluster.finish(cluster.machine(2).dropLog());
   await cluster.crashNode(2, "kill");
@@ -30,7 +30,7 @@ it("hears also who comes while it fetches from another", async () => {
   await cluster.expectAgreement();
 });
 
-it("hears nothing more of a process that has died", async () => {
+it("a candidate does not become leader after its process has crashed", async () => {
   const cluster = await withUnsyncedLeader(15);
   await cluster.crashNode(0, "powerCut");
   await cluster.startNode(0);
@@ -41,7 +41,7 @@ it("hears nothing more of a process that has died", async () => {
   expect(replica.role).toBe("recovering");
 });
 
-it("copies a slot whose log is gone, and goes on from there", async () => {
+it("a returning follower gets a snapshot of only the slot whose entries the leader has deleted", async () => {
   const cluster = await ScriptedReplicas.start({ seed: 7 });
   for (let slot = 0; slot < SLOT_COUNT; slot++) cluster.write(slot, 30);
   await cluster.heal();
@@ -62,25 +62,28 @@ it.each([
   { isLogDropped: false, newCount: 100 },
   { isLogDropped: true, newCount: 100 },
   { isLogDropped: true, newCount: 0 },
-])("sets a divergent tail aside, by the log alone: %o", async ({ isLogDropped, newCount }) => {
-  const cluster = await (isLogDropped ? withUnsyncedLeader(8) : ScriptedReplicas.start({ seed: 8 }));
-  // This is longer than a node waits after its start for others that have no link, and old segments go meanwhile.
-  await cluster.pass(5000);
-  expect(cluster.replica(0, 0).firstIndex).toBe(isLogDropped ? ENTRY_COUNT + 1 : 1);
-  cluster.breakLinks();
-  cluster.write(0, 200);
-  await cluster.pass(20);
-  cluster.elect(0, 1);
-  await cluster.pass(20);
-  cluster.write(0, newCount);
-  await cluster.heal();
-  expect(cluster.machine(0).plane.lostEntryCount).toBe(200);
-  expect(cluster.machine(0).watch.copiedSlots).toEqual([]);
-  // Recovery meets the entries that were cut, and what has replaced them.
-  await cluster.crashNode(0, "kill");
-  await cluster.heal();
-  await cluster.expectAgreement();
-});
+])(
+  "a former leader saves its diverged entries as lost writes and rejoins without a snapshot: %o",
+  async ({ isLogDropped, newCount }) => {
+    const cluster = await (isLogDropped ? withUnsyncedLeader(8) : ScriptedReplicas.start({ seed: 8 }));
+    // This is longer than a node waits after its start for others that have no link, and old segments go meanwhile.
+    await cluster.pass(5000);
+    expect(cluster.replica(0, 0).firstIndex).toBe(isLogDropped ? ENTRY_COUNT + 1 : 1);
+    cluster.breakLinks();
+    cluster.write(0, 200);
+    await cluster.pass(20);
+    cluster.elect(0, 1);
+    await cluster.pass(20);
+    cluster.write(0, newCount);
+    await cluster.heal();
+    expect(cluster.machine(0).plane.lostEntryCount).toBe(200);
+    expect(cluster.machine(0).watch.copiedSlots).toEqual([]);
+    // Recovery meets the entries that were cut, and what has replaced them.
+    await cluster.crashNode(0, "kill");
+    await cluster.heal();
+    await cluster.expectAgreement();
+  },
+);
 
 /** 100 writes behind the entry that each slot begins with once it is led. */
 const ENTRY_COUNT = 101;
@@ -94,7 +97,7 @@ async function withUnsyncedLeader(seed: number): Promise<ScriptedReplicas> {
   return cluster;
 }
 
-it("has a leader that lost its unsynced tail fetch it from a follower before it leads", async () => {
+it("a leader that lost its unsynced entries fetches them from a follower before it leads again", async () => {
   const cluster = await withUnsyncedLeader(9);
   await cluster.crashNode(0, "powerCut");
   await cluster.startNode(0);
@@ -105,7 +108,7 @@ it("has a leader that lost its unsynced tail fetch it from a follower before it 
   await cluster.expectAgreement();
 });
 
-it("has it fetch a copy where the follower's log does not reach back", async () => {
+it("a recovering leader fetches a snapshot if the follower's log no longer has the missing entries", async () => {
   const cluster = await withUnsyncedLeader(10);
   await cluster.finish(cluster.machine(1).dropLog());
   await cluster.crashNode(2, "powerCut");
@@ -117,7 +120,7 @@ it("has it fetch a copy where the follower's log does not reach back", async () 
   await cluster.expectAgreement();
 });
 
-it("has it wait with the other parts of a transaction, however long the copy of one slot takes", async () => {
+it("a recovering leader keeps a multi-slot transaction whole, however long the snapshot of one slot takes", async () => {
   const cluster = await ScriptedReplicas.start({ seed: 10 });
   cluster.elect(1, 0);
   await cluster.heal();
@@ -157,7 +160,7 @@ async function withTailOnAbsentFollower(seed: number): Promise<ScriptedReplicas>
   return cluster;
 }
 
-it("leads without whoever does not come, after a while; what only that one had is set aside", async () => {
+it("a leader stops waiting for an absent follower after a timeout, and that follower's extra entries become lost writes", async () => {
   const cluster = await withTailOnAbsentFollower(11);
   await cluster.pass(2500);
   expect(cluster.leaderReplica(0)).toBeUndefined();
@@ -169,7 +172,7 @@ it("leads without whoever does not come, after a while; what only that one had i
   await cluster.expectAgreement();
 });
 
-it("sets it aside also where the log of the one that leads does not reach back any more", async () => {
+it("a returning follower saves its extra entries as lost writes even if it needs a snapshot", async () => {
   const cluster = await withTailOnAbsentFollower(13);
   await cluster.pass(3500);
   cluster.write(0, 200);
@@ -181,7 +184,7 @@ it("sets it aside also where the log of the one that leads does not reach back a
   await cluster.expectAgreement();
 });
 
-it("takes what the others have where it leads by the topology and lost its replica", async () => {
+it("a leader that lost its disk recovers the slot's data from its followers", async () => {
   const cluster = await ScriptedReplicas.start({ seed: 14 });
   cluster.write(0, 100);
   await cluster.pass(200);
@@ -193,7 +196,7 @@ it("takes what the others have where it leads by the topology and lost its repli
   await cluster.expectAgreement();
 });
 
-it("leads new slots at once", async () => {
+it("new slots get leaders immediately, without waiting for peer links", async () => {
   const cluster = new ScriptedReplicas({ seed: 12 });
   for (let node = 0; node < NODE_COUNT; node++) await cluster.startNode(node);
   // No link is made, and this is the time of a sync or two.
@@ -201,7 +204,7 @@ it("leads new slots at once", async () => {
   for (let slot = 0; slot < SLOT_COUNT; slot++) expect(cluster.leaderReplica(slot)).toBeDefined();
 });
 
-it("without managers leads in a term of its own once all others have promised it, and gives it up to theirs", async () => {
+it("without managers, a restarted leader leads in a new term only once all other replicas have voted for it", async () => {
   const cluster = await withUnsyncedLeader(13);
   cluster.areManagersUp = false;
   await cluster.crashNode(0, "powerCut");
@@ -228,7 +231,7 @@ it("without managers leads in a term of its own once all others have promised it
   await cluster.expectAgreement();
 });
 
-it("reports a term of the managers that a leader without them has used already, so that they give a newer one", async () => {
+it("a node asks for a newer term if the managers assign one that was already used while they were down", async () => {
   const cluster = await withUnsyncedLeader(13);
   const given = cluster.assignments[0]?.term ?? 0;
   cluster.areManagersUp = false;
@@ -253,7 +256,7 @@ it("reports a term of the managers that a leader without them has used already, 
   expect(cluster.processes[0]?.candidacies.listUsedTerms()).toContainEqual(reported);
 });
 
-it("without managers comes back after all have lost power, again and again", async () => {
+it("without managers, the cluster recovers from repeated power cuts of all nodes", async () => {
   const cluster = await withUnsyncedLeader(14);
   cluster.areManagersUp = false;
   for (let round = 0; round < 4; round++) {
@@ -267,7 +270,7 @@ it("without managers comes back after all have lost power, again and again", asy
 });
 
 it.each([false, true])(
-  "a former leader keeps its tail in the log until it is set aside (restarted: %s)",
+  "a former leader retains its unreplicated entries until they are saved as lost writes (restarted: %s)",
   async (isRestarted) => {
     const cluster = await ScriptedReplicas.start({ seed: 15 });
     cluster.breakLinks();

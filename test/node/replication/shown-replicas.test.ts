@@ -28,7 +28,7 @@ function withTables(...seeds: readonly string[]): Topology {
   return { ...EMPTY, tables: new Map(tables.map((table) => [table.id, table])) };
 }
 
-test("what is here under the id of another table is not shown to peers that ask for that one", () => {
+test("a replica is hidden from peers once its table's id is reused for another table", () => {
   const log = {} as ReplicaLog;
   let topology = withTables("a", "b");
   const shown = new ShownReplicas({ current: () => topology }, { find: () => log });

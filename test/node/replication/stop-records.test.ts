@@ -41,14 +41,14 @@ async function reportAfterRestart(machine: ReplicaMachine, crash: "kill" | "powe
 
 const promise = (machine: ReplicaMachine) => machine.replica(0).promise(TERM + 1, replicaId(9));
 
-test("a record outlasts a restart, and names the peer's process", async () => {
+test("a stop record survives a restart, and identifies the peer process that stopped", async () => {
   expect(await reportAfterRestart(await follower())).toEqual([{ node: PEER, startId: START, replicas: [1] }]);
 });
 
 test.each<[string, (machine: ReplicaMachine) => unknown]>([
-  ["the replica has promised a term", promise],
-  ["its log has gone on", (machine) => append(machine, entries.slice(2))],
-  ["its file is cut short", ({ disk }) => disk.files.open(PATH, "write").truncate(40)],
+  ["the replica has since voted in a new term", promise],
+  ["the replica has since appended entries", (machine) => append(machine, entries.slice(2))],
+  ["its file is truncated", ({ disk }) => disk.files.open(PATH, "write").truncate(40)],
   [
     "the replica was replaced",
     async (machine) => {
@@ -58,21 +58,21 @@ test.each<[string, (machine: ReplicaMachine) => unknown]>([
       append(machine, entries.slice(0, 2));
     },
   ],
-])("a record is void when %s", async (_, change) => {
+])("a stop record is invalid if %s", async (_, change) => {
   const machine = await follower();
   await change(machine);
   expect(await reportAfterRestart(machine)).toEqual([]);
 });
 
-test("a record is void when a power cut has taken the last entries", async () => {
+test("a stop record is invalid if a power cut lost the replica's last entries", async () => {
   expect(await reportAfterRestart(await follower(), "powerCut")).toEqual([]);
 });
 
-test("positions that arrive after a promise to the peer's next process are not recorded", async () => {
+test("no stop record is stored if the replica has already voted for the peer's next process", async () => {
   expect(await reportAfterRestart(await follower(promise))).toEqual([]);
 });
 
-test("a record that is not wanted at a start is removed", async () => {
+test("a stop record that is no longer needed is deleted at startup", async () => {
   const machine = await follower();
   expect(machine.disk.files.files.has(PATH)).toBe(true);
   expect(await reportAfterRestart(machine, "kill", false)).toEqual([]);

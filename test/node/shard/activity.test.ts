@@ -22,7 +22,7 @@ function watchIncr(shards: TestDataPlane): unknown[] {
   return seen;
 }
 
-test("a command is named while it runs, alone, in EXEC and in a replay, and only the replay is not counted", async () => {
+test("the running command's name is published, whether it runs alone, in EXEC or in a log replay", async () => {
   const shards = await leadSlots();
   const { table } = shards.shard(0);
   const alone = watchIncr(shards);
@@ -46,7 +46,7 @@ test("a command is named while it runs, alone, in EXEC and in a replay, and only
   expect(restarted.plane.executors.executedCount).toBe(0);
 });
 
-test("the managers accept the name of every command", () => {
+test("every command has a distinct name that the managers' schema accepts", () => {
   const described = dataCommands.map(({ activityCode }) =>
     names.describe({ table: 1, callCode: activityCode, innerCode: 0 }),
   );

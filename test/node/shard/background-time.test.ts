@@ -19,7 +19,7 @@ async function fill(node: TestDataPlane, slots: readonly number[], ...options: r
   await node.endTurn();
 }
 
-test("replay in 16 slots, a flush and expiry share the time of one tick", async () => {
+test("log replay in 16 slots, a flush and expiry share one time budget per tick", async () => {
   const leader = await new TestDataPlane(new TestDisk(), OPTIONS).lead(LED_COUNT + SLOTS.length);
   await fill(leader, SLOTS);
   const node = await new TestDataPlane(new TestDisk(), OPTIONS).lead(LED_COUNT);

@@ -80,31 +80,34 @@ async function copy(leader: TestDataPlane, follower: TestDataPlane, end: "commit
   await sink[end]();
 }
 
-test.each(seeds({ first: 1, count: 4 }))("every way to a slot's state gives the same one, seed %i", async (seed) => {
-  const random = new Prng(seed);
-  let leader = await start();
-  const [byLog, bySnapshot] = [await follow(), await follow()];
-  for (const end of ["suspend", "commit", undefined] as const) {
-    await change(leader, random, 40);
-    await leader.endTurn();
-    await catchUp(leader, byLog);
-    await (end === undefined ? catchUp(leader, bySnapshot) : copy(leader, bySnapshot, end));
-    await bySnapshot.plane.engine.keyspaces.runRound();
-  }
-  const expected = await contents(leader);
-  leader = await start(await leader.die(seed));
-  expect(await contents(leader)).toEqual(expected);
-  const digest = await leader.replica(0).digest();
-  for (const follower of [byLog, bySnapshot]) {
-    expect(await follower.replica(0).digest()).toBe(digest);
-    await follower.replica(0).becomeLeader(9);
-    expect(await contents(follower)).toEqual(expected);
-    await follower.plane.engine.keyspaces.runRound();
-    expect([follower.plane.engine.slot(1, 0)?.abandonedCount, follower.fatals]).toEqual([0, []]);
-  }
-});
+test.each(seeds({ first: 1, count: 4 }))(
+  "log replication, snapshots and crash recovery all give the same numbered databases: seed %i",
+  async (seed) => {
+    const random = new Prng(seed);
+    let leader = await start();
+    const [byLog, bySnapshot] = [await follow(), await follow()];
+    for (const end of ["suspend", "commit", undefined] as const) {
+      await change(leader, random, 40);
+      await leader.endTurn();
+      await catchUp(leader, byLog);
+      await (end === undefined ? catchUp(leader, bySnapshot) : copy(leader, bySnapshot, end));
+      await bySnapshot.plane.engine.keyspaces.runRound();
+    }
+    const expected = await contents(leader);
+    leader = await start(await leader.die(seed));
+    expect(await contents(leader)).toEqual(expected);
+    const digest = await leader.replica(0).digest();
+    for (const follower of [byLog, bySnapshot]) {
+      expect(await follower.replica(0).digest()).toBe(digest);
+      await follower.replica(0).becomeLeader(9);
+      expect(await contents(follower)).toEqual(expected);
+      await follower.plane.engine.keyspaces.runRound();
+      expect([follower.plane.engine.slot(1, 0)?.abandonedCount, follower.fatals]).toEqual([0, []]);
+    }
+  },
+);
 
-test("a turn that the log refuses is undone with its flushes and swaps", async () => {
+test("a failed log write rolls back FLUSHDB and SWAPDB too", async () => {
   const node = await start();
   await change(node, new Prng(1), 30);
   await runIn(node, 1, "SET", "a", "kept");
@@ -122,7 +125,7 @@ test("a turn that the log refuses is undone with its flushes and swaps", async (
   expect(await contents(node)).toEqual(expected);
 });
 
-test("the digest tells in which database a key is, and has the internal one, which no count has", async () => {
+test("the digest depends on each key's database, and covers the internal database", async () => {
   const node = await start();
   const digests = new Set<string>();
   for (const command of [
@@ -144,7 +147,7 @@ test("the digest tells in which database a key is, and has the internal one, whi
   expect([digests.size, node.replica(0).shard.recordCount]).toEqual([4, 1]);
 });
 
-test("long writes and reads stay in their database, also in a replay and across a swap", async () => {
+test("long commands use their selected database, even across a SWAPDB and in a replay", async () => {
   const leader = await start();
   const many = elements(3000, (i) => [`element ${i}`]);
   await runIn(leader, 0, "RPUSH", "a", "zero");
@@ -165,7 +168,7 @@ test("long writes and reads stay in their database, also in a replay and across 
   expect(await runIn(leader, 1, "KEYS", "*")).toBe("*1\r\n$1\r\na\r\n");
 });
 
-test("an entry of feature level 1 with a COPY that was refused then copies nothing when it is replayed", async () => {
+test("a COPY … DB that was refused at feature level 1 copies nothing when it is replayed at a higher level", async () => {
   let node = await start(new TestDisk(), 1);
   const reply = new ReplyWriter(testMemory);
   node.replica(0).shard.executeAll([callOf(["SET", "a", 1]), callOf(["COPY", "a", "a", "DB", 1])], reply, ONE_SLOT);

@@ -95,7 +95,7 @@ test.each([
   { level: 5, isDistinguished: true },
   { level: 4, isDistinguished: false },
 ])(
-  "at level $level, a promotion tells a client's HDEL from an expiry: $isDistinguished",
+  "at feature level $level, the log distinguishes a client's HDEL from a field expiry: $isDistinguished",
   async ({ level, isDistinguished }) => {
     const node = await new TestDataPlane(new TestDisk(), { ...OPTIONS, level: () => level }).lead(1);
     const isLastByClient = async () => {
@@ -118,7 +118,7 @@ test.each([
   },
 );
 
-test("the record is that of docs/formats/keys.md, and is plain again without its last expiry", async () => {
+test("a hash with a field TTL is stored as documented, and returns to the plain format after HPERSIST", async () => {
   const node = await lead();
   await run(node, "HSET h a 1 b 2");
   const plain = recordOf(node);
@@ -131,10 +131,10 @@ test("the record is that of docs/formats/keys.md, and is plain again without its
 });
 
 describe.each([
-  ["an inline hash", 3],
-  ["a tree", 300],
+  ["a small hash stored inline", 3],
+  ["a large hash stored as a tree", 300],
 ])("%s", (_name, count) => {
-  test.each([false, true])("loses its expired fields unread; flushed: %s", async (isFlushed) => {
+  test.each([false, true])("has its expired fields removed in the background (flushed: %s)", async (isFlushed) => {
     const node = await leadWith(count);
     if (isFlushed) await node.plane.save();
     const heard = listen(node);
@@ -148,7 +148,7 @@ describe.each([
     ]);
   });
 
-  test("is absent with its last field, and goes without an entry for each field", async () => {
+  test("disappears when its last field expires, with a single log entry", async () => {
     const node = await leadWith(count);
     await run(node, "HDEL h kept");
     await stall(node, 1000);
@@ -167,7 +167,7 @@ describe.each([
     ["HDEL h f0", ["hexpired"]],
     ["HDEL h kept", ["hexpired", "hdel", "del"]],
     ["HINCRBY h kept 1", ["hincrby"]],
-  ])("announces the expired fields that %s removes", async (line, wanted) => {
+  ])("publishes hexpired when a command removes expired fields: %s", async (line, wanted) => {
     const node = await leadWith(count);
     await stall(node, 1000);
     const heard = listen(node);
@@ -175,7 +175,7 @@ describe.each([
     expect(heard.filter((event) => event !== "invalidate h")).toEqual(wanted);
   });
 
-  test("is changed for WATCH when its next field expires, also while earlier ones are stored", async () => {
+  test("counts as changed for WATCH at each field expiry, even if earlier expired fields are still stored", async () => {
     const node = await leadWith(count);
     await run(node, "HPEXPIRE h 5000 FIELDS 1 f0");
     const shard = shardOf(node);
@@ -191,7 +191,7 @@ describe.each([
 
   // A leader of a consistent table logs this time before the reply leaves, so a successor's slower clock revives nothing.
   test.each(["HGET h f1", "HLEN h", "HGETALL h", "HSCAN h 0", "HRANDFIELD h 900", "HTTL h FIELDS 1 f1", "DUMP h"])(
-    "notes the expiry that %s has seen",
+    "records the time of a field expiry that a read has observed: %s",
     async (line) => {
       const node = await leadWith(count);
       const atMs = node.clock.wallMs() + 1000;
@@ -203,7 +203,7 @@ describe.each([
   );
 });
 
-test("a FLUSHALL between two removals leaves the search no cursor into the old data", async () => {
+test("a FLUSHALL during the removal of expired fields resets the expirer's cursor", async () => {
   const node = await leadWith(300);
   await node.plane.save();
   await stall(node, 1000);
@@ -214,7 +214,7 @@ test("a FLUSHALL between two removals leaves the search no cursor into the old d
 });
 
 describe("replicas", () => {
-  test("remove no field by themselves, and a new leader removes what the old one has left", async () => {
+  test("remove expired fields only once they become the leader", async () => {
     const leader = await leadWith(300);
     await stall(leader, 1000);
     shardOf(leader).advanceTime();
@@ -230,7 +230,7 @@ describe("replicas", () => {
     expect(follower.plane.engine.expirer.expiredFieldCount).toBe(300);
   });
 
-  test("remove a hash that has ended after they passed its first expiry", async () => {
+  test("remove a hash whose last field expires, even if they skipped it at an earlier field expiry", async () => {
     const leader = await leadWith(3);
     await run(leader, "HPEXPIRE h 2000 FIELDS 1 kept");
     await stall(leader, 1000);
@@ -245,7 +245,7 @@ describe("replicas", () => {
     expect([recordOf(leader), recordOf(follower)]).toEqual([undefined, undefined]);
   });
 
-  test("differ for pika verify by a single expiry", async () => {
+  test("have different digests if a single field's expiry differs", async () => {
     const digests = new Set<string>();
     for (const atMs of [2000, 2001]) {
       for (const count of [3, 300]) {
@@ -260,7 +260,7 @@ describe("replicas", () => {
 });
 
 describe(`${COUNT} fields that expire together`, () => {
-  test("go in small entries, which a follower replays", async () => {
+  test("are removed in small log entries, which a follower replays", async () => {
     const node = await leadWith(COUNT);
     await stall(node, 1000);
     const { index } = node.replica(0).last;
@@ -275,7 +275,7 @@ describe(`${COUNT} fields that expire together`, () => {
     ["HGETALL h", "*2\r\n$4\r\nkept\r\n$1\r\n1\r\n"],
     ["HRANDFIELD h", "$4\r\nkept\r\n"],
     ["HSCANX h a", "*2\r\n$0\r\n\r\n*2\r\n$4\r\nkept\r\n$1\r\n1\r\n"],
-  ])("are passed in steps by %s", async (line, wanted) => {
+  ])("are skipped over several steps by %s", async (line, wanted) => {
     const node = await leadWith(COUNT);
     await stall(node, 1000);
     const stepped = new TestRun(shardOf(node), line.split(" "));
@@ -284,7 +284,7 @@ describe(`${COUNT} fields that expire together`, () => {
   });
 
   test.each([[["HSET", "h", ...pairs(COUNT)]], [["HDEL", "h", ...names(COUNT).slice(2)]], [["DUMP", "h"]]])(
-    "wait for a long command, which ends as its replay does: %#",
+    "are not removed while a long command runs on their hash: case %#",
     async (parts) => {
       const node = await leadWith(COUNT);
       const stepped = new TestRun(shardOf(node), parts);
@@ -301,20 +301,23 @@ describe(`${COUNT} fields that expire together`, () => {
     [["HPEXPIRE", "h", 9000, ...names(COUNT)]],
     [["HGETEX", "h", "EX", 9, ...names(COUNT)]],
     [["HSETEX", "h", "FIELDS", COUNT, ...pairs(COUNT), "PX", 9000]],
-  ])("get a relative time in steps, which a later replay counts from the same moment: %#", async (parts) => {
-    const node = await leadWith(COUNT);
-    const atMs = node.clock.wallMs() + 9000;
-    expect(outcomeOf(shardOf(node), parts)).toBe("long");
-    const stepped = new TestRun(shardOf(node), parts);
-    await stepped.step();
-    await stall(node, 500);
-    await stepped.finish();
-    expect(await run(node, `HPEXPIRETIME h FIELDS 2 f0 f${COUNT - 1}`)).toBe(`*2\r\n:${atMs}\r\n:${atMs}\r\n`);
-    await expectSameReplay(node);
-  });
+  ])(
+    "all get the same expiry time from a long command with a relative TTL, in a replay too: case %#",
+    async (parts) => {
+      const node = await leadWith(COUNT);
+      const atMs = node.clock.wallMs() + 9000;
+      expect(outcomeOf(shardOf(node), parts)).toBe("long");
+      const stepped = new TestRun(shardOf(node), parts);
+      await stepped.step();
+      await stall(node, 500);
+      await stepped.finish();
+      expect(await run(node, `HPEXPIRETIME h FIELDS 2 f0 f${COUNT - 1}`)).toBe(`*2\r\n:${atMs}\r\n:${atMs}\r\n`);
+      await expectSameReplay(node);
+    },
+  );
 
   test.each([[["HPERSIST", "h", ...names(COUNT)]], [["SORT", "l", "BY", "nosort", "GET", "*->f1", "STORE", "out"]]])(
-    "make a write in steps begin again, if it has seen them live: %#",
+    "restart a long write that read them before they expired: case %#",
     async (parts) => {
       const node = await leadWith(COUNT);
       await node.run(0, "RPUSH", "l", ...elements(COUNT, () => ["h"]));
@@ -326,7 +329,7 @@ describe(`${COUNT} fields that expire together`, () => {
   );
 });
 
-test("RESTORE takes field expiries only from feature level 3 on, and a hash without any at level 2", async () => {
+test("RESTORE of a hash needs feature level 3 only if the hash has field TTLs", async () => {
   const source = await leadWith(1);
   const dump = async () => Buffer.from((await run(source, "DUMP h")).replace(/^.*\r\n|\r\n$/g, ""), "latin1");
   const old = await new TestDataPlane(new TestDisk(), { ...OPTIONS, level: () => 2 }).lead(1);

@@ -49,7 +49,7 @@ async function startUncached(): Promise<TestDataPlane> {
   return node;
 }
 
-test("a random command that begins again wants what was read for it", async () => {
+test("a random command that is retried after a cache miss makes the same choice, so it needs few retries", async () => {
   const node = await startUncached();
   for (let i = 0; i < 40; i++) {
     const { outcome, count } = await countTries(node, ["RANDOMKEY"]);
@@ -62,13 +62,13 @@ test("a random command that begins again wants what was read for it", async () =
   }
 });
 
-test("a transaction that scans uncached keys asks for slices instead of beginning again", async () => {
+test("a transaction that scans uncached keys runs in steps instead of being retried", async () => {
   const node = await startUncached();
   const scans = [0, 1, 2, 3].map((quarter) => ["SCAN", quarter * 2 ** 30, "COUNT", 300]);
   expect(await countTries(node, ...scans, ["KEYS", "*"])).toEqual({ outcome: "long", count: 1 });
 });
 
-test("a seed waits for its records and goes to a command of its kind, once", async () => {
+test("a saved random seed is given once to an identical command, after its records are loaded", async () => {
   const seeds = new KeptSeeds();
   const loaded = Promise.withResolvers<void>();
   const [one, other] = [Argv.of("SRANDMEMBER", "a"), Argv.of("SRANDMEMBER", "b")];

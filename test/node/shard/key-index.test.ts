@@ -59,7 +59,7 @@ async function copyOf(leader: TestDataPlane, isIndexed: boolean): Promise<TestDa
   return follower;
 }
 
-test("entries follow their records through types, expiries, large writes, the expirer and the collector", async () => {
+test("the ordered index tracks the keys through type changes, large writes, expiry and FLUSHDB", async () => {
   const node = await startFilled(true);
   const { engine } = node.plane;
   expect(await flushed(node)).toEqual({ phase: "complete", entryCount: KEY_COUNT });
@@ -77,7 +77,7 @@ test("entries follow their records through types, expiries, large writes, the ex
   expect(await flushed(node)).toEqual({ phase: "complete", entryCount: 1 });
 });
 
-test("a replay keeps the index right before any topology is known", async () => {
+test("log replay keeps the ordered index correct even before the topology is known", async () => {
   const first = await startFilled(true);
   await flushed(first);
   await runAll(first, "DEL hash", "SET one v", "SET other v");
@@ -86,13 +86,13 @@ test("a replay keeps the index right before any topology is known", async () => 
   expect(await flushed(next)).toEqual({ phase: "complete", entryCount: KEY_COUNT + 1 });
 });
 
-test("a slot that was never flushed needs no build after a crash", async () => {
+test("a slot that was never flushed has a complete index after a crash, without a rebuild", async () => {
   const first = await startFilled(true);
   const next = await new TestDataPlane(await first.die(), { ...OPTIONS, hasOrderedKeys: () => true }).lead(1);
   expect(await flushed(next)).toEqual({ phase: "complete", entryCount: KEY_COUNT });
 });
 
-test("a snapshot brings a complete index, which a receiver that wants none removes", async () => {
+test("a snapshot includes the ordered index, and a receiver without ordered keys deletes it", async () => {
   const leader = await startFilled(true);
   expect(spaceOf(await copyOf(leader, true)).hasKeyIndex).toBe(true);
   const follower = await copyOf(leader, false);
@@ -100,7 +100,7 @@ test("a snapshot brings a complete index, which a receiver that wants none remov
   expect(await build(follower)).toEqual({ phase: "none", entryCount: 0 });
 });
 
-test("the receiver of a snapshot finishes the build or makes its own, and replicas are equal at every stage", async () => {
+test("the receiver of a snapshot builds a missing or partial index, without changing the digest", async () => {
   const leader = await startFilled(false);
   const digest = await leader.replica(0).digest();
   const early = await copyOf(leader, true);
@@ -122,7 +122,7 @@ test.each([
   ["an entry without a record", "ghost", 1],
   ["a wrong type", "hash", 1],
   ["a lost expiry", "string", 1],
-])("comparing replicas finds %s, and the index is built again", async (_, name, type) => {
+])("computing the digest detects a wrong index and triggers a rebuild: %s", async (_, name, type) => {
   const node = await startFilled(true);
   const digest = await node.replica(0).digest();
   const { blocks } = spaceOf(node).index as SlotIndex;
@@ -138,7 +138,7 @@ test.each([
   expect(await node.replica(0).digest()).toBe(digest);
 });
 
-test("INFO shows the build, and nothing for a table without an index", async () => {
+test("INFO shows the progress of the index build only if ordered keys are enabled", async () => {
   const node = await startFilled(false);
   const sources = { programVersion: "", plane: node.plane, peering: undefined, topology: () => undefined };
   const lines = () =>

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { LogTrimmer } from "../../../node/shard/log-trimmer.ts";
 import { appendSet, REPLICA, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
-test("once a second old segments go; what pins them is flushed, a full disk borne", async () => {
+test("the trimmer flushes a slot that pins old segments, and retries after a failed flush", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 400 });
   for (let i = 0; i < 20; i++) {

@@ -3,7 +3,7 @@ import { nextTurn } from "../../../node/base/clock.ts";
 import { leadSlots, openSlots } from "../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../support/storage/test-log.ts";
 
-test("slots are found by table and slot, leaders by table", async () => {
+test("find() returns a slot's executor, and leading() lists only the slots that the node leads", async () => {
   const node = await openSlots();
   await node.replica(1).becomeLeader(1);
   expect(node.plane.executors.find(TABLE, 2)).toBe(node.shard(2));
@@ -15,7 +15,7 @@ test("slots are found by table and slot, leaders by table", async () => {
   expect(node.plane.executors.find(TABLE, 1)).toBeUndefined();
 });
 
-test("listeners hear of turns that wrote their slot, until they are forgotten", async () => {
+test("onWritten calls its listener once per tick that wrote to the slot, until it is unsubscribed", async () => {
   const node = await leadSlots();
   const heard: number[] = [];
   const forget = node.plane.executors.onWritten(node.shard(0), () => heard.push(node.shard(0).log.index));
@@ -30,7 +30,7 @@ test("listeners hear of turns that wrote their slot, until they are forgotten", 
   expect(heard).toEqual([2]);
 });
 
-test("without clients, a requested end writes the turn by itself", async () => {
+test("requestEnd writes the pending log entries even if no client is connected", async () => {
   const node = await leadSlots();
   node.execute(0, "SET", "a", 1);
   node.plane.executors.requestEnd();

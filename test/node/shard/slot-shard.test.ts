@@ -20,7 +20,7 @@ function repairDisk({ disk, plane }: TestDataPlane): void {
   plane.room.makeRoom();
 }
 
-test("a write makes an entry, a read or a write without effect makes none", async () => {
+test("only a command that changes data creates a log entry", async () => {
   const node = await leadSlots();
   expect(node.execute(0, "SET", "a", "1").reply).toBe("+OK\r\n");
   expect(node.execute(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
@@ -31,7 +31,7 @@ test("a write makes an entry, a read or a write without effect makes none", asyn
   expect(node.shard(0).state).toMatchObject({ index: 1, term: 1, crc: node.shard(0).log.crc });
 });
 
-test("a command that throws what it must not is refused with a text, and has changed nothing", async () => {
+test("a command that throws unexpectedly returns an internal error and changes nothing", async () => {
   const node = await leadSlots();
   node.execute(0, "SET", "a", "1");
   const fault = new Error("a broken invariant");
@@ -59,7 +59,7 @@ test("a command that throws what it must not is refused with a text, and has cha
   expect(shard.log.index).toBe(1);
 });
 
-test("what the log has no memory for is refused, and those behind it are served", async () => {
+test("a write is refused if the log cannot allocate memory for it, and later commands still work", async () => {
   const node = await leadSlots();
   const fails = () => {
     throw new RangeError("Array buffer allocation failed");
@@ -75,7 +75,7 @@ test("what the log has no memory for is refused, and those behind it are served"
   expect(node.execute(0, "SET", "a", "2").reply).toBe("+OK\r\n");
 });
 
-test("only a leader that has applied its log serves", async () => {
+test("a replica serves commands only if it leads, has applied its log, and is not fenced", async () => {
   const node = await leadSlots();
   node.execute(0, "SET", "a", "1");
   node.plane.executors.endTurn();
@@ -94,7 +94,7 @@ test("only a leader that has applied its log serves", async () => {
   expect(again.shard(0).refusal).toEqual({ reason: "notLeader" });
 });
 
-test("a leader serves while its lease lasts", async () => {
+test("a leader stops serving when its lease expires", async () => {
   const node = await leadSlots();
   node.plane.executors.lease.set(node.clock.monotonicMs() + 100);
   expect(node.execute(0, "GET", "a").outcome).toBe("done");
@@ -104,7 +104,7 @@ test("a leader serves while its lease lasts", async () => {
   expect(node.shard(0).refusal).toEqual({ reason: "fenced" });
 });
 
-test("a turn during which the lease runs out is logged, and the next one serves nothing", async () => {
+test("if the lease expires in mid-tick, that tick's writes are logged, and serving stops with the next tick", async () => {
   const node = await leadSlots();
   node.plane.executors.lease.set(node.clock.monotonicMs() + 100);
   node.execute(0, "SET", "a", 1);
@@ -114,7 +114,7 @@ test("a turn during which the lease runs out is logged, and the next one serves 
   expect(node.shard(0).isServing).toBe(false);
 });
 
-test("time does not stand still when nobody ends the turn", async () => {
+test("an expired lease is noticed in the next tick even if endTurn was not called", async () => {
   const node = await leadSlots();
   node.plane.executors.lease.set(node.clock.monotonicMs() + 100);
   expect(node.shard(0).isServing).toBe(true);
@@ -123,7 +123,7 @@ test("time does not stand still when nobody ends the turn", async () => {
   expect(node.shard(0).isServing).toBe(false);
 });
 
-test("time never goes back within a slot, though the clock does", async () => {
+test("a slot's time never goes back when the wall clock does", async () => {
   const node = await leadSlots();
   node.execute(0, "SET", "a", "1", "PX", 1000);
   node.clock.advance(5000);
@@ -139,8 +139,8 @@ test("time never goes back within a slot, though the clock does", async () => {
   expect(again.shard(0).state.nowMs).toBe(before);
 });
 
-test.each(["goes on", "starts anew"])(
-  "what expires still expires while the clock is set back, in a node that %s",
+test.each(["keeps running", "starts anew"])(
+  "keys still expire after the wall clock is set back, on a node that %s",
   async (how) => {
     const hourMs = 3_600_000;
     let node = await leadSlots();
@@ -168,7 +168,7 @@ test.each(["goes on", "starts anew"])(
   },
 );
 
-test("EXEC is one entry of its writing commands, whose replies come one after the other", async () => {
+test("EXEC replies to its commands in order, and logs their writes as one entry", async () => {
   const node = await leadSlots();
   const { reply } = node.executeAll(0, ["SET", "a", "1"], ["GET", "a"], ["INCR", "a"], ["GET", "a"]);
   expect(reply).toBe("+OK\r\n$1\r\n1\r\n:2\r\n$1\r\n2\r\n");
@@ -177,7 +177,7 @@ test("EXEC is one entry of its writing commands, whose replies come one after th
   expect((await (await node.restart()).leadAll()).execute(0, "GET", "a").reply).toBe("$1\r\n2\r\n");
 });
 
-test("a failed turn vanishes from every slot that it touched", async () => {
+test("a failed log write rolls back the tick's changes in every slot", async () => {
   const node = await leadSlots();
   node.execute(0, "SET", "a", "1");
   node.execute(1, "SET", "b", "1");
@@ -197,7 +197,7 @@ test("a failed turn vanishes from every slot that it touched", async () => {
   expect((await (await node.restart()).leadAll()).execute(0, "GET", "a").reply).toBe("$1\r\n3\r\n");
 });
 
-test("commands that need room are refused while there is none, others go on", async () => {
+test("on a full disk, commands that add data are refused, but DEL still works", async () => {
   const node = await leadSlots();
   node.execute(0, "SET", "a", "1");
   node.plane.room.noteFailedWrite("ENOSPC");
@@ -207,7 +207,7 @@ test("commands that need room are refused while there is none, others go on", as
   expect(node.execute(0, "DEL", "a").reply).toBe(":1\r\n");
 });
 
-test("WATCH sees changes, expiry, FLUSHDB and undone turns, and nothing else", async () => {
+test("a key's watch version changes only on a write, an expiry, FLUSHDB or a rollback", async () => {
   const node = await leadSlots();
   const version = () => node.shard(0).watchVersion({ database: 0, key: Buffer.from("k") });
   const changes = (change: () => void) => {
@@ -241,7 +241,7 @@ test("WATCH sees changes, expiry, FLUSHDB and undone turns, and nothing else", a
   expect(changes(() => node.execute(0, "FLUSHDB"))).toBe(false);
 });
 
-test("hooks are called once, after the commit, and can be forgotten", async () => {
+test("onTouched calls its callback once after the key's next write commits, unless it was cancelled", async () => {
   const node = await leadSlots();
   const seen: string[] = [];
   const hook = (name: string) => () => seen.push(`${name}:${node.shard(0).state.index}`);
@@ -258,7 +258,7 @@ function customCommand(execute: DataCommand["execute"], flags: DataCommand["flag
   return testCommand({ name: "x", arity: -1, flags, execute });
 }
 
-test("a command that misses, blocks or throws leaves no trace", async () => {
+test("a command that misses the cache, blocks or throws leaves no write and no partial reply", async () => {
   const node = await leadSlots();
   const reply = new ReplyWriter(testMemory);
   reply.ok();
@@ -298,7 +298,7 @@ test("a command that misses, blocks or throws leaves no trace", async () => {
   expect(node.shard(0).recordCount).toBe(0);
 });
 
-test("after any crash the state is that of a prefix with all that was acknowledged", async () => {
+test("after any crash, the data reflects a prefix of the writes that includes every acknowledged write", async () => {
   const key = fc.constantFrom("a", "b", "c");
   const step = fc.oneof(
     { weight: 6, arbitrary: fc.record({ kind: fc.constant("set" as const), slot: fc.nat(2), key, value: fc.nat(9) }) },

@@ -15,7 +15,7 @@ function applied(node: TestDataPlane) {
   return { table, slot, index: state.index };
 }
 
-test("what was executed is appended and durable when the gate opens", async () => {
+test("syncExecuted resolves once all executed writes are durable in the log", async () => {
   const { node, gate } = await open();
   node.execute(0, "SET", "a", 1);
   await gate.syncExecuted([]);
@@ -25,7 +25,7 @@ test("what was executed is appended and durable when the gate opens", async () =
   expect(again.execute(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
 });
 
-test("the gate stays shut when the turn failed: what it had is being undone", async () => {
+test("syncExecuted fails with LogRefused if the log write fails", async () => {
   const { node, gate } = await open();
   node.execute(0, "SET", "a", 1);
   node.disk.files.failWriteWith = "ENOSPC";
@@ -34,7 +34,7 @@ test("the gate stays shut when the turn failed: what it had is being undone", as
   await gate.syncExecuted([]);
 });
 
-test("the gate stays shut for what a turn executed that failed before it was asked", async () => {
+test("syncExecuted fails for a position whose log write had already failed", async () => {
   const { node, gate } = await open();
   node.execute(0, "SET", "a", 1);
   expect(node.plane.executors.endTurn()).toBeUndefined();

@@ -34,7 +34,7 @@ async function startCold(): Promise<TestDataPlane> {
   return node;
 }
 
-test("beside other reads, a command is not executed before its record is there", async () => {
+test("while other disk reads are pending, a command loads its record first and executes only once", async () => {
   const node = await startCold();
   const { misses } = node.plane.engine.stats;
   const readRecord = vi.spyOn(OverlayTransaction.prototype, "readRecord");
@@ -47,7 +47,7 @@ test("beside other reads, a command is not executed before its record is there",
   await node.plane.stop();
 });
 
-test("a read that waits for the thread pool does not bring back a key that was flushed meanwhile", async () => {
+test("a pending disk read does not resurrect a key that FLUSHALL deleted meanwhile", async () => {
   const node = await startCold();
   const read = node.run(0, "GET", "k1");
   await node.run(0, "FLUSHALL");
@@ -56,35 +56,38 @@ test("a read that waits for the thread pool does not bring back a key that was f
   await node.plane.stop();
 });
 
-test.each(seeds({ first: 1, count: 3 }))("seed %i: clients read their own writes beside flushes", async (seed) => {
-  const node = await startCold();
-  const random = new Prng(seed);
-  const clientCount = 10;
-  node.disk.store.faults.delayRead = async () => {
-    for (let left = random.nextBelow(4); left > 0; left--) await nextTurn();
-  };
-  const work = async (client: number): Promise<void> => {
-    const model = new Map<string, string | undefined>();
-    for (let step = 0; step < 300; step++) {
-      const database = DATABASES[random.nextBelow(DATABASES.length)] as number;
-      const key = client + clientCount * random.nextBelow(KEY_COUNT / clientCount);
-      const name = `${database} ${key}`;
-      const value = model.has(name) ? model.get(name) : firstValue(database, key);
-      const written = `${step}`.padEnd(random.nextBelow(600), "w");
-      const choices = [
-        { parts: ["GETSET", `k${key}`, written], next: written },
-        { parts: ["GETDEL", `k${key}`], next: undefined },
-      ];
-      const { parts, next } = choices[random.nextBelow(6)] ?? { parts: ["GET", `k${key}`], next: value };
-      assert.equal(await runIn(node, database, ...parts), bulk(value), `${parts[0]} of ${name}`);
-      model.set(name, next);
-      if (random.nextBelow(40) > 0) continue;
-      await node.endTurn();
-      await node.plane.engine.flusher.flushAll();
-    }
-  };
-  await Promise.all(Array.from({ length: clientCount }, (_, client) => work(client)));
-  expect([node.fatals, node.plane.engine.stats.evictions > 500]).toEqual([[], true]);
-  await node.endTurn();
-  await node.plane.stop();
-});
+test.each(seeds({ first: 1, count: 3 }))(
+  "clients read their own writes to uncached keys during concurrent flushes: seed %i",
+  async (seed) => {
+    const node = await startCold();
+    const random = new Prng(seed);
+    const clientCount = 10;
+    node.disk.store.faults.delayRead = async () => {
+      for (let left = random.nextBelow(4); left > 0; left--) await nextTurn();
+    };
+    const work = async (client: number): Promise<void> => {
+      const model = new Map<string, string | undefined>();
+      for (let step = 0; step < 300; step++) {
+        const database = DATABASES[random.nextBelow(DATABASES.length)] as number;
+        const key = client + clientCount * random.nextBelow(KEY_COUNT / clientCount);
+        const name = `${database} ${key}`;
+        const value = model.has(name) ? model.get(name) : firstValue(database, key);
+        const written = `${step}`.padEnd(random.nextBelow(600), "w");
+        const choices = [
+          { parts: ["GETSET", `k${key}`, written], next: written },
+          { parts: ["GETDEL", `k${key}`], next: undefined },
+        ];
+        const { parts, next } = choices[random.nextBelow(6)] ?? { parts: ["GET", `k${key}`], next: value };
+        assert.equal(await runIn(node, database, ...parts), bulk(value), `${parts[0]} of ${name}`);
+        model.set(name, next);
+        if (random.nextBelow(40) > 0) continue;
+        await node.endTurn();
+        await node.plane.engine.flusher.flushAll();
+      }
+    };
+    await Promise.all(Array.from({ length: clientCount }, (_, client) => work(client)));
+    expect([node.fatals, node.plane.engine.stats.evictions > 500]).toEqual([[], true]);
+    await node.endTurn();
+    await node.plane.stop();
+  },
+);

@@ -49,7 +49,7 @@ function drawOrdered(random: RandomSource): string[] {
 }
 
 test.each(seeds({ first: 1, count: 2 }))(
-  "commands in steps, in one go, in a replay and without buffers agree, seed %i",
+  "commands have the same results with and without write buffers, in steps, at once or replayed: seed %i",
   { timeout: hangLimitMs() },
   async (seed) => {
     const random = new RandomSource(seed, "7.4");
@@ -84,7 +84,7 @@ test.each(seeds({ first: 1, count: 2 }))(
   },
 );
 
-test("the slot's size follows the pages exactly, and deleting all elements leaves none", async () => {
+test("a slot's size matches its stored pages exactly as a buffered hash is filled and emptied", async () => {
   const node = await start(() => WRITE_BUFFER_LEVEL, MIB / 2);
   const commands = new LargeCollections(new RandomSource(1), 24_000).fill().filter(([name]) => name === "hset");
   const restBytes = new Set<number>();
@@ -103,7 +103,7 @@ test("the slot's size follows the pages exactly, and deleting all elements leave
   expect(spaceOf(node).sizeBytes).toBe(0);
 });
 
-test.each(["hset", "zadd"])("%s buffers values of the same length in a collection of 17 MiB", async (name) => {
+test.each(["hset", "zadd"])("same-length overwrites in a 17 MiB collection use write buffers: %s", async (name) => {
   const nodes = [await start(() => WRITE_BUFFER_LEVEL, 4 * MIB), await start(() => WRITE_BUFFER_LEVEL - 1)];
   const pairsOf = (numbers: number[], value: number) =>
     numbers.flatMap((n) => [`${n}`.padEnd(340, "-"), `${value}`][name === "zadd" ? "reverse" : "slice"]());
@@ -125,7 +125,7 @@ test.each(["hset", "zadd"])("%s buffers values of the same length in a collectio
   expect(states[0]?.digest).toBe(states[1]?.digest);
 });
 
-test("a long read sees one moment, while merges use the buffers' page numbers again", async () => {
+test("a long read sees a consistent snapshot while merges reuse the pages of write buffers", async () => {
   const node = await start(() => WRITE_BUFFER_LEVEL, MIB / 2);
   const commands = new LargeCollections(new RandomSource(1), 50_000).fill().filter(([name]) => name === "hset");
   await fill(node, commands.splice(0, 400));
@@ -140,7 +140,7 @@ test("a long read sees one moment, while merges use the buffers' page numbers ag
   expect((await run.finish()) === wanted).toBe(true);
 });
 
-test("a buffer that is garbled, or has lost a page, is damage", async () => {
+test("a corrupt or missing page of a write buffer is reported as damage", async () => {
   const node = await start(() => WRITE_BUFFER_LEVEL);
   await fill(node, new LargeCollections(new RandomSource(1)).fill());
   const pages = await pagesOf(node);

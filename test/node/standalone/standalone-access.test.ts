@@ -57,7 +57,7 @@ async function ask(host: string | undefined, ...lines: readonly string[]): Promi
 }
 
 test.runIf(isRunnable)(
-  "a new node without a password is for its own machine, until somebody says otherwise",
+  "a new node without a password accepts only loopback clients until protected mode is turned off",
   async () => {
     await start({});
     expect(await ask(elsewhere, "PING")).toMatch(
@@ -75,7 +75,7 @@ test.runIf(isRunnable)(
 );
 
 test.runIf(isRunnable).each(["port", "httpPort"])(
-  "a first start that fails on its %s leaves the next one protected",
+  "protected mode stays on after a first start that could not listen: %s in use",
   async (option) => {
     const taken = createServer().listen(0);
     await once(taken, "listening");
@@ -86,57 +86,54 @@ test.runIf(isRunnable).each(["port", "httpPort"])(
   },
 );
 
-test.runIf(isRunnable)("data that an older program began stay open, and the log says so", async () => {
-  await start({});
+test.runIf(isRunnable)(
+  "a data directory from an older release starts without protected mode, and the node logs a warning",
+  async () => {
+    await start({});
+    await node?.stop();
+    await rm(join(directory, "data", "protected"));
+    await start({});
+    expect(await ask(elsewhere, "PING")).toBe("+PONG\r\n");
+    expect(warnings.join("\n")).toContain("--password-file");
+  },
+);
+
+test.runIf(isRunnable)("--password-file lets remote clients log in, and is reloaded when it changes", async () => {
+  const passwordFile = join(directory, "password");
+  await writeFile(passwordFile, "first\n");
+  await start({ passwordFile });
+  expect(await ask(elsewhere, "PING")).toMatch(/^-NOAUTH/);
+  expect(await ask(elsewhere, "AUTH first", "SET a 1", "CONFIG GET port")).toMatch(/^\+OK\r\n\+OK\r\n\*2\r\n/);
+  await writeFile(passwordFile, "second\r\nthird");
+  await waitFor(async () => (await ask(elsewhere, "AUTH third")) === "+OK\r\n");
+  expect(await ask("127.0.0.1", "AUTH first")).toMatch(/^-WRONGPASS/);
   await node?.stop();
-  await rm(join(directory, "data", "protected"));
-  await start({});
-  expect(await ask(elsewhere, "PING")).toBe("+PONG\r\n");
-  expect(warnings.join("\n")).toContain("--password-file");
+  await writeFile(passwordFile, Buffer.from("\uFEFFfourth\r\n", "utf16le"));
+  await start({ passwordFile });
+  expect(await ask(elsewhere, "AUTH fourth")).toBe("+OK\r\n");
+  await node?.stop();
+  await writeFile(passwordFile, "\uFEFFfifth\r");
+  await start({ passwordFile });
+  expect(await ask(elsewhere, "AUTH fifth", "AUTH \uFEFFfifth")).toBe("+OK\r\n+OK\r\n");
+  await node?.stop();
+  await writeFile(passwordFile, "\n");
+  await expect(start({ passwordFile })).rejects.toThrow("is empty");
 });
 
-test.runIf(isRunnable)(
-  "a password from a file opens a node to all that know it, and changes while it runs",
-  async () => {
-    const passwordFile = join(directory, "password");
-    await writeFile(passwordFile, "first\n");
-    await start({ passwordFile });
-    expect(await ask(elsewhere, "PING")).toMatch(/^-NOAUTH/);
-    expect(await ask(elsewhere, "AUTH first", "SET a 1", "CONFIG GET port")).toMatch(/^\+OK\r\n\+OK\r\n\*2\r\n/);
-    await writeFile(passwordFile, "second\r\nthird");
-    await waitFor(async () => (await ask(elsewhere, "AUTH third")) === "+OK\r\n");
-    expect(await ask("127.0.0.1", "AUTH first")).toMatch(/^-WRONGPASS/);
-    await node?.stop();
-    await writeFile(passwordFile, Buffer.from("\uFEFFfourth\r\n", "utf16le"));
-    await start({ passwordFile });
-    expect(await ask(elsewhere, "AUTH fourth")).toBe("+OK\r\n");
-    await node?.stop();
-    await writeFile(passwordFile, "\uFEFFfifth\r");
-    await start({ passwordFile });
-    expect(await ask(elsewhere, "AUTH fifth", "AUTH \uFEFFfifth")).toBe("+OK\r\n+OK\r\n");
-    await node?.stop();
-    await writeFile(passwordFile, "\n");
-    await expect(start({ passwordFile })).rejects.toThrow("is empty");
-  },
-);
-
-test.runIf(isRunnable)(
-  "a member of a cluster, started as the operator's pods are, takes connections from everywhere",
-  async () => {
-    const play = new Playground();
-    const { manager } = await play.manager(await play.embedded());
-    await waitForLeader([manager]);
-    const client = play.client([manager]);
-    await client.putCluster(putClusterRequest(1));
-    await client.putTable("default", putTableRequest({ slots: 4, replicas: 1 }));
-    const secretFile = join(directory, "secret");
-    await writeFile(secretFile, SECRET);
-    const ports = { port: `${await freePort()}`, peerPort: `${await freePort()}` };
-    const flags = { name: "demo-node-0", zone: "a", managers: manager.url, announceHost: "127.0.0.1", secretFile };
-    await start({ ...ports, ...flags });
-    expect(await ask(elsewhere, "SET a 1", "CONFIG GET protected-mode")).toMatch(/^\+OK\r\n.*\r\nno\r\n$/s);
-    await node?.stop();
-    await expect(start({ ...ports, ...flags, passwordFile: secretFile })).rejects.toThrow("without --managers");
-    await play.stop();
-  },
-);
+test.runIf(isRunnable)("a cluster member accepts remote clients, because protected mode is off", async () => {
+  const play = new Playground();
+  const { manager } = await play.manager(await play.embedded());
+  await waitForLeader([manager]);
+  const client = play.client([manager]);
+  await client.putCluster(putClusterRequest(1));
+  await client.putTable("default", putTableRequest({ slots: 4, replicas: 1 }));
+  const secretFile = join(directory, "secret");
+  await writeFile(secretFile, SECRET);
+  const ports = { port: `${await freePort()}`, peerPort: `${await freePort()}` };
+  const flags = { name: "demo-node-0", zone: "a", managers: manager.url, announceHost: "127.0.0.1", secretFile };
+  await start({ ...ports, ...flags });
+  expect(await ask(elsewhere, "SET a 1", "CONFIG GET protected-mode")).toMatch(/^\+OK\r\n.*\r\nno\r\n$/s);
+  await node?.stop();
+  await expect(start({ ...ports, ...flags, passwordFile: secretFile })).rejects.toThrow("without --managers");
+  await play.stop();
+});

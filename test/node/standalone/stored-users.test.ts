@@ -16,7 +16,7 @@ function makeDirectory(): string {
   return directory;
 }
 
-test("concurrent changes add up, each in a new epoch, and survive a restart", async () => {
+test("concurrent ACL changes are all applied and survive a restart", async () => {
   const directory = makeDirectory();
   const stored = new StoredUsers(inner, directory);
   expect(stored.current()).toBe(topology);
@@ -35,7 +35,7 @@ test("concurrent changes add up, each in a new epoch, and survive a restart", as
   expect(usersOf(again)?.[0]?.id).not.toBe(before?.id);
 });
 
-test("a change that cannot be written has no effect, and the next one works", async () => {
+test("an ACL change that cannot be saved has no effect, and the next change works", async () => {
   const directory = makeDirectory();
   const stored = new StoredUsers(inner, directory);
   mkdirSync(join(directory, "users.json.new"));
@@ -45,8 +45,11 @@ test("a change that cannot be written has no effect, and the next one works", as
   expect(usersOf(stored)?.map(({ name }) => name)).toEqual(["b"]);
 });
 
-test.each(["{", '{"schema":"users","version":2,"nextId":1}'])("a file with %s is refused, not overwritten", (text) => {
-  const directory = makeDirectory();
-  writeFileSync(join(directory, "users.json"), text);
-  expect(() => new StoredUsers(inner, directory)).toThrow(/users\.json cannot be used: .*remove it/);
-});
+test.each(["{", '{"schema":"users","version":2,"nextId":1}'])(
+  "an unusable users.json causes an error instead of being overwritten: %s",
+  (text) => {
+    const directory = makeDirectory();
+    writeFileSync(join(directory, "users.json"), text);
+    expect(() => new StoredUsers(inner, directory)).toThrow(/users\.json cannot be used: .*remove it/);
+  },
+);

@@ -22,7 +22,7 @@ async function start(text: () => Promise<string>, isConverting = () => false) {
   return { thread, url: `http://127.0.0.1:${thread.port}` };
 }
 
-test("probes and the pulse are answered while the data's thread stands still", async () => {
+test("/healthz, /readyz and /pulse are answered while the main thread is blocked", async () => {
   const { thread, url } = await start(async () => "");
   const askBlocking = (): unknown[] => {
     const program = `const get = async (path) => (await fetch("${url}" + path)).text();
@@ -43,14 +43,14 @@ test("probes and the pulse are answered while the data's thread stands still", a
   expect(pulseSchema.parse(replies[2]).busyMs).toBeGreaterThan(300);
 });
 
-test("metrics come from the data's thread, also after they failed once", async () => {
+test("/metrics recovers after a scrape fails on the main thread", async () => {
   let count = 0;
   const { url } = await start(async () => (count++ === 0 ? Promise.reject(new Error("broken")) : "a 1\n"));
   const scrape = async () => (await fetch(`${url}/metrics`)).text();
   expect([await scrape(), await scrape()]).toEqual(["the metrics cannot be read: broken\n", "a 1\n"]);
 });
 
-test("a long turn is told for a second after its end", () => {
+test("a stall of the event loop is still reported for one second after it ends", () => {
   const signs = new VitalSigns();
   signs.begin(5000 - BEAT_MS);
   expect([signs.busyMs(5000), signs.busyMs(9000)]).toEqual([0, 4000]);
@@ -58,7 +58,7 @@ test("a long turn is told for a second after its end", () => {
   expect([signs.turnMs(9999), signs.busyMs(9999), signs.busyMs(10_000)]).toEqual([0, 4000, 0]);
 });
 
-test("`pika up` learns of a conversion from the pulse, whatever /readyz says", async () => {
+test("`pika up` detects a running engine conversion through /pulse", async () => {
   let isConverting = false;
   const { thread } = await start(
     async () => "",

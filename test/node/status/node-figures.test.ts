@@ -48,7 +48,7 @@ function setUp(shape: { tableCount: number; replicaCount: number; limit: number 
   return { metrics, figures, views, work, clock, store };
 }
 
-test("1,000 tables make as many series as 101 do, and a deleted table vanishes", async () => {
+test("tables beyond the limit of 100 share the (other) series", async () => {
   const { metrics, views } = setUp({ tableCount: 1000, replicaCount: 1000, limit: 100 });
   const samples = parseSamples(await metrics.text());
   expect([...samples.keys()].filter((series) => series.startsWith("pika_table_"))).toHaveLength(101 * 40);
@@ -75,7 +75,7 @@ test("a scrape of 1,000 tables and 16,384 slots lets commands run between small 
   expect(text.match(/^pika_table_keys\{/gm)).toHaveLength(1000);
 });
 
-test("a storage engine that hangs or fails leaves its last figures, and is asked one question at a time", async () => {
+test("a scrape uses the previous engine statistics if the engine hangs or fails", async () => {
   const { figures, clock, store } = setUp({ tableCount: 1, replicaCount: 1, limit: 1 });
   const hanging = Promise.withResolvers<StoreStatistics>();
   let askedCount = 0;

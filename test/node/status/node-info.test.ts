@@ -30,7 +30,7 @@ async function sources(statistics: object = { groupCount: 0 }) {
   return { node, reported };
 }
 
-test("each section says what its parts count", async () => {
+test("each INFO section shows the counters of the node's components", async () => {
   const { node, reported } = await sources();
   expect(describeNode("server", reported)).toEqual({ pika_version: "1.2.3" });
   expect(describeNode("clients", reported)).toEqual({ cluster_connections: 1 });
@@ -43,7 +43,7 @@ test("each section says what its parts count", async () => {
   expect(describeNode("cpu", reported)).toEqual({});
 });
 
-test("replication tells of the nodes that follow, and how far they are", async () => {
+test("INFO replication lists the follower nodes and their lag", async () => {
   const { reported } = await sources();
   expect(describeNode("replication", reported)).toEqual({
     connected_slaves: 1,
@@ -60,7 +60,7 @@ test("replication tells of the nodes that follow, and how far they are", async (
   expect(describeNode("replication", { ...reported, peering: undefined })).toMatchObject({ connected_slaves: 0 });
 });
 
-test("replication has elections and commit lag on a node with consistent tables", async () => {
+test("INFO replication shows elections and commit lag on a node with consistent tables", async () => {
   const groups = { groupCount: 9, ledCount: 3, leaderlessCount: 1 };
   const elections = { electionCount: 6, wonCount: 5, stepDownCount: 2 };
   const { reported } = await sources({

@@ -9,7 +9,7 @@ import { parseSamples } from "../../support/metric-samples.ts";
 import { createWholeNode } from "../../support/nodes/whole-node.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-test("a node shows its table and its resources, and metrics-tables takes effect at once", async () => {
+test("/metrics shows table and resource metrics, and applies a change of metrics-tables immediately", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "pika-metrics-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
   const node = createWholeNode({ dataDir, memoryBytes: "1Gi", cacheBytes: "8Mi" });

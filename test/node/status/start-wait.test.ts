@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { StartWait } from "../../../node/status/start-wait.ts";
 
-test("says what it waits for until it is finished", async () => {
+test("waitingFor names the current startup step until startup is finished", async () => {
   const wait = new StartWait(undefined);
   expect(wait.waitingFor).toBe("its start");
   let left = 2;
@@ -19,7 +19,7 @@ test("says what it waits for until it is finished", async () => {
   expect([wait.isDone, wait.waitingFor]).toEqual([false, "its stop"]);
 });
 
-test("a stop ends the wait, before and while it lasts; the work's own failure is passed on", async () => {
+test("a stop signal makes current and later startup waits fail with Stopping", async () => {
   const stopping = new AbortController();
   const wait = new StartWait(stopping.signal);
   await expect(wait.until("a failure", Promise.reject(new Error("no")))).rejects.toThrow("no");
@@ -29,7 +29,7 @@ test("a stop ends the wait, before and while it lasts; the work's own failure is
   await expect(wait.until("something", new Promise(() => {}))).rejects.toMatchObject({ code: "Stopping" });
 });
 
-test("every wait of the start shows how much of the log is left to replay", async () => {
+test("during startup, waitingFor includes the number of log entries left to replay", async () => {
   const wait = new StartWait(undefined);
   let count = 900;
   wait.showReplay(() => count);

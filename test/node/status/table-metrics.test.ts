@@ -47,7 +47,7 @@ async function start(isConsistent = false) {
   return { nodes, read, connect, view };
 }
 
-test("a command counts where the client sent it, a hit where it ran, and a key at its leader", async () => {
+test("commands are counted on the client's node, and hits and keys on the leader", async () => {
   const { nodes, read, connect } = await start();
   const [atLeader, atOther] = [connect(nodes.node(0)), connect(nodes.node(2))];
   await atOther.mset({ a: "1", b: "2", c: "3" });
@@ -70,7 +70,7 @@ test("a command counts where the client sent it, a hit where it ran, and a key a
   expect(await read("commit_duration_seconds_count")).toEqual([undefined, undefined, undefined]);
 });
 
-test("a table's time of the thread is what the node's account has charged it", async () => {
+test("thread_seconds_total is the thread time that was charged to the table", async () => {
   const { nodes, read, connect } = await start();
   await connect(nodes.node(0)).eval("for i = 1, 20000 do redis.call('GET', KEYS[1]) end", 1, "a");
   const { plane, server } = nodes.node(0);
@@ -82,7 +82,7 @@ test("a table's time of the thread is what the node's account has charged it", a
   expect(seconds).toBeLessThanOrEqual(chargedSeconds());
 });
 
-test("commands in EXEC and blocked commands count without a latency, and a script counts as one", async () => {
+test("queued and blocked commands are counted without a latency sample, and a script counts as one command", async () => {
   const { nodes, read, connect } = await start();
   const redis = connect(nodes.node(0));
   await redis.multi().set("a", "1").get("a").exec();
@@ -112,7 +112,7 @@ test("a follower counts the hits of its own reads, and only the leader counts an
   expect(await read("expired_keys_total")).toEqual([1, 0, 0]);
 });
 
-test("errors count by their reason, also those that replace the replies of a turn that was not logged", async () => {
+test("errors are counted by reason, including the errors from a failed log write", async () => {
   const { nodes, read, connect } = await start();
   const [atLeader, atOther] = [connect(nodes.node(0)), connect(nodes.node(2))];
   await atOther.set("a", "1");
@@ -133,7 +133,7 @@ test("errors count by their reason, also those that replace the replies of a tur
   expect(await atLeader.info("errorstats")).toContain("errorstat_MISCONF:count=2");
 });
 
-test("a follower that is down lags in entries and in seconds, unless it is a learner", async () => {
+test("the lag metrics include a follower that is down, but not a learner", async () => {
   const { nodes, read, connect, view } = await start();
   const redis = connect(nodes.node(0));
   const atLeader = async (name: string) => (await read(name))[0] ?? Number.NaN;
@@ -160,7 +160,9 @@ test("a follower that is down lags in entries and in seconds, unless it is a lea
   }
 });
 
-test("a consistent table shows its commits, and the write that finds no majority", { timeout: 30_000 }, async () => {
+test("a consistent table's metrics show completed commits and writes that wait for a majority", {
+  timeout: 30_000,
+}, async () => {
   const { nodes, read, connect } = await start(true);
   const leader = await nodes.elected();
   const at = [0, 1, 2].findIndex((index) => nodes.node(index) === leader);

@@ -44,11 +44,11 @@ function countersOf({ commands, keyspace, commits, threadMs }: TableRow): readon
   ];
 }
 
-test("no table can have the name of the shared series", () => {
+test("the label of the (other) series is not a valid table name", () => {
   expect(tableNameSchema.safeParse(OTHER_TABLES).success).toBe(false);
 });
 
-test("whatever happens to loads, tables and the limit, no counter goes back and everything is counted once", () => {
+test("counters never decrease or count twice as tables move in and out of the (other) series", () => {
   const change = fc.record({
     name: fc.constantFrom(...NAMES),
     what: fc.constantFrom("use", "use", "use", "delete", "replace"),
@@ -96,12 +96,12 @@ test.each<[string, (table: ReturnType<typeof tableNamed>) => unknown]>([
   ["commands", ({ commands }) => Array.from({ length: 500 }, () => commands.addUntimed(0))],
   ["errors", ({ commands }) => Array.from({ length: 50 }, () => commands.addError("unavailable"))],
   ["a slow command", ({ commands }) => commands.add(0, 0, 900)],
-  ["seconds of the thread", (table) => (table.threadMs = 5000)],
+  ["thread time", (table) => (table.threadMs = 5000)],
   ["bytes", ({ led }) => (led.sizeBytes = 1e9)],
   ["clients", (table) => (table.clientCount = 500)],
   ["replication lag", ({ led }) => (led.lagMs = 15_000)],
   ["commit lag", ({ led }) => (led.commitLagMs = 2000)],
-])("%s give a table its own series at the next update", (_, fault) => {
+])("a table that stands out in one measure gets its own series at the next update: %s", (_, fault) => {
   const [quiet, loud] = [tableNamed("quiet"), tableNamed("loud")];
   const series = new TableSeries(1);
   const namesAt = (nowMs: number) => {
@@ -113,7 +113,7 @@ test.each<[string, (table: ReturnType<typeof tableNamed>) => unknown]>([
   expect(namesAt(15_000)).toEqual(["loud", OTHER_TABLES]);
 });
 
-test("the shared series adds up sizes, and shows the worst lag", () => {
+test("the (other) series shows the sum of its tables' sizes and their highest lag", () => {
   const tables = [1, 3, 2].map((n) => {
     const table = tableNamed(`t${n}`);
     Object.assign(table.led, { keyCount: n, lagEntries: n, lagMs: n, commitLagMs: n });

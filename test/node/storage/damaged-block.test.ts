@@ -15,7 +15,7 @@ const KEYS = numberedKeys("key:", 3000);
 const textOf = (key: string) => `${key} `.repeat(10);
 
 test.each(STORAGE_ENGINES)(
-  "%s: SCAN and KEYS get the error, and an export saves what GET reads",
+  "a corrupt block makes SCAN and KEYS fail, but an export still saves the readable keys: %s",
   async (engine) => {
     const directory = makeFolder();
     const first = await startDiskNode(directory, engine);

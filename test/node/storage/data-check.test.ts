@@ -41,7 +41,7 @@ async function start(directory: string, periodMs: number, onStep: (step: number)
   return { service, ...seen };
 }
 
-test("a pass goes on after a restart where it stopped", async () => {
+test("the background data check resumes where it stopped after a restart", async () => {
   const directory = newDirectory();
   const first = await start(directory, WEEK_MS, (step) => {
     if (step === 3) void first.service.stop();
@@ -53,14 +53,14 @@ test("a pass goes on after a restart where it stopped", async () => {
   expect([...first.steps, ...second.steps]).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
 });
 
-test("it begins again in each period, and never exceeds its rate", async () => {
+test("the data check repeats every period, without exceeding its rate limit", async () => {
   const { steps, timesMs } = await start(newDirectory(), 1);
   await waitFor(() => steps.length > 11);
   expect(steps.slice(9, 12)).toEqual([9, 0, 1]);
   expect((timesMs[9] as number) - (timesMs[0] as number)).toBeGreaterThan(7000);
 });
 
-test("damage is reported, and a closed database is only tried again", async () => {
+test("the data check reports corruption, but only retries if the database is closed", async () => {
   const errors = [new OperatingError("StoreFailed", "not open"), new OperatingError("StoreCorrupt", "damaged")];
   const { damage, service } = await start(newDirectory(), WEEK_MS, (step) => {
     if (step === 2) throw errors.shift();

@@ -59,17 +59,17 @@ async function expectWhole(path: string, engine: StorageEngine) {
   expect(identityOf(path).formatVersion).toBe(engine === "RocksDB" ? 2 : 1);
 }
 
-describe("a new directory", () => {
+describe("a new data directory", () => {
   test.each([
     ["auto", 3, "RocksDB"],
     ["auto", 2, "LevelDB"],
     ["rocksdb", 2, "LevelDB"],
     ["leveldb", 3, "LevelDB"],
-  ] as const)("with %s at level %i gets %s", async (option, level, engine) => {
+  ] as const)("with --engine %s at feature level %i uses %s", async (option, level, engine) => {
     expect((await start(newPath(), option, { level: () => level })).directory.identity.engine).toBe(engine);
   });
 
-  test("falls back to LevelDB without the binary, unless RocksDB was asked for by name", async () => {
+  test("falls back to LevelDB if RocksDB cannot be loaded, unless RocksDB was explicitly requested", async () => {
     const { directory, choice } = await start(newPath(), "auto", { loadRocksDb: unavailable });
     expect([directory.identity.engine, choice.blocker]).toEqual(["LevelDB", "RocksDB cannot be loaded on plan9"]);
     await expect(start(newPath(), "rocksdb", { loadRocksDb: unavailable })).rejects.toThrow("plan9");
@@ -78,27 +78,34 @@ describe("a new directory", () => {
   test.each([
     [3, "RocksDB"],
     [2, "LevelDB"],
-  ])("made below level 3 and first written at level %i gets %s", async (later, engine) => {
-    let level = 1;
-    const { directory, choice, create } = await start(newPath(), "auto", { level: () => level });
-    const beforeFirstWrite = () => choice.beforeFirstWrite();
-    const store = new NodeStore({ location: directory.databasePath, create, beforeFirstWrite, onDamage: () => {} });
-    await store.open();
-    expect([store.disk, directory.hasDatabase, identityOf(directory.path).formatVersion]).toEqual([undefined, true, 1]);
-    const [snapshot, early] = [store.snapshot(), store.iterate(ALL_KEYS)];
-    level = later;
-    await Promise.all([putAll(store, ENTRIES.slice(0, 1000)), putAll(store, ENTRIES.slice(1000))]);
-    expect([await early.next(1), await store.iterate(ALL_KEYS, snapshot).next(1)]).toEqual([[], []]);
-    await store.close();
-    await expectWhole(directory.path, engine as StorageEngine);
-  });
+  ])(
+    "chooses its engine at the first write if it was created below feature level 3: level %i gives %s",
+    async (later, engine) => {
+      let level = 1;
+      const { directory, choice, create } = await start(newPath(), "auto", { level: () => level });
+      const beforeFirstWrite = () => choice.beforeFirstWrite();
+      const store = new NodeStore({ location: directory.databasePath, create, beforeFirstWrite, onDamage: () => {} });
+      await store.open();
+      expect([store.disk, directory.hasDatabase, identityOf(directory.path).formatVersion]).toEqual([
+        undefined,
+        true,
+        1,
+      ]);
+      const [snapshot, early] = [store.snapshot(), store.iterate(ALL_KEYS)];
+      level = later;
+      await Promise.all([putAll(store, ENTRIES.slice(0, 1000)), putAll(store, ENTRIES.slice(1000))]);
+      expect([await early.next(1), await store.iterate(ALL_KEYS, snapshot).next(1)]).toEqual([[], []]);
+      await store.close();
+      await expectWhole(directory.path, engine as StorageEngine);
+    },
+  );
 });
 
 describe.each([
   ["leveldb", "LevelDB", "rocksdb", "RocksDB"],
   ["rocksdb", "RocksDB", "leveldb", "LevelDB"],
-] as const)("a conversion from %s", (fromOption, from, toOption, to) => {
-  test("happens only when it is asked for, and a crash at any of its steps leaves one whole database", async () => {
+] as const)("an engine conversion from %s", (fromOption, from, toOption, to) => {
+  test("leaves one complete database after a crash at any step", async () => {
     const before = await filled(fromOption);
     await expectWhole(before, from);
     const after = newPath();
@@ -124,20 +131,20 @@ describe.each([
     }
   });
 
-  test("that is stopped leaves the former database", async () => {
+  test("keeps the original database if it is aborted", async () => {
     const path = await filled(fromOption);
     await expect(start(path, toOption, { signal: AbortSignal.abort() })).rejects.toMatchObject({ code: "Stopping" });
     await expectWhole(path, from);
   });
 
-  test("copies no damaged data", async () => {
+  test("is refused if the original database is corrupt", async () => {
     const path = await filled(fromOption);
     flipBit(filesIn(join(path, "database"), /\.(ldb|sst)$/)[0] as string, 100_000);
     const { choice, directory } = await start(path, toOption);
     expect([directory.identity.engine, choice.blocker]).toEqual([from, expect.stringContaining("is damaged")]);
   });
 
-  test.runIf(canMount())("is refused without room, and says how much it needs", async () => {
+  test.runIf(canMount())("is refused if disk space is short, and reports how much it needs", async () => {
     const disk = new SmallDisk(newPath(), 64);
     onTestFinished(() => disk.remove());
     const path = await filled(fromOption, join(disk.path, "data"));

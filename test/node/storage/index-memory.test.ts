@@ -8,14 +8,20 @@ const memory = { ...memoryBudget(2 ** 30, 0), rocks, cacheBytes: 200, bufferByte
 const warned = (words: string) => expect.stringContaining(words);
 
 test.each([
-  ["within their own share leave the cache alone", 30, 30, 200, []],
-  ["beyond it take the rest from the cache", 90, 90, 150, []],
-  ["beyond half of the cache take from the buffers", 200, 200, 100, []],
-  ["near their limit cause a warning", 240, 240, 100, [warned("outgrowing")]],
-  ["beyond half of the buffers take more of the cache", 320, 320, 70, [warned("outgrowing")]],
-  ["without filters return memory to the cache, and limit no reads", 120, 400, 120, [warned("Bloom filters")]],
-  ["beyond their limit are not all kept", 500, 900, 50, ["fewer reads", warned("keep open"), "reopened"]],
-])("indexes %s", async (_, presentBytes, fullBytes, cacheBytes, effects) => {
+  ["that fit their share of memory do not shrink the cache", 30, 30, 200, []],
+  ["that exceed their share of memory take the rest from the cache", 90, 90, 150, []],
+  ["that need more than half of the cache take memory from the buffers", 200, 200, 100, []],
+  ["near their memory limit cause a warning", 240, 240, 100, [warned("outgrowing")]],
+  ["that also need more than half of the buffers shrink the cache further", 320, 320, 70, [warned("outgrowing")]],
+  ["without Bloom filters return memory to the cache", 120, 400, 120, [warned("Bloom filters")]],
+  [
+    "above their memory limit make the database reopen with fewer open files",
+    500,
+    900,
+    50,
+    ["fewer reads", warned("keep open"), "reopened"],
+  ],
+])("SST indexes %s", async (_, presentBytes, fullBytes, cacheBytes, effects) => {
   const seen = { cacheBytes: 0, effects: [] as string[] };
   const use = { presentBytes, fullBytes, hasFilters: presentBytes === fullBytes, needsReopening: presentBytes > 340 };
   const indexes = new IndexMemory(

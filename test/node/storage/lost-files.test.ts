@@ -91,7 +91,7 @@ describe.each(STORAGE_ENGINES)("%s", (engine) => {
     ["SST file", /\.(sst|ldb)$/, LOST],
     ...(engine === "RocksDB" ? [["blob file", /\.blob$/, "damage"] as const] : []),
     ["files without data", /^(OPTIONS|IDENTITY|LOG|LOCK|LAST-BATCH)/, 400],
-  ] as const)("%s", async (kind, pattern, expected) => {
+  ] as const)("loses no data silently if a file is missing or damaged: %s", async (kind, pattern, expected) => {
     const original = await crashedDatabase(engine);
     for (const [name, harm] of Object.entries(HARMS)) {
       const location = copyOf(original);
@@ -102,7 +102,7 @@ describe.each(STORAGE_ENGINES)("%s", (engine) => {
     }
   });
 
-  test("an older database is not converted", async () => {
+  test("refuses to convert a database that has lost its latest writes", async () => {
     const path = join(root, `${count++}`);
     const directory = DataDirectory.open({ path, cluster: undefined });
     directory.setEngine(engine);
@@ -113,7 +113,7 @@ describe.each(STORAGE_ENGINES)("%s", (engine) => {
     directory.release();
   });
 
-  test("an older database opens once LAST-BATCH is deleted, and is checked again from then on", async () => {
+  test("opens a database that has lost its latest writes once LAST-BATCH is deleted, and still detects later losses", async () => {
     const location = await crashedDatabase(engine);
     HARMS.empty(filesIn(location, /^\d+\.log$/).at(-1) as string);
     rmSync(join(location, LAST_BATCH_FILE));
@@ -130,7 +130,7 @@ describe.each(STORAGE_ENGINES)("%s", (engine) => {
 test.each([
   ["the first batches", 0],
   ["batches in between", 1],
-])("a database that lacks %s is refused, although it has the last one", async (_, keptCount) => {
+])("a database that has its last batch is still refused if it lacks %s", async (_, keptCount) => {
   const location = join(root, `${count++}`);
   const store = storeAt("LevelDB", location);
   await store.open();
@@ -159,7 +159,7 @@ test("RocksDB has the same options after its OPTIONS file was lost", async () =>
   for (const harm of [HARMS.missing, HARMS.truncated]) expect(await optionsAfter(harm)).toBe(usual);
 });
 
-test("after any harm to another file of the data directory, a node has all keys or does not start", async () => {
+test("if a file such as the binlog or identity.json is damaged, a node either has all keys or refuses to start", async () => {
   const keys = numberedKeys("key:", 200);
   const original = join(root, `${count++}`);
   const first = await startDiskNode(original, "LevelDB");

@@ -18,7 +18,7 @@ async function startAndWrite(dataDir: string): Promise<string> {
   return reply;
 }
 
-test("the first write is accepted if other programs have filled the disk, and refused if the node has", async () => {
+test("a disk with 4 percent free accepts writes if other programs filled it, but not if the node's own data did", async () => {
   const dataDir = fs.mkdtempSync(join(tmpdir(), "pika-shared-disk-"));
   const space = { ...fs.statfsSync(dataDir), frsize: 1000, blocks: 1e9, bavail: 4e7 };
   const statfs = vi.spyOn(fs, "statfsSync").mockReturnValue(space);

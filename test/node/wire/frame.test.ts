@@ -52,13 +52,13 @@ const anyMessage = fc.record({
 });
 
 describe("frames", () => {
-  it("have the documented bytes", () => {
+  it("are encoded as documented", () => {
     expect(framesOf([{ type: 8, id: 0, payload: Buffer.alloc(0) }]).toString("hex")).toBe(
       "00000000b6c7c4dc0800000000000000",
     );
   });
 
-  it("come back whole, however the stream is cut", () => {
+  it("are decoded correctly however the stream is split into chunks", () => {
     fc.assert(
       fc.property(
         fc.array(anyMessage, { maxLength: 20 }),
@@ -70,7 +70,7 @@ describe("frames", () => {
     );
   });
 
-  it("cut a long message and join it again, with others in between", () => {
+  it("of a long message are reassembled even if another message arrives between them", () => {
     const long = Buffer.alloc(2 * MAX_FRAME_PAYLOAD_BYTES + 5, "ab");
     const cut = framesOf([{ type: 16, id: 7, payload: long }]);
     expect(cut.length).toBe(long.length + 9 * FRAME_HEADER_BYTES);
@@ -82,7 +82,7 @@ describe("frames", () => {
     expect(read[1]?.payload.equals(long)).toBe(true);
   });
 
-  it("are given in pieces between which others may be put", () => {
+  it("are grouped by pieces() so that other frames can be sent between the groups", () => {
     const long = Buffer.alloc(MAX_FRAME_PAYLOAD_BYTES + 1, "abc");
     const out = new FrameWriter(16);
     for (const payload of [Buffer.from("x"), long, Buffer.from("y")]) {
@@ -99,7 +99,7 @@ describe("frames", () => {
     expect(read.find(({ id }) => id === long.length)?.payload.equals(long)).toBe(true);
   });
 
-  it("never take a changed byte for a frame", () => {
+  it("with a corrupted byte are never delivered", () => {
     fc.assert(
       fc.property(anyMessage, fc.nat(), fc.integer({ min: 1, max: 255 }), (message, where, flip) => {
         const stream = framesOf([message]);
@@ -116,14 +116,14 @@ describe("frames", () => {
     );
   });
 
-  it("refuse a length above the limit before anything is kept for it", () => {
+  it("above the size limit are rejected as soon as their header arrives", () => {
     const reader = new FrameReader();
     reader.maxPayloadBytes = 10;
     reader.push(framesOf([{ type: 1, id: 0, payload: Buffer.alloc(11) }]).subarray(0, FRAME_HEADER_BYTES));
     expect(() => reader.next()).toThrow(/above the limit of 10/);
   });
 
-  it("refuse more cut messages at once than the limit", () => {
+  it("are rejected once more than 64 messages are incomplete at the same time", () => {
     const reader = new FrameReader();
     const openOne = (id: number) => {
       const small = new FrameWriter();
@@ -139,7 +139,7 @@ describe("frames", () => {
     expect(() => openOne(64)).toThrow(/too many cut messages/);
   });
 
-  it("refuse a message cut into parts that hold nothing", () => {
+  it("are rejected once a message has more than 65,536 fragments, even empty ones", () => {
     const frame = partOf(Buffer.alloc(0));
     const reader = new FrameReader();
     const readOne = () => {
@@ -150,7 +150,7 @@ describe("frames", () => {
     expect(readOne).toThrow(/too many parts/);
   });
 
-  it("keep no more of a chunk than the part that came in it", async () => {
+  it("of an incomplete message do not retain the whole socket chunks that they arrived in", async () => {
     const before = process.memoryUsage().arrayBuffers;
     const reader = new FrameReader();
     const part = partOf(Buffer.alloc(10));

@@ -50,7 +50,7 @@ describeCodec({
   }),
 });
 
-it("knows the size of the smallest value, so that a list refuses no count that is true", () => {
+it("each layout's leastBytes is the encoded size of its smallest value", () => {
   const smallest: [Layout<unknown>, unknown][] = [
     ...[U8, U16, U32, U64, VARINT].map((layout): [Layout<unknown>, unknown] => [layout, 0]),
     [ID128, "0".repeat(32)],
@@ -75,35 +75,35 @@ it.each<[string, Layout<unknown>, string]>([
   ["a count of more than its payload holds", list(U16), "02 0001 00"],
   ["a list of 3 items where 2 are allowed", list(U8, 2), "03 00 00 00"],
   ["a payload that ends too early", untilEnd(U16), "0001 00"],
-])("refuses %s", (problem, layout, hex) => {
+])("decoding invalid bytes fails with a protocol error: %s", (problem, layout, hex) => {
   expect(() => layout.read(inputOf(hex))).toThrow(`a peer sent ${problem}`);
 });
 
 // A name's number is its place in a list, so these fail when such a list is put in another order.
-describe("keeps the released numbers", () => {
+describe("the wire codes of released versions are unchanged", () => {
   const zeros = (count: number) => "00".repeat(count);
   const namesOf = (numbers: number[], nameOf: (byte: string) => unknown) =>
     numbers.map((number) => nameOf(`0${number}`)).join(" ");
 
-  it("of a handshake's refusals", () => {
+  it("for handshake refusals", () => {
     expect(namesOf([1, 2, 3, 4, 5, 6, 7, 8, 9], (byte) => handshakeRefusedCodec.read(inputOf(`${byte}00`)).code)).toBe(
       "version otherCluster otherNode self retired badProof stopping busy badCertificate",
     );
   });
 
-  it("of a stream's refusals", () => {
+  it("for replication stream refusals", () => {
     expect(namesOf([1, 2, 3, 4, 5, 6, 7], (byte) => binlogSyncRefusedCodec.read(inputOf(byte + zeros(17))).code)).toBe(
       "notLeader olderTerm unknownReplica noSuchSlot stopping behind ahead",
     );
   });
 
-  it("of a replica's standings", () => {
+  it("for replica states", () => {
     const kindOf = (byte: string) =>
       positionsAnswerCodec.read(inputOf(`01${zeros(6)}${byte}${zeros(28)}`)).slots[0]?.kind;
     expect(namesOf([0, 1, 2, 3, 4], kindOf)).toBe("standing copying leading absent refusing");
   });
 
-  it("of a snapshot's causes", () => {
+  it("for snapshot causes", () => {
     expect(namesOf([1, 2, 3], (byte) => snapshotBeginCodec.read(inputOf(zeros(60) + byte)).cause)).toBe(
       "logGone diverged emptyFollower",
     );

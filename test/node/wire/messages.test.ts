@@ -4,11 +4,11 @@ import { HANDSHAKE_MESSAGES, MESSAGES } from "../../../node/wire/messages.ts";
 
 const ALL = Object.entries({ ...HANDSHAKE_MESSAGES, ...MESSAGES });
 
-it("gives each message a number of its own", () => {
+it("each message has a unique type number", () => {
   expect(new Set(ALL.map(([, { type }]) => type)).size).toBe(ALL.length);
 });
 
-it("agrees with the document on each message's number and sender", () => {
+it("each message's type number and sender match peer-wire.md", () => {
   const text = readFileSync(new URL("../../../docs/formats/peer-wire.md", import.meta.url), "utf8");
   const letters = { dialer: "d", acceptor: "a", both: "both" };
   for (const [name, { type, sentBy }] of Object.entries(MESSAGES)) {

@@ -14,7 +14,7 @@ function cutAt(pieces: readonly Buffer[], cuts: readonly number[]): Buffer[] {
   return places.map((place, i) => whole.subarray(place, places[i + 1]));
 }
 
-it("a request in pieces has the bytes of one that is written whole", () => {
+it("a request that is encoded in pieces has the same bytes as one encoded at once", () => {
   const argument = fc.constantFrom(0, 3, 4096, 4097).map((size) => Buffer.alloc(size, "abc"));
   const anyCommands = fc.array(fc.array(argument, { minLength: 1, maxLength: 4 }), { maxLength: 3 });
   fc.assert(
@@ -34,7 +34,7 @@ it("a request in pieces has the bytes of one that is written whole", () => {
   );
 });
 
-it("a reply is the same however it is cut, also to who joins it", () => {
+it("a reply decodes to the same bytes however it is fragmented", () => {
   fc.assert(
     fc.property(fc.array(anyBytes), fc.array(fc.nat()), fc.nat(1023), (reply, cuts, first) => {
       const whole = Buffer.concat(reply);
@@ -49,14 +49,17 @@ it("a reply is the same however it is cut, also to who joins it", () => {
   );
 });
 
-it.each([forwardReplyCodec, forwardRunReplyCodec])("garbage in pieces is read, or is a protocol error", (codec) => {
-  fc.assert(
-    fc.property(fc.constantFrom("", "0001"), fc.array(anyBytes), (head, pieces) => {
-      try {
-        codec.readPieces?.([Buffer.from(head, "hex"), ...pieces]);
-      } catch (error) {
-        expect(codeOf(error)).toBe("PeerProtocolError");
-      }
-    }),
-  );
-});
+it.each([forwardReplyCodec, forwardRunReplyCodec])(
+  "decoding random fragments throws no error other than PeerProtocolError",
+  (codec) => {
+    fc.assert(
+      fc.property(fc.constantFrom("", "0001"), fc.array(anyBytes), (head, pieces) => {
+        try {
+          codec.readPieces?.([Buffer.from(head, "hex"), ...pieces]);
+        } catch (error) {
+          expect(codeOf(error)).toBe("PeerProtocolError");
+        }
+      }),
+    );
+  },
+);

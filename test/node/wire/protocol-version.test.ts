@@ -5,7 +5,7 @@ import {
   OLDEST_PROTOCOL_VERSION,
 } from "../../../node/wire/protocol-version.ts";
 
-it("chooses the newest version that both speak, or none", () => {
+it("chooseVersion returns the newest common protocol version, or undefined", () => {
   const ours = { oldest: 2, newest: 4 };
   expect(chooseVersion(ours, { oldest: 1, newest: 3 })).toBe(3);
   expect(chooseVersion(ours, { oldest: 1, newest: 9 })).toBe(4);
@@ -15,6 +15,6 @@ it("chooses the newest version that both speak, or none", () => {
   expect(chooseVersion(ours, { oldest: 9, newest: 1 })).toBeUndefined();
 });
 
-it("still speaks the version that it was first released with", () => {
+it("the supported protocol versions range from the first released version, 3, to 10", () => {
   expect([OLDEST_PROTOCOL_VERSION, NEWEST_PROTOCOL_VERSION]).toEqual([3, 10]);
 });

@@ -19,18 +19,18 @@ test.each<[string, readonly string[] | RegExp]>([
   ["one\r\n\n two\n", ["one", "two"]],
   ["\n \n", /has 0 secrets; expected one, or two during a rotation/],
   ["a\nb\nc", /has 3 secrets/],
-])("the lines of %j", (text, expected) => {
+])("readSecrets returns one secret per line, or rejects an invalid file: %j", (text, expected) => {
   writeFileSync(file, text);
   if (expected instanceof RegExp) expect(() => readSecrets(file)).toThrow(expected);
   else expect(readSecrets(file)).toEqual(expected);
 });
 
-test("a file that is not named or not there is an error that says so", () => {
+test("readSecrets explains the error when --secret-file is not set or the file does not exist", () => {
   expect(() => readSecrets("")).toThrow("--secret-file is missing");
   expect(() => readSecrets(file)).toThrow(/cannot read the secret: .*ENOENT/);
 });
 
-test("is followed: what is wrong is told once, and what was right stays in use until it is right again", async () => {
+test("SecretFile reloads a changed file, and keeps the last valid secrets while the file is invalid", async () => {
   const clock = new VirtualClock();
   const reported: string[] = [];
   const note = (_: object, message: string) => void reported.push(message);
@@ -62,7 +62,7 @@ test("is followed: what is wrong is told once, and what was right stays in use u
   expect(followed.secrets).toEqual(["new"]);
 });
 
-test("an id tells secrets apart and is none", () => {
+test("different secrets get different ids of 16 hex digits", () => {
   expect(secretIdOf("a")).toMatch(/^[0-9a-f]{16}$/);
   expect(secretIdOf("a")).not.toBe(secretIdOf("b"));
   expect(secretsOf("a")).toEqual(["a"]);

@@ -35,8 +35,8 @@ function setUp(secrets: readonly string[] = ["s3cret"]) {
   return { book, caller, receive, replyTo, introduced, pass: (ms: number) => (nowMs += ms) };
 }
 
-describe("the proof of the secret", () => {
-  test("a secret that changes while a call is under way: its reply is of the one that it was made with", () => {
+describe("signing requests with the cluster secret", () => {
+  test("a reply is verified with the secret that signed its request, even if the secret has changed since", () => {
     const { receive, replyTo } = setUp(["old", "new"]);
     const secret = { secrets: ["old"] };
     const proof = new CallerProof({ secret, caller: "cli" });
@@ -49,7 +49,7 @@ describe("the proof of the secret", () => {
     expect(proof.check(URL, replyTo(second, checked, 200))).toBe("proven");
   });
 
-  test("a caller without a challenge is given one, and is accepted with it", () => {
+  test("a new caller receives a challenge, and a request signed with that challenge is accepted", () => {
     const { introduced, receive, replyTo } = setUp();
     const proof = introduced();
     const asked = proof.prove(URL, "c".repeat(32), content);
@@ -59,7 +59,7 @@ describe("the proof of the secret", () => {
     expect(proof.check(URL, replyTo(asked, checked, 200))).toBe("proven");
   });
 
-  test("a request cannot be played again, nor changed", () => {
+  test("a replayed or modified request is rejected", () => {
     const { introduced, receive } = setUp();
     const proof = introduced();
     const { headers } = proof.prove(URL, undefined, content);
@@ -71,7 +71,7 @@ describe("the proof of the secret", () => {
     expect(receive(headers)).toMatchObject({ ok: false, fault: "ChallengeStale" });
   });
 
-  test("a wrong secret, a missing header and another protocol are refused, and the reply is not proven", () => {
+  test("a request with a wrong secret, a missing header or another protocol version is rejected", () => {
     const { caller, introduced, receive, replyTo } = setUp();
     const wrong = caller("other");
     const asked = wrong.prove(URL, undefined, content);
@@ -85,7 +85,7 @@ describe("the proof of the secret", () => {
     expect(receive({ ...headers, "pika-protocol": "2" })).toMatchObject({ fault: "ProtocolVersion" });
   });
 
-  test("during a rotation both secrets are accepted, and each caller gets replies of its own", () => {
+  test("during a rotation, the server accepts both secrets and signs each reply with the caller's secret", () => {
     const { introduced, receive, replyTo } = setUp(["s3cret", "next"]);
     for (const secret of ["s3cret", "next"]) {
       const proof = introduced(secret);
@@ -96,7 +96,7 @@ describe("the proof of the secret", () => {
     }
   });
 
-  test("a reply of another request, status or body is not proven", () => {
+  test("a reply fails verification if its nonce, status or body was changed", () => {
     const { introduced, receive, replyTo } = setUp();
     const proof = introduced();
     const asked = proof.prove(URL, undefined, content);
@@ -107,7 +107,7 @@ describe("the proof of the secret", () => {
     expect(proof.check(URL, reply)).toBe("proven");
   });
 
-  test("of several first requests at once each is told to try again, and then accepted", () => {
+  test("concurrent requests without a challenge all succeed when they are retried", () => {
     const { caller, receive, replyTo } = setUp();
     const proof = caller();
     const asked = [1, 2, 3].map(() => proof.prove(URL, undefined, content));
@@ -116,7 +116,7 @@ describe("the proof of the secret", () => {
     for (const _ of asked) expect(receive(proof.prove(URL, undefined, content).headers).ok).toBe(true);
   });
 
-  test("a challenge lives for a minute and then one more, and is renewed after 50,000 nonces", () => {
+  test("a challenge is replaced after a minute or 50,000 nonces, and stays valid for one more minute", () => {
     const { book, pass } = setUp();
     const first = book.current;
     pass(60_000);

@@ -11,7 +11,7 @@ function readerOf(hex: string): ByteReader {
   return input;
 }
 
-it("reads each primitive back", () => {
+it("ByteReader reads back each type that ByteWriter writes", () => {
   fc.assert(
     fc.property(
       fc.nat({ max: Number.MAX_SAFE_INTEGER }),
@@ -41,17 +41,17 @@ it("reads each primitive back", () => {
   );
 });
 
-it("refuses numbers of 2^53 and more", () => {
+it("ByteReader rejects numbers of 2^53 and above", () => {
   expect(() => readerOf("0020000000000000").u64()).toThrow(/2\^53/);
   expect(() => readerOf("ffffffffffffffff7f").varint()).toThrow(/2\^53|too many bytes/);
   expect(() => readerOf("808080808080808080808001").varint()).toThrow(/too many bytes/);
 });
 
-it("refuses a length or a count that its payload cannot hold", () => {
+it("ByteReader rejects a length or count that exceeds the remaining bytes", () => {
   expect(() => readerOf("05616263").bytes()).toThrow(/ends too early/);
   expect(() => readerOf("ffffffff0f").count(1)).toThrow(/count/);
 });
 
-it("refuses bytes that nobody read", () => {
+it("finish() throws if unread bytes remain", () => {
   expect(() => readerOf("00").finish()).toThrow(/1 bytes too many/);
 });

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { AssertionError } from "../../../../node/base/assert.ts";
 import { ByteWriter } from "../../../../node/base/bytes/byte-writer.ts";
 
-it("writes big-endian numbers, varints and fields, growing as it must", () => {
+it("ByteWriter grows its buffer as it writes big-endian numbers, varints and strings", () => {
   const out = new ByteWriter(1);
   out.u8(1);
   out.u16(0x0203);
@@ -14,7 +14,7 @@ it("writes big-endian numbers, varints and fields, growing as it must", () => {
   expect(out.written().toString("hex")).toBe("010203fffefdfc001fffffffffffffac02026162" + "02c3a9");
 });
 
-it("takes no number and no id that the wire cannot hold", () => {
+it("ByteWriter rejects an out-of-range number and a malformed id", () => {
   const out = new ByteWriter();
   expect(() => out.u64(-1)).toThrow(AssertionError);
   expect(() => out.u64(2 ** 53)).toThrow(AssertionError);

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { readU32, readU64, writeU32, writeU64 } from "../../../../node/base/bytes/bytes.ts";
 
-test("writes what Buffer's own big-endian functions read", () => {
+test("the 32-bit and 64-bit readers and writers agree with Buffer's big-endian methods", () => {
   fc.assert(
     fc.property(fc.maxSafeNat(), fc.nat(0xffffffff), (wide, narrow) => {
       const buf = Buffer.alloc(12);
@@ -16,7 +16,7 @@ test("writes what Buffer's own big-endian functions read", () => {
   );
 });
 
-test("refuses what a number cannot hold exactly", () => {
+test("readU64 and writeU64 reject values that are not safe, non-negative integers", () => {
   const buf = Buffer.alloc(8, 0xff);
   expect(() => readU64(buf, 0)).toThrow("safe whole number");
   expect(() => writeU64(buf, 0, -1)).toThrow("safe whole number");

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { crc32, crc32InView, joinCrc32 } from "../../../../node/base/bytes/crc32.ts";
 import { FOLD_FROM_BYTES } from "../../../../node/base/bytes/crc32-fold.ts";
 
-test("agrees with zlib on any range and in parts", () => {
+test("crc32 matches zlib for any byte range, computed at once or in two parts", () => {
   const bytes = fc.uint8Array({ maxLength: 1200 });
   fc.assert(
     fc.property(bytes, fc.nat(), fc.nat(), (data, a, b) => {
@@ -20,7 +20,7 @@ test("agrees with zlib on any range and in parts", () => {
   );
 });
 
-test("agrees with zlib on long ranges, around the ends of words and blocks", () => {
+test("crc32 matches zlib for long ranges that end near word and block boundaries", () => {
   const data = createHash("shake256", { outputLength: 300_000 }).digest();
   const nearBlockEnd = fc.tuple(fc.nat(7), fc.nat(40)).map(([blocks, bytes]) => 32_768 * blocks + 4800 + bytes - 20);
   const length = fc.oneof(nearBlockEnd, fc.integer({ min: FOLD_FROM_BYTES - 20, max: 290_000 }));
@@ -33,7 +33,10 @@ test("agrees with zlib on long ranges, around the ends of words and blocks", () 
   );
 });
 
-test.each([0, 1, 255, 70_001, 3_000_000])("joins the CRCs of two runs, the second of %i bytes", (sizeBytes) => {
-  const [first, second] = [Buffer.from("the first run"), Buffer.alloc(sizeBytes, "second")];
-  expect(joinCrc32(zlibCrc32(first), zlibCrc32(second), sizeBytes)).toBe(zlibCrc32(Buffer.concat([first, second])));
-});
+test.each([0, 1, 255, 70_001, 3_000_000])(
+  "joinCrc32 returns the CRC of two concatenated buffers when the second has %i bytes",
+  (sizeBytes) => {
+    const [first, second] = [Buffer.from("the first run"), Buffer.alloc(sizeBytes, "second")];
+    expect(joinCrc32(zlibCrc32(first), zlibCrc32(second), sizeBytes)).toBe(zlibCrc32(Buffer.concat([first, second])));
+  },
+);

@@ -19,7 +19,7 @@ function toView(entry: Entry): Entry {
   return readEntry(new ByteReader(Error, out.written()));
 }
 
-test("a view behaves as the entry that it was made from", () => {
+test("a view has the same key, value and size as the entry that it was created from", () => {
   const property = fc.property(anyBytes, anyBytes, anyBytes, (prefix, key, value) => {
     const whole = { key: Buffer.concat([prefix, key]), value };
     for (const entry of [whole, toView(whole)].map((one) => withoutKeyPrefix(one, prefix.length))) {

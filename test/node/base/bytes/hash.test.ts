@@ -36,14 +36,14 @@ function referenceHash(key: Uint8Array, data: Uint8Array, rounds: { compress: nu
   return (v.b ^ v.d) >>> 0;
 }
 
-test("the reference agrees with the published vectors of HalfSipHash-2-4", () => {
+test("the test's reference implementation matches the published vectors of HalfSipHash-2-4", () => {
   const key = Uint8Array.from([0, 1, 2, 3, 4, 5, 6, 7]);
   const input = (size: number) => Uint8Array.from({ length: size }, (_, i) => i);
   const published = [0x5b9f35a9, 0xb85a4727, 0x03a662fa, 0x04e7fe8a];
   expect([0, 1, 2, 3].map((size) => referenceHash(key, input(size), { compress: 2, finish: 4 }))).toEqual(published);
 });
 
-test("hash32 is HalfSipHash-1-3 of the range", () => {
+test("hash32 computes HalfSipHash-1-3 of the given byte range", () => {
   const bytes = fc.uint8Array({ maxLength: 70 });
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 8, maxLength: 8 }), bytes, bytes, bytes, (key, before, data, after) => {

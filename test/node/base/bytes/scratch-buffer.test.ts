@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ScratchBuffer } from "../../../../node/base/bytes/scratch-buffer.ts";
 
-test.each([0, 3, 511, 512, 1000])("its first %i bytes show what it holds now", (length) => {
+test.each([0, 3, 511, 512, 1000])("first(%i) returns the current contents of the scratch buffer", (length) => {
   const scratch = new ScratchBuffer(1000);
   for (const byte of [1, 2]) {
     scratch.whole.fill(byte);
@@ -9,6 +9,6 @@ test.each([0, 3, 511, 512, 1000])("its first %i bytes show what it holds now", (
   }
 });
 
-test("more bytes than it has are not cut off", () => {
+test("first() returns the requested length even if it exceeds the scratch buffer's size", () => {
   expect(new ScratchBuffer(10).first(11)).toHaveLength(11);
 });

@@ -2,13 +2,13 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { readVarint, varintSize, writeVarint } from "../../../../node/base/bytes/varint.ts";
 
-test("300 is ac 02", () => {
+test("300 is encoded as the bytes ac 02", () => {
   const buf = Buffer.alloc(2);
   expect(writeVarint(buf, 0, 300)).toBe(2);
   expect(buf.toString("hex")).toBe("ac02");
 });
 
-test("what is written is read, and takes the size that was foretold", () => {
+test("a varint round-trips, and has the size that varintSize predicts", () => {
   const edges = [0, 1, 127, 128, 16383, 16384, 2 ** 21 - 1, 2 ** 21, 2 ** 28, 2 ** 32, 2 ** 53 - 1];
   const number = fc.oneof(fc.constantFrom(...edges), fc.maxSafeNat());
   fc.assert(

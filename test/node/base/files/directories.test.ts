@@ -11,14 +11,14 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-test("makes all levels, and nothing where it is there", () => {
+test("makeDirectory creates missing parents, and succeeds if the directory already exists", () => {
   const path = join(root, "a", "b", "c");
   makeDirectory(path);
   makeDirectory(path);
   expect(existsSync(path)).toBe(true);
 });
 
-test("says what is in the way", () => {
+test("makeDirectory explains the error when a part of the path is a file", () => {
   writeFileSync(join(root, "file"), "");
   const refused = /^cannot make the directory .*: .*(is not a directory|ENOTDIR).*; give another one/;
   expect(() => makeDirectory(join(root, "file"))).toThrow(refused);
@@ -26,7 +26,7 @@ test("says what is in the way", () => {
 });
 
 test.runIf(canRun("a directory where nothing can be made", existsSync("/proc/self") ? "" : "no /proc"))(
-  "ends with an error where nothing can be made",
+  "makeDirectory throws under /proc, where no directory can be created",
   () => {
     expect(() => makeDirectory("/proc/x/y")).toThrow(/^cannot make the directory \/proc\/x\/y: .*ENOENT/);
   },

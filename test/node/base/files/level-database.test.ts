@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createLevelDatabase, explainLevelError } from "../../../../node/base/files/level-database.ts";
 
-test("an error is explained by what LevelDB said, not only by the package's wrapper", async () => {
+test("explainLevelError includes LevelDB's own message and code, which the npm package wraps", async () => {
   const location = mkdtempSync(join(tmpdir(), "pika-level-"));
   const first = createLevelDatabase(location);
   onTestFinished(() => first.close().then(() => rmSync(location, { recursive: true })));

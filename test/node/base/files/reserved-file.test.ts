@@ -12,7 +12,7 @@ async function makePath(): Promise<string> {
 
 const read = async (path: string) => (await readFile(path, "utf8")).trimEnd();
 
-test("a shorter text leaves nothing of a longer one, and a much shorter one gives space back", async () => {
+test("replacing a file's text with a shorter one leaves no old text, and shrinks a file that is far too large", async () => {
   const path = await makePath();
   for (const length of [10, 500_000, 400_000, 300_000, 5, 3]) {
     await replaceReservedFile(path, "ä".repeat(length));
@@ -21,7 +21,7 @@ test("a shorter text leaves nothing of a longer one, and a much shorter one give
   expect((await stat(path)).size).toBeLessThan(100_000);
 });
 
-test("the current file is never overwritten through a link that a crash has left", async () => {
+test("a hard link left by a crash does not cause the current file to be overwritten in place", async () => {
   const path = await makePath();
   await replaceReservedFile(path, "first");
   await link(path, `${path}.old`);

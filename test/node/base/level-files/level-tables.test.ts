@@ -26,7 +26,7 @@ async function fill(): Promise<readonly LevelTable[]> {
   return listLevelTables(location);
 }
 
-test("the manifest names the tables that are there, with their sizes", async () => {
+test("listLevelTables reads the names and sizes of the SST files from the manifest", async () => {
   const tables = await fill();
   const files = readdirSync(location).filter((name) => name.endsWith(".ldb"));
   expect(files.length).toBeGreaterThan(0);
@@ -37,7 +37,7 @@ test("the manifest names the tables that are there, with their sizes", async () 
   expect(listLevelTables(join(location, "none"))).toEqual([]);
 });
 
-test("a table that was cut short, is gone or cannot be read is named with the reason", async () => {
+test("a truncated, missing or unreadable SST file is reported with its path and the reason", async () => {
   const tables = await fill();
   const [first, last] = [tables[0], tables.at(-1)] as [LevelTable, LevelTable];
   const part = Buffer.alloc(4096);

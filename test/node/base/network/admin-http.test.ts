@@ -28,7 +28,7 @@ async function start(
 const ask = (admin: AdminHttp, path: string, method = "GET") =>
   fetch(`http://127.0.0.1:${admin.port}${path}`, { method });
 
-test("tells that the process lives, whether clients are served, and the metrics", async () => {
+test("the admin server serves liveness, readiness and metrics", async () => {
   const metrics = new Metrics();
   metrics.observe({ name: "pika_node_answer", help: "the answer" }, () => 42);
   let waiting: string | undefined = "the log";
@@ -48,13 +48,13 @@ test("tells that the process lives, whether clients are served, and the metrics"
   expect(await read.text()).toContain("pika_node_answer 42");
 });
 
-test("knows nothing else and takes no writes", async () => {
+test("the admin server answers 404 for an unknown path and 405 for a POST", async () => {
   const admin = await start({ metrics: new Metrics(), ...FINE });
   expect((await ask(admin, "/shutdown")).status).toBe(404);
   expect((await ask(admin, "/healthz", "POST")).status).toBe(405);
 });
 
-test("a metric that cannot be read fails the one call, not the process", async () => {
+test("a metric that throws makes /metrics answer 500, and the process stays healthy", async () => {
   const metrics = new Metrics();
   metrics.observe({ name: "pika_node_broken", help: "broken" }, () => {
     throw new Error("out of order");
@@ -66,14 +66,14 @@ test("a metric that cannot be read fails the one call, not the process", async (
   expect((await ask(admin, "/healthz")).status).toBe(200);
 });
 
-test("a port that is taken is said", async () => {
+test("starting on a port that is in use fails with ListenFailed", async () => {
   const deps = { metrics: new Metrics(), ...FINE };
   const first = await start(deps);
   await expect(start(deps, { port: first.port })).rejects.toMatchObject({ code: "ListenFailed" });
   expect(running).toContain(first);
 });
 
-test("silent connections keep no probe out: the one that is silent for the longest time goes for a new one", async () => {
+test("at the connection limit, the longest-idle connection is closed so that a probe can connect", async () => {
   const admin = await start({ metrics: new Metrics(), ...FINE }, { maxConnections: 4 });
   const open = async (): Promise<Socket> => {
     const socket = connect({ host: "127.0.0.1", port: admin.port });

@@ -22,13 +22,13 @@ test("an IPv4 client of a dual-stack socket is shown as IPv4", () => {
   ]);
 });
 
-test("every spelling of a wildcard is one", () => {
+test("isWildcard recognizes every spelling of the wildcard address", () => {
   const wildcards = ["", "0.0.0.0", "::", "[::]", "::0", "0:0:0:0:0:0:0:0"];
   expect([...wildcards, "::1", "10.0.0.0", "db"].filter(isWildcard)).toEqual(wildcards);
 });
 
 test.each([{ host: "[fd00::2]" }, { host: "[::]", announceHost: "[fd00::2]" }])(
-  "a node with the options %j announces its address without brackets",
+  "a node announces its IPv6 address without brackets: %j",
   (values) => {
     const options = readOptions(nodeOptions, [{ describe: String, values }]);
     expect(describeSelf(options, nodeIdOf(0), 1)).toMatchObject({ host: "fd00::2", announceHost: "fd00::2" });

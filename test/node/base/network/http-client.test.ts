@@ -32,7 +32,7 @@ afterAll(async () => {
 });
 
 describe("the HTTP client", () => {
-  test("gives status, headers and body of any reply", async () => {
+  test("returns the status, headers and body, even for an error status", async () => {
     const reply = await client.send({
       method: "PUT",
       url: `${url}/a?b=c`,
@@ -47,7 +47,7 @@ describe("the HTTP client", () => {
     ]);
   });
 
-  test("no complete reply in time, a torn one, no server and an abort are errors that name the call", async () => {
+  test("throws HttpFailed on a timeout, a truncated reply, an abort or a refused connection", async () => {
     const failed = { code: "HttpFailed", message: expect.stringContaining(`GET ${url}/`) };
     await expect(client.send({ method: "GET", url: `${url}/silent`, timeoutMs: 50 })).rejects.toMatchObject(failed);
     await expect(client.send({ method: "GET", url: `${url}/torn`, timeoutMs: 5000 })).rejects.toMatchObject(failed);

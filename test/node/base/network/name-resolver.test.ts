@@ -23,7 +23,7 @@ function createResolver() {
   return { clock, system, direct, lookUp };
 }
 
-test("a fast getaddrinfo answers alone, one name at a time, and once for equal queries", async () => {
+test("while getaddrinfo is fast, it resolves all names one at a time, and identical queries share one call", async () => {
   const { clock, system, direct, lookUp } = createResolver();
   const answers = Promise.allSettled(["a", "a", "b"].map(lookUp));
   expect(system.map(({ name }) => name)).toEqual(["a"]);
@@ -35,7 +35,7 @@ test("a fast getaddrinfo answers alone, one name at a time, and once for equal q
   expect([system.length, direct.length]).toEqual([2, 0]);
 });
 
-test("names behind a slow one get the direct answer, good or bad, and leave the queue", async () => {
+test("names that are queued behind a slow getaddrinfo call are resolved by direct DNS queries", async () => {
   const { clock, system, direct, lookUp } = createResolver();
   const slow = lookUp("slow");
   const others = Promise.allSettled(["good", "good", "bad"].map(lookUp));
@@ -48,7 +48,7 @@ test("names behind a slow one get the direct answer, good or bad, and leave the 
 });
 
 test.runIf(canRun("look-ups against a DNS server of their own", findSealLack()))(
-  "while three names get no answer, others resolve as by getaddrinfo, and TCP, HTTP and gRPC connect",
+  "while three DNS look-ups hang, other names still resolve, and TCP, HTTP and gRPC clients connect",
   async () => {
     const expected = {
       peer: ["127.0.0.1"],

@@ -18,7 +18,7 @@ async function connectPair(): Promise<{ client: Socket; served: Socket }> {
   return { client, served };
 }
 
-test("short reads share their memory with this Node, and keep their bytes", async () => {
+test("small socket reads share a pooled buffer without overwriting each other", async () => {
   const { client, served } = await connectPair();
   const chunks: Buffer[] = [];
   for (const word of ["one", "two", "three"]) {
@@ -30,7 +30,7 @@ test("short reads share their memory with this Node, and keep their bytes", asyn
   expect(served.remoteAddress).toBe("127.0.0.1");
 });
 
-test("all bytes come in order across pauses, and the other side can be answered after its end", async () => {
+test("a socket that is repeatedly paused delivers all bytes in order, and can reply after the client half-closes", async () => {
   const { client, served } = await connectPair();
   const sent = randomBytes(3_000_000);
   const chunks: Buffer[] = [];
@@ -53,7 +53,7 @@ test("all bytes come in order across pauses, and the other side can be answered 
   expect(String((await once(client, "data"))[0])).toBe("thanks");
 });
 
-test("a paused socket notices that the other side has left", async () => {
+test("a paused socket detects a connection reset", async () => {
   const { client, served } = await connectPair();
   client.write("first");
   await once(served, "data");
@@ -62,7 +62,7 @@ test("a paused socket notices that the other side has left", async () => {
   expect((await once(served, "error"))[0]).toMatchObject({ code: "ECONNRESET" });
 });
 
-test("a direct write works with this Node, and never overtakes output that waits", async () => {
+test("tryWrite writes immediately, unless earlier output is still buffered", async () => {
   const { client, served } = await connectPair();
   const socket: ClientSocket = served;
   expect(socket.tryWrite?.(Buffer.from("(one)"), 1, 4)).toBe(3);
@@ -72,7 +72,7 @@ test("a direct write works with this Node, and never overtakes output that waits
   expect(socket.tryWrite?.(Buffer.from("three"), 0, 5)).toBe(0);
 });
 
-test("a direct write to a broken connection takes nothing, and does not throw", async () => {
+test("tryWrite on a reset connection returns 0 and does not throw", async () => {
   const { client, served } = await connectPair();
   const socket: ClientSocket = served.on("error", () => {});
   client.resetAndDestroy();

@@ -35,9 +35,12 @@ test.runIf(hasGlibc)("memory that was freed between live buffers returns to the 
   expect(returnedBytes).toBeGreaterThan(40_000_000);
 });
 
-test.runIf(hasGlibc)("large buffers reuse freed pages in spite of the launcher's settings", () => {
-  const env = { ...process.env, MALLOC_MMAP_THRESHOLD_: "131072", MALLOC_TRIM_THRESHOLD_: "131072" };
-  const faultsAfter = (prepare: string) =>
-    Number(execFileSync(process.execPath, ["--input-type=module", "--eval", countingFaults(prepare)], { env }));
-  expect(faultsAfter("reuseFreePages(2 ** 22, 2 ** 25);")).toBeLessThan(faultsAfter("") / 4);
-});
+test.runIf(hasGlibc)(
+  "reuseFreePages reduces the page faults of large buffers despite the launcher's malloc settings",
+  () => {
+    const env = { ...process.env, MALLOC_MMAP_THRESHOLD_: "131072", MALLOC_TRIM_THRESHOLD_: "131072" };
+    const faultsAfter = (prepare: string) =>
+      Number(execFileSync(process.execPath, ["--input-type=module", "--eval", countingFaults(prepare)], { env }));
+    expect(faultsAfter("reuseFreePages(2 ** 22, 2 ** 25);")).toBeLessThan(faultsAfter("") / 4);
+  },
+);

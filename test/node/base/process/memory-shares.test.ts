@@ -10,11 +10,14 @@ test.each([
   [16, 3, 512],
   [16, 5, 512],
   [32, 3, 512],
-])("on a machine of %i GB with %i nodes a value of %i MiB can be set and read", (machineGib, nodeCount, valueMib) => {
-  const { commandBytes, replyBytes } = memoryBudget(shareMemory((3 / 4) * machineGib * GIB, nodeCount), 0);
-  expect(Math.min(commandBytes, replyBytes) / MIB).toBeGreaterThan(valueMib);
-});
+])(
+  "a machine of %i GB with %i nodes has enough memory budget to write and read a value of %i MiB",
+  (machineGib, nodeCount, valueMib) => {
+    const { commandBytes, replyBytes } = memoryBudget(shareMemory((3 / 4) * machineGib * GIB, nodeCount), 0);
+    expect(Math.min(commandBytes, replyBytes) / MIB).toBeGreaterThan(valueMib);
+  },
+);
 
-test("nodes share a small container equally with the managers", () => {
+test("in a small container, three nodes get a quarter of the memory each, which leaves a quarter for the managers", () => {
   expect(shareMemory(2 * GIB, 3)).toBe(GIB / 2);
 });

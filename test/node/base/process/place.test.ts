@@ -3,25 +3,25 @@ import { measurePlace } from "../../../../node/base/process/place.ts";
 
 const reading = (files: Readonly<Record<string, string>>) => (path: string) => files[path];
 
-describe("open files", () => {
+describe("the limit on open files", () => {
   const limits = (soft: string) =>
     `Limit                     Soft Limit           Hard Limit           Units\nMax open files            ${soft}                 524288               files\n`;
 
-  test("are what the kernel says, or Node where there is no /proc", () => {
+  test("is read from /proc, or from Node.js if /proc is missing", () => {
     expect(measurePlace(reading({ "/proc/self/limits": limits("1024") })).openFiles).toBe(1024);
     expect(measurePlace(reading({ "/proc/self/limits": limits("unlimited") })).openFiles).toBe(Infinity);
     expect(measurePlace(reading({})).openFiles).toBe(measurePlace().openFiles);
   });
 });
 
-describe("memory", () => {
+describe("the usable memory", () => {
   const GIB = 2 ** 30;
   const measure = (files: Readonly<Record<string, string>>) => measurePlace(reading(files), 64 * GIB).memoryBytes;
   const v2 = (root: string) => `30 23 0:26 ${root} /sys/fs/cgroup rw,nosuid - cgroup2 cgroup rw\n`;
   const v1 = (root: string) =>
     `31 30 0:30 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n32 30 0:31 ${root} /sys/fs/cgroup/memory ro shared:9 - cgroup cgroup rw,memory\n`;
 
-  test("is the machine's but a quarter where no group limits it", () => {
+  test("is three quarters of the machine's memory if no cgroup limits it", () => {
     expect(measure({})).toBe(48 * GIB);
     const files = {
       "/proc/self/mountinfo": v2("/"),
@@ -31,7 +31,7 @@ describe("memory", () => {
     expect(measure(files)).toBe(48 * GIB);
   });
 
-  test("is the least of a group of version 2 and all above it", () => {
+  test("is the lowest limit of the process's cgroup and its ancestors under cgroup v2", () => {
     const files = {
       "/proc/self/mountinfo": v2("/"),
       "/proc/self/cgroup": "0::/pods/pod1/node\n",
@@ -47,21 +47,24 @@ describe("memory", () => {
     ["the container's limit of 60 GiB", "pods/node", 60, 60],
     ["a limit of 60 GiB for all pods", "pods", 60, 48],
     ["a limit above the machine's 64 GiB", "pods/node", 100, 48],
-  ])("exceeds three quarters of the machine only under a limit of its own: %s", (_, group, limitGib, usableGib) => {
-    const second = {
-      "/proc/self/mountinfo": v2("/"),
-      "/proc/self/cgroup": "0::/pods/node\n",
-      [`/sys/fs/cgroup/${group}/memory.max`]: `${limitGib * GIB}\n`,
-    };
-    const hybrid = {
-      "/proc/self/mountinfo": v1("/") + v2("/").replace("/cgroup ", "/cgroup/unified "),
-      "/proc/self/cgroup": "4:memory:/pods/node\n0::/\n",
-      [`/sys/fs/cgroup/memory/${group}/memory.limit_in_bytes`]: `${limitGib * GIB}\n`,
-    };
-    expect([measure(second), measure(hybrid)]).toEqual([usableGib * GIB, usableGib * GIB]);
-  });
+  ])(
+    "exceeds three quarters of the machine's memory only if the container's own limit allows it: %s",
+    (_, group, limitGib, usableGib) => {
+      const second = {
+        "/proc/self/mountinfo": v2("/"),
+        "/proc/self/cgroup": "0::/pods/node\n",
+        [`/sys/fs/cgroup/${group}/memory.max`]: `${limitGib * GIB}\n`,
+      };
+      const hybrid = {
+        "/proc/self/mountinfo": v1("/") + v2("/").replace("/cgroup ", "/cgroup/unified "),
+        "/proc/self/cgroup": "4:memory:/pods/node\n0::/\n",
+        [`/sys/fs/cgroup/memory/${group}/memory.limit_in_bytes`]: `${limitGib * GIB}\n`,
+      };
+      expect([measure(second), measure(hybrid)]).toEqual([usableGib * GIB, usableGib * GIB]);
+    },
+  );
 
-  test("is that of the container where its own group is all that it sees, in version 1 and 2", () => {
+  test("is the container's limit if only the container's cgroup is mounted, under cgroup v1 and v2", () => {
     const own = { "/proc/self/cgroup": "4:memory:/docker/abc\n0::/\n" };
     const first = {
       ...own,
@@ -84,7 +87,7 @@ describe("memory", () => {
 describe("the CPU limit", () => {
   const measure = (files: Readonly<Record<string, string>>) => measurePlace(reading(files), 2 ** 30, 16).cores;
 
-  test("is the least quota of a group of version 2 and all above it, or else the machine's cores", () => {
+  test("is the lowest cgroup v2 quota in the hierarchy, capped at the machine's core count", () => {
     const files = {
       "/proc/self/mountinfo": "30 25 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
       "/proc/self/cgroup": "0::/pod/node\n",
@@ -95,7 +98,7 @@ describe("the CPU limit", () => {
     expect(measure({ ...files, "/sys/fs/cgroup/pod/cpu.max": "6400000 100000\n" })).toBe(16);
   });
 
-  test("is the quota of a group of version 1", () => {
+  test("is the CFS quota under cgroup v1", () => {
     const files = {
       "/proc/self/mountinfo": "30 25 0:26 /docker/abc /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu,cpuacct\n",
       "/proc/self/cgroup": "5:cpuset:/\n4:cpu,cpuacct:/docker/abc\n",

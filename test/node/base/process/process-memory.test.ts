@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { measureAnonymousBytes, measureMemory } from "../../../../node/base/process/process-memory.ts";
 
-test("what cannot be measured now is what was measured last", () => {
+test("measureMemory returns the previous measurement if process.memoryUsage throws", () => {
   const before = measureMemory();
   expect(before.rss).toBeGreaterThan(before.heapUsed);
   const failing = vi.spyOn(process, "memoryUsage").mockImplementation(() => {
@@ -11,6 +11,6 @@ test("what cannot be measured now is what was measured last", () => {
   failing.mockRestore();
 });
 
-test("the memory that the kernel cannot take back is a part of all", () => {
+test("measureAnonymousBytes reports more than 1 MB for a running process", () => {
   expect(measureAnonymousBytes()).toBeGreaterThan(1_000_000);
 });

@@ -22,36 +22,36 @@ const ENCODINGS: Readonly<Record<string, (text: string) => Buffer>> = {
 const FORMS = Object.entries(ENCODINGS).flatMap(([encoding, encode]) =>
   ["", "\uFEFF"].flatMap((mark) =>
     ["\n", "\r\n", "\r"].map((lineEnd) => ({
-      name: `${encoding}${mark && " with a mark"} and ${JSON.stringify(lineEnd)}`,
+      name: `${encoding}${mark && " with a BOM"} and ${JSON.stringify(lineEnd)}`,
       keepsMark: encoding === "UTF-8" && mark !== "",
       encode: (text: string) => encode(mark + text.replaceAll("\n", lineEnd)),
     })),
   ),
 );
 
-describe.each(FORMS)("$name", ({ encode, keepsMark }) => {
+describe.each(FORMS)("a file encoded as $name", ({ encode, keepsMark }) => {
   const write = (name: string, text: string) => {
     writeFileSync(join(folder, name), encode(text));
     return join(folder, name);
   };
 
-  test("decodes to the same text", () => {
+  test("decodes to the original text", () => {
     expect(decodeText(encode("grün\n\n🔑\n"))).toBe("grün\n\n🔑\n");
   });
 
-  test("a manifest is read, and its problems have their line", () => {
+  test("is read as a manifest, with correct line numbers in errors", () => {
     const secret = "# a comment\napiVersion: v1\nkind: Secret\nmetadata:\n  name: a\nstringData:\n  password: grün\n";
     const { secrets, problems } = readManifest(readFiles([write("a.yaml", `${secret}---\nkind: Pod\n`)]));
     expect(secrets.map(({ object }) => object.stringData)).toEqual([{ password: "grün" }]);
     expect(problems).toMatchObject([{ line: 9, field: "kind" }]);
   });
 
-  test("a secret file has its own secrets and no others", () => {
+  test("is read as a secret file, without extra secrets or characters", () => {
     expect(readSecrets(write("one", "first\n"))).toEqual(["first"]);
     expect(readSecrets(write("two", "first\nsecond\n"))).toEqual(["first", "second"]);
   });
 
-  test("the credentials for etcd are read", () => {
+  test("is read as the CA certificate or password for etcd", () => {
     const pem = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     const { tls, user } = readEtcdCredentials({
       etcd: ["https://etcd:2379"],

@@ -16,11 +16,11 @@ test.each([
   ["ключ 键 🔑", "ключ 键 🔑"],
   ["a\\x00\0\r\n\x1b[2J", "a\\\\x00\\x00\\r\\n\\x1b[2J"],
   ["\u202e\u009b\u00a0", "\\xe2\\x80\\xae\\xc2\\x9b\\xc2\\xa0"],
-])("shows %j", (key, shown) => {
+])("escapeBytes returns printable text for %j", (key, shown) => {
   expect(escapeBytes(Buffer.from(key))).toBe(shown);
 });
 
-test("any bytes can be read back, and give no control character", () => {
+test("escapeBytes is reversible for any bytes, and outputs no control characters", () => {
   const piece = fc.oneof(
     fc.uint8Array({ maxLength: 6 }).map((bytes) => Buffer.from(bytes)),
     fc.oneof(fc.nat(0x3000), fc.nat(0x10ffff)).map((point) => Buffer.from(String.fromCodePoint(point))),

@@ -7,6 +7,6 @@ test.each([
   ["abcdefg", {}, "a, b, c, d, e and 2 more"],
   ["ab", { count: 9 }, "a, b and 7 more"],
   ["abc", { max: 2, separator: "; ", more: "more nodes" }, "a; b and 1 more nodes"],
-])("lists %j with %j", (names, options, text) => {
+])("listSome formats the names %j with the options %j", (names, options, text) => {
   expect(listSome([...names], options)).toBe(text);
 });

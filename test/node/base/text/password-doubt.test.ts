@@ -8,10 +8,10 @@ it.each([
   ["secret\t", /^ends with a blank/],
   ["secret\u00A0", /^ends with a blank/],
   ["secret\r\n", /^ends with a blank/],
-])("%j is doubtful", (password, doubt) => {
+])("a password that looks like a mistake causes a warning: %j", (password, doubt) => {
   expect(findPasswordDoubt(password)).toMatch(doubt);
 });
 
-it.each(["secret", "two words", "pä$$wörd", "%20"])("%j is not", (password) => {
+it.each(["secret", "two words", "pä$$wörd", "%20"])("an ordinary password causes no warning: %j", (password) => {
   expect(findPasswordDoubt(password)).toBeUndefined();
 });

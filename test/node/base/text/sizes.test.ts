@@ -6,7 +6,7 @@ import { nanosOf } from "../../../../operator/kube/core/quantity.ts";
 /** What the CRDs of 0.3.0 accept. */
 const RELEASED = /^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$/;
 
-test("a fraction has Kubernetes' value, and a whole form that 0.3.0 accepts", () => {
+test("a fractional size is parsed as in Kubernetes, and converts to an integer size that release 0.3.0 accepts", () => {
   const units = fc.constantFrom("k", "M", "G", "Ki", "Mi", "Gi");
   fc.assert(
     fc.property(fc.nat(99_999), fc.stringMatching(/^\d{1,9}$/), units, (whole, fraction, unit) => {
@@ -18,7 +18,7 @@ test("a fraction has Kubernetes' value, and a whole form that 0.3.0 accepts", ()
   );
 });
 
-test("a size without a fraction keeps its spelling", () => {
+test("toWholeSize rewrites only sizes that have a fraction", () => {
   expect(["1024Mi", "020", "1.5Gi", "2.5G", "x.y"].map(toWholeSize)).toEqual([
     "1024Mi",
     "020",
@@ -37,6 +37,6 @@ test.each([
   ["1.5", "write a unit, such as 1.5Mi or 1.5Gi; a number alone means bytes"],
   ["-1Gi", undefined],
   [".5Gi", undefined],
-])("%s is not a size", (text, advice) => {
+])("an invalid size is rejected, with a suggestion where possible: %s", (text, advice) => {
   expect([parseSize(text), suggestSize(text)]).toEqual([undefined, advice]);
 });

@@ -15,7 +15,7 @@ const SPELLINGS = [
   "1 hour 30 minutes ago",
 ];
 
-test.each(SPELLINGS)("reads %s", (text) => {
+test.each(SPELLINGS)("parseTime accepts %s", (text) => {
   const time = parseTime(text);
   expect(time.ok && resolveTime(time.value, HALF_PAST_NINE_MS + 5_400_000)).toBe(HALF_PAST_NINE_MS);
 });
@@ -29,11 +29,11 @@ test.each([
   ["2026-12-27T24:00Z", "does not exist"],
   ["2026-12-27T09:30+2500", "does not exist"],
   ...["", "10", "-5m", "10ms ago", "1 month ago", "in 5m", "5m ago\n"].map((text) => [text, "is not a time"]),
-])("refuses %j", (text, cause) => {
+])("parseTime rejects an invalid time and gives the reason: %j", (text, cause) => {
   expect(parseTime(text)).toMatchObject({ ok: false, message: expect.stringContaining(cause) });
 });
 
-test("accepts exactly the days of the calendar, in any zone", () => {
+test("parseTime accepts a date only if it exists in the calendar, with any UTC offset", () => {
   const random = new Prng(1);
   const pad = (value: number) => String(value).padStart(2, "0");
   for (let round = 0; round < 5000; round++) {
@@ -53,7 +53,7 @@ test("accepts exactly the days of the calendar, in any zone", () => {
   }
 });
 
-test("a mutated time is refused, or survives being printed and read again", () => {
+test("a randomly edited time string is either rejected, or round-trips through formatting and parsing", () => {
   const random = new Prng(2);
   const alphabet = "0123456789 :-+.,TZsmhd\n\0é";
   let acceptedCount = 0;

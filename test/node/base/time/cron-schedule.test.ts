@@ -34,7 +34,7 @@ test.each([
   ["0 0 * * SAT-SUN", "01-03T00:00 01-04T00:00"],
   ["0 0 * * 7", "01-04T00:00 01-11T00:00"],
   ["0 0 * * 1#2", "01-12T00:00 02-09T00:00"],
-])("%j runs at %s", (expression, times) => {
+])("the next two runs of the schedule %j are %s", (expression, times) => {
   expect(nextTwo(expression)).toBe(times);
 });
 
@@ -44,11 +44,11 @@ test.each([
   ["0 24/6 * * *", /the hour 24\/6 must start at 0 to 23/],
   ["*/0 * * * *", /step of at least 1/],
   ["61 * * * *", /minute/],
-])("refuses %j with the cause", (expression, cause) => {
+])("parseSchedule rejects an invalid schedule and gives the reason: %j", (expression, cause) => {
   expect(() => parseSchedule(expression)).toThrow(cause);
 });
 
-test("a stepped hour and two stepped fields of days give the first time that matches them", () => {
+test("a schedule with step values for hour, day and weekday runs next at the earliest matching time", () => {
   const stepped = (min: number, max: number) => fc.tuple(fc.integer({ min, max }), fc.integer({ min: 1, max: 40 }));
   const matches = (value: number, [first, step]: [number, number]) => value >= first && (value - first) % step === 0;
   const hours = fc.integer({ min: 0, max: 20_000 });

@@ -66,7 +66,7 @@ class Thread {
 const steady = (kind: WorkKind): Worker => ({ kind, stepMs: () => 0.25 });
 
 test.each(Array.from({ length: 40 }, (_, i) => i + 1))(
-  "seed %i: the sum is bounded, and no work starves",
+  "random background work stays within its time budget, and no worker starves: seed %i",
   async (seed) => {
     const random = new Prng(seed);
     const longestStepMs = [0.1, 0.5, 2][seed % 3] as number;
@@ -108,14 +108,14 @@ test.each(Array.from({ length: 40 }, (_, i) => i + 1))(
   },
 );
 
-test.each(KINDS)("alone on an idle node, %s gets a whole slice in each tick and never pauses", async (kind) => {
+test.each(KINDS)("the only background task on an idle node gets a full time slice in every tick: %s", async (kind) => {
   const thread = await new Thread([steady(kind)]).run(50);
   const perTick = thread.ticks.slice(1, -1).map((steps) => thread.msOf(() => true, steps));
   expect(new Set(perTick)).toEqual(new Set([WORK_KINDS[kind].sliceMs]));
   expect(thread.msOf(() => true)).toBe(thread.clock.monotonicMs());
 });
 
-test("high priority gets three quarters of a contended tick, whatever the number of low-priority workers", async () => {
+test("high-priority work gets three quarters of the background time, even against many low-priority workers", async () => {
   const low = KINDS.filter((kind) => WORK_KINDS[kind].priority === "low");
   const thread = await new Thread(
     [...low, ...low, "command", "eviction", "flush"].map((kind) => steady(kind as WorkKind)),
@@ -125,19 +125,19 @@ test("high priority gets three quarters of a contended tick, whatever the number
   expect(share).toBeLessThan(0.8);
 });
 
-test("beside a few commands, all low-priority work together takes half of the time", async () => {
+test("under light client load, all low-priority work together takes half of the thread's time", async () => {
   const thread = await new Thread([steady("expiry"), steady("index"), steady("verify")]).run(600, () => 0.05);
   expect(thread.msOf(() => true) / thread.clock.monotonicMs()).toBeCloseTo(0.5, 1);
 });
 
-test("the replay of many slots keeps up with busy leaders, and leaves the flush its slice", async () => {
+test("on a busy node, log replay for 100 slots gets about twice as much time as commands, without starving flushes", async () => {
   const slots = Array.from({ length: 100 }, () => steady("replay"));
   const thread = await new Thread([...slots, steady("flush")]).run(100, () => 20);
   expect(thread.msOf(({ kind }) => kind === "replay")).toBeGreaterThan(2 * 20 * 95);
   expect(thread.msOf(({ kind }) => kind === "flush")).toBeGreaterThan(90);
 });
 
-test("a pause ends when the node stops serving, and an account without work has no timer", async () => {
+test("paused background work resumes when the node stops serving clients, and leaves no timer behind", async () => {
   const { clock, account, foreground } = new Thread([]);
   const pace = new Pace(account, "garbage");
   await pace.nextSlice();
@@ -151,7 +151,7 @@ test("a pause ends when the node stops serving, and an account without work has 
   expect(clock.pendingCount).toBe(0);
 });
 
-test("the totals of a deleted table are forgotten", async () => {
+test("keepTables drops the time totals of a deleted table", async () => {
   const { account } = await new Thread([1, 2].map((table) => ({ ...steady("flush"), table }))).run(3);
   account.keepTables((table) => table === 2);
   expect([account.tableMsOf(1), account.tableMsOf(2) > 0]).toEqual([0, true]);

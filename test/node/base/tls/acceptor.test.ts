@@ -40,7 +40,7 @@ async function listen() {
   return { acceptor, reported, port, dial };
 }
 
-test("gives a connection on once its handshake is done, and counts it until then", async () => {
+test("the acceptor counts a connection as pending, and passes it on only after the TLS handshake", async () => {
   const { acceptor, reported, port, dial } = await listen();
   const raw = dial();
   await waitFor(() => acceptor.pendingCount === 1, { what: "the connection" });
@@ -59,7 +59,7 @@ test("gives a connection on once its handshake is done, and counts it until then
   expect(reported[1]).toBe("none");
 });
 
-test("tells why there was no handshake, once for each connection", async () => {
+test("the acceptor reports the reason for each failed handshake once", async () => {
   const { acceptor, reported, dial } = await listen();
   dial().write("GET / HTTP/1.1\r\n\r\n");
   await waitFor(() => reported.length === 1, { what: "the first" });
@@ -72,7 +72,7 @@ test("tells why there was no handshake, once for each connection", async () => {
   expect(acceptor.pendingCount).toBe(0);
 });
 
-test("ends what is under way when it is closed", async () => {
+test("closing the acceptor closes the connections whose handshakes are pending", async () => {
   const { acceptor, reported, dial } = await listen();
   const sockets = [dial(), dial(), dial()];
   await waitFor(() => acceptor.pendingCount === 3, { what: "the connections" });

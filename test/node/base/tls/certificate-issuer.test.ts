@@ -59,7 +59,7 @@ async function shakeHands(call: {
 
 const NODE_HOST = "demo-nodes-0.demo-nodes.team.svc.cluster.local";
 
-describe("a handshake", () => {
+describe("a TLS handshake with issued certificates", () => {
   test.each<[CertificateRole, CertificateRole, string]>([
     ["node", "node", NODE_HOST],
     ["node", "node", "demo-nodes-17.demo-nodes.team.svc"],
@@ -67,14 +67,14 @@ describe("a handshake", () => {
     ["manager", "operator", "demo-manager-2.demo-manager.team.svc.cluster.local"],
     ["etcd", "manager", "demo-etcd-1.demo-etcd.team.svc.cluster.local"],
     ["etcd", "etcd", "localhost"],
-  ])("of %s with the client %s, called %s", async (server, client, servername) => {
+  ])("succeeds between roles: server %s, client %s, host name %s", async (server, client, servername) => {
     const [ours, theirs] = await Promise.all([issue(server, authority), issue(client, authority)]);
     expect(await shakeHands({ server: ours, client: theirs, ca: authority.certificate, servername })).toBe(
       `demo-${client}`,
     );
   });
 
-  test("is refused to another authority's client or server, to another name, and after the end", async () => {
+  test("fails for an untrusted CA, a wrong host name or an expired certificate", async () => {
     const good = await issue("node", authority);
     const strange = await issue("node", other);
     const old = await issue("node", authority, { notAfterMs: nowMs - 1000 });
@@ -89,7 +89,7 @@ describe("a handshake", () => {
     expect(await shakeHands({ ...common, server: good, client: old })).toBe("CERT_HAS_EXPIRED");
   });
 
-  test("works with either authority while both are in the bundle", async () => {
+  test("succeeds with certificates of either CA while both CAs are in the bundle", async () => {
     const ca = authority.certificate + other.certificate;
     const [one, two] = await Promise.all([issue("node", authority), issue("node", other)]);
     for (const [server, client] of [
@@ -101,7 +101,7 @@ describe("a handshake", () => {
   });
 });
 
-test("etcd tells its clients and members by names that only theirs have", async () => {
+test("only etcd's certificate has etcd's peer name, and only etcd's and the manager's have its client name", async () => {
   const hasName = async (role: CertificateRole, name: string): Promise<boolean> =>
     new X509Certificate((await issue(role, authority)).certificate).checkHost(name) !== undefined;
   const ask = (name: string) =>
@@ -110,7 +110,7 @@ test("etcd tells its clients and members by names that only theirs have", async 
   expect(await ask(etcdPeerName(PLACE))).toEqual([true, false, false, false]);
 });
 
-test("authorities of one cluster have names of their own, and sign no other authority", async () => {
+test("two CAs of one cluster have different subjects, and the certificates that they issue are not CAs", async () => {
   const [one, two] = [authority, other].map(({ certificate }) => new X509Certificate(certificate));
   expect(one?.subject).not.toBe(two?.subject);
   expect(one?.ca).toBe(true);
@@ -122,7 +122,7 @@ const hasOpenssl = await promisify(execFile)("openssl", ["version"]).then(
   () => false,
 );
 test.runIf(canRun("openssl's verdict on certificates", hasOpenssl ? "" : "no openssl"))(
-  "openssl finds nothing wrong, strictly",
+  "an issued certificate passes openssl verify -x509_strict",
   async () => {
     const folder = await mkdtemp(join(tmpdir(), "pika-certificates-"));
     try {

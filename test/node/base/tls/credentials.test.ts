@@ -25,8 +25,8 @@ function faultOf(material: TlsMaterial): string {
   throw new Error("it was taken");
 }
 
-describe("credentials for TLS", () => {
-  test("of one authority, of two during a rotation, and of an authority alone are taken", () => {
+describe("createTlsCredentials", () => {
+  test("accepts one CA, a bundle of two CAs, or a CA without a certificate and key", () => {
     const { validity, material } = createTlsCredentials(good);
     expect(material).toEqual({ ...good, ca: `${good.ca}\n` });
     const days = (ms: number) => Math.round((ms - Date.now()) / 86_400_000);
@@ -37,12 +37,12 @@ describe("credentials for TLS", () => {
     expect(fixedTls({ ca: authority.ca }).current.validity).toBeUndefined();
   });
 
-  test("an expired certificate is taken: who sees it refuses it", async () => {
+  test("accepts an expired certificate, and leaves its rejection to the peer", async () => {
     const expired = await authority.identity("old", { fromDays: -9, untilDays: -1 });
     expect(createTlsCredentials(expired).validity?.untilMs).toBeLessThan(Date.now());
   });
 
-  test("what is torn or malformed is refused with its name and what is wanted", () => {
+  test("rejects truncated or malformed files, with the file's name and the expected content", () => {
     const wanted = "expected ca.crt, tls.crt and tls.key (PEM) that were issued together";
     const cases: readonly [Partial<TlsMaterial>, string][] = [
       [{ ca: "" }, "/t/ca.crt is not PEM of certificates"],
@@ -67,7 +67,7 @@ describe("credentials for TLS", () => {
     expect(faultOf({ ca: good.ca, key: good.key })).toContain("/t/tls.crt is missing");
   });
 
-  test("an authority of the same name with another key is another one", async () => {
+  test("rejects a CA that has the issuer's name but a different key", async () => {
     const twin = await TestCa.create("authority");
     expect(faultOf({ ...good, ca: twin.ca })).toContain("was not issued by a CA in");
   });

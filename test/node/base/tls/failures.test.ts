@@ -61,8 +61,8 @@ async function ask(client: HttpClient, url: string): Promise<string> {
   return (await client.send({ method: "GET", url: `${url}/`, timeoutMs: 5000 })).body.toString();
 }
 
-describe("a call over TLS", () => {
-  test("shows this side's certificate, or none", async () => {
+describe("an HTTPS request", () => {
+  test("presents the client's certificate if the client has one", async () => {
     const { url } = await serve(identity);
     expect(await ask(clientOf(fixedTls(identity)), url)).toMatch(/^client, right, /);
     expect(await ask(clientOf(fixedTls({ ca: identity.ca })), url)).toMatch(
@@ -70,7 +70,7 @@ describe("a call over TLS", () => {
     );
   });
 
-  test("a caller of another authority, and one whose certificate has expired, can be told why", async () => {
+  test("with an untrusted, expired or not yet valid client certificate can be answered with the reason", async () => {
     const { url } = await serve(identity);
     const stranger = { ...(await other.issue("stranger")), ca: identity.ca + other.ca };
     expect(await ask(clientOf(fixedTls(stranger)), url)).toMatch(
@@ -82,7 +82,7 @@ describe("a call over TLS", () => {
     expect(await ask(clientOf(fixedTls(early)), url)).toMatch(/^early, its certificate is not valid yet/);
   });
 
-  test("new connections show what was renewed; one that is open lives on", async () => {
+  test("reuses the open connection until the certificate is renewed, and then presents the new certificate", async () => {
     const { url } = await serve(identity);
     const source = { current: createTlsCredentials(identity), onRenewed: () => () => {} };
     const client = clientOf(source);
@@ -94,7 +94,7 @@ describe("a call over TLS", () => {
     expect(second).toBe(first);
   });
 
-  test("the failure says whose fault it is and what to do", async () => {
+  test("fails with an error that explains what is wrong with the server's certificate", async () => {
     const client = clientOf(fixedTls(identity));
     const cases: readonly [Promise<TlsMaterial>, string][] = [
       [other.identity("x"), "its certificate was issued by a CA that is not trusted here"],
@@ -115,7 +115,7 @@ describe("a call over TLS", () => {
     }
   });
 
-  test("with a server that speaks no TLS, without credentials, and plain where TLS is meant", async () => {
+  test("fails with an explanation if only one side is configured for TLS", async () => {
     const plain = await listen(createPlainServer((_, outgoing) => outgoing.end()));
     await expect(ask(clientOf(fixedTls(identity)), plain)).rejects.toThrow("it does not speak TLS");
     const { url } = await serve(identity);

@@ -73,8 +73,8 @@ async function start(material: TlsMaterial): Promise<Followed> {
   return made;
 }
 
-describe("inner TLS", () => {
-  test("takes what is renewed, tells who listens, and says how long it is good", async () => {
+describe("internal TLS", () => {
+  test("loads a renewed certificate, notifies listeners and updates the expiry metric", async () => {
     const { directory, tls, renewedTo, until, metric, lines } = await start(first);
     expect(tls.current.material.cert).toBe(first.cert);
     expect(await metric("certificate_expiry_seconds")).toBeCloseTo((10 * DAY_MS) / 1000, -2);
@@ -87,7 +87,7 @@ describe("inner TLS", () => {
     expect(lines.join()).toContain("were renewed");
   });
 
-  test("refuses what is torn, malformed, missing or of another authority, tells each once, and takes what is whole", async () => {
+  test("keeps the old certificate and logs once if the new files are mismatched, malformed, missing or from another CA", async () => {
     const { directory, tls, renewedTo, until, metric, lines } = await start(first);
     const stranger = await other.identity("stranger");
     const wrong: readonly [Partial<TlsMaterial>, string][] = [
@@ -109,7 +109,7 @@ describe("inner TLS", () => {
     expect(await metric("refusals_total")).toBe(wrong.length);
   });
 
-  test("files that are copied one after the other are taken when all are there", async () => {
+  test("loads a certificate and key that are copied separately once both have arrived", async () => {
     const { directory, renewedTo, until, lines } = await start(first);
     directory.write("cert", second.cert);
     await until(() => lines.length === 1, "the refusal");
@@ -118,7 +118,7 @@ describe("inner TLS", () => {
     expect(renewedTo).toEqual([second.cert]);
   });
 
-  test("refuses an expired certificate while its own is good, and takes one once its time has come", async () => {
+  test("replaces a valid certificate only with a certificate that is currently valid", async () => {
     const { directory, tls, clock, until, lines } = await start(first);
     directory.swap(await authority.identity("late", { fromDays: -9, untilDays: -1 }));
     await until(() => lines.length === 1, "the refusal");
@@ -131,7 +131,7 @@ describe("inner TLS", () => {
     await until(() => tls.current.material.cert === early.cert, "its time");
   });
 
-  test("starts with an expired certificate, says so, and heals", async () => {
+  test("starts despite an expired certificate, logs the problem, and loads the renewed certificate later", async () => {
     const expired = await authority.identity("late", { fromDays: -9, untilDays: -1 });
     const { directory, tls, until, lines, metric } = await start(expired);
     expect(lines[0]).toMatch(/tls\.crt has expired at .*: other processes refuse it/);
@@ -140,7 +140,7 @@ describe("inner TLS", () => {
     await until(() => tls.current.material.cert === first.cert, "the renewed one");
   });
 
-  test("missing or malformed files end the start with an error that names file and remedy", async () => {
+  test("fails to start if a file is missing or malformed, and names the file and the remedy", async () => {
     await expect(make({ ca: first.ca, cert: first.cert }).tls.start()).rejects.toMatchObject({
       code: "CannotRead",
       message: expect.stringMatching(

@@ -42,7 +42,7 @@ const find = (index: ByteIndex, entry: Entry) => {
   return found;
 };
 
-test("finds what is in it and nothing else, through growth, splits and removals", () => {
+test("the index finds exactly its current entries after 150,000 inserts and many removals", () => {
   const slab = new Slab(64 * 1024);
   const index = new ByteIndex(slab);
   const random = new Prng(7);
@@ -64,7 +64,7 @@ test("finds what is in it and nothing else, through growth, splits and removals"
   expect(index.count).toBe(50_000);
 });
 
-test("generation, kind, hash and every byte of the key count", () => {
+test("a look-up matches only if generation, kind, hash and key are all equal", () => {
   const slab = new Slab(4096);
   const index = new ByteIndex(slab);
   const entry: Entry = { generation: 5, pageFlag: 0, hash: 9, key: Buffer.from("abc") };
@@ -80,7 +80,7 @@ test("generation, kind, hash and every byte of the key count", () => {
   expect(index.find(5, 9, inside, 1, 4)).toBe(ref);
 });
 
-test("an entry that moved is found where it is", () => {
+test("after replace(), a look-up returns the entry's new location", () => {
   const slab = new Slab(4096);
   const index = new ByteIndex(slab);
   const entry: Entry = { generation: 5, pageFlag: 0, hash: 9, key: Buffer.from("abc") };
@@ -91,7 +91,7 @@ test("an entry that moved is found where it is", () => {
   expect(find(index, entry)).toBe(to);
 });
 
-test("keys of pages differ and are spread", () => {
+test("the hashes of 10,000 page keys rarely collide", () => {
   const buf = Buffer.alloc(10);
   writePageKey(buf, 2 ** 40 + 3, 0x01020304);
   expect(buf.toString("hex")).toBe("01000000000301020304");
@@ -100,7 +100,7 @@ test("keys of pages differ and are spread", () => {
   expect(hashes.size).toBeGreaterThan(9_990);
 });
 
-test("a page is found by its number while it is in the index, wherever it went, and never after it left", () => {
+test("a look-up by page number stays correct through random inserts, moves and removals", () => {
   const page = fc.record({ generation: fc.integer({ min: 1, max: 2 }), tree: fc.nat(3), number: fc.nat(700) });
   const step = fc.record({
     page,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { DirtyList, SORTED_TOGETHER } from "../../../../node/engine/cache/dirty-list.ts";
 
-test("a list grows, and is ordered by its sort keys, then by position", () => {
+test("a DirtyList orders its items by sort key, then by insertion order", () => {
   const list = new DirtyList();
   const keys = [7, 2 ** 33 - 1, 0, 7, ...Array.from({ length: 40 }, (_, i) => 100 - i)];
   expect(keys.map((key, i) => list.add(i + 1, key))).toEqual(keys.map((_, i) => i));
@@ -11,7 +11,7 @@ test("a list grows, and is ordered by its sort keys, then by position", () => {
   expect(order.map((position) => keys[position])).toEqual([...keys].sort((a, b) => a - b));
 });
 
-test("a long list is sorted piece by piece", () => {
+test("a long DirtyList is sorted in separate batches of SORTED_TOGETHER items", () => {
   const list = new DirtyList();
   const count = SORTED_TOGETHER + 3;
   for (let i = 0; i < count; i++) list.add(i + 1, count - i);

@@ -23,7 +23,7 @@ async function expectAll(harness: EngineHarness, expected: (i: number) => string
   for (let i = 0; i < COUNT; i++) expect(await harness.run((tx) => readText(tx, `k${i}`))).toBe(expected(i));
 }
 
-test("shrinks to its floor, stays there, and grows back when it may", async () => {
+test("a cache that was shrunk to its minimum size grows again only after allow()", async () => {
   const harness = await openFull();
   const { elasticCache } = harness.engine;
   elasticCache.shrinkTo(0);
@@ -36,7 +36,7 @@ test("shrinks to its floor, stays there, and grows back when it may", async () =
   await harness.close();
 });
 
-test("shrinks during a transaction, and keeps what that has read or is about to change", async () => {
+test("shrinking the cache during a transaction keeps the records that the transaction uses", async () => {
   const harness = await openFull();
   const { elasticCache } = harness.engine;
   const isUsed = (i: number) => i % 200 === 0;
@@ -63,7 +63,7 @@ test("shrinks during a transaction, and keeps what that has read or is about to 
   await harness.close();
 });
 
-test("dirty entries stay, and writes are delayed sooner until they are flushed", async () => {
+test("shrinking the cache keeps dirty entries and throttles writes instead", async () => {
   const harness = await openFull();
   const { elasticCache, flusher } = harness.engine;
   await harness.run((tx) => {
@@ -76,7 +76,7 @@ test("dirty entries stay, and writes are delayed sooner until they are flushed",
   await harness.close();
 });
 
-test("a ceiling below half of the cache delays writes sooner", async () => {
+test("capping the cache below half of its size makes write throttling start earlier", async () => {
   const harness = await openFull();
   const { elasticCache, flusher } = harness.engine;
   await harness.run((tx) => {

@@ -21,7 +21,7 @@ async function load() {
   return { harness, readCount };
 }
 
-test("with ten bits for each record it has all that were added, and few others", () => {
+test("at ten bits per record, the filter of evicted keys has no false negatives and under 3 percent false positives", () => {
   const filter = new EvictedFilter(8192);
   const random = new Prng(1);
   const hashes = Array.from({ length: 6000 }, () => random.nextUint32());
@@ -30,12 +30,12 @@ test("with ten bits for each record it has all that were added, and few others",
   expect(hashes.filter((hash) => filter.mayHave(8, hash)).length).toBeLessThan(180);
 });
 
-test("a bulk load hardly reads the database", async () => {
+test("a bulk load of new keys causes almost no database reads", async () => {
   expect((await load()).readCount).toBeLessThan(20);
 });
 
-test.each(["as it is", "after a restart", "after it went back to its last flush"])(
-  "a slot finds every key %s",
+test.each(["as it is", "after a restart", "after a rollback to the last flush"])(
+  "a slot finds all its evicted keys %s",
   async (when) => {
     let { harness } = await load();
     if (when === "after a restart") harness = await harness.crash();

@@ -33,7 +33,7 @@ test.each([
   ["pushes and trims", [element(99), ...ELEMENTS.slice(0, -1)]],
   ["appends and cuts the start", [...ELEMENTS.slice(1), element(99)]],
   ["moves an element forward", ELEMENTS.toSpliced(50, 1).toSpliced(10, 0, element(50))],
-])("a write that %s stores no body, however the record was read", async (_, elements) => {
+])("a small edit of a large record does not rewrite the whole record: the edit %s", async (_, elements) => {
   for (const way of ["cached", "on this thread", "earlier", "on the pool"]) {
     let harness = await EngineHarness.open();
     await flushedBy(harness, ELEMENTS);
@@ -44,7 +44,7 @@ test.each([
   }
 });
 
-test("a record gets a new body when its changes reach an eighth, or when it has shrunk by a quarter", async () => {
+test("a large record is rewritten in full when its changes reach an eighth of its size, or it shrinks by a quarter", async () => {
   const harness = await EngineHarness.open();
   const withBodies: number[] = [];
   let elements = ELEMENTS;
@@ -56,7 +56,7 @@ test("a record gets a new body when its changes reach an eighth, or when it has 
   expect(await flushedBy(harness, elements.slice(0, 40))).toBeGreaterThan(4000);
 });
 
-test("a record that is read while a refused deletion may still appear gets a new body", async () => {
+test("an edit of a large record is stored intact even if an earlier, failed deletion reached the database", async () => {
   const harness = await EngineHarness.open();
   const { store, engine, space } = harness;
   await flushedBy(harness, ELEMENTS);
@@ -73,7 +73,7 @@ test("a record that is read while a refused deletion may still appear gets a new
   await expectStored(harness, ELEMENTS.with(3, element(99)));
 });
 
-test("the second job of a read waits while the database is opened again", async () => {
+test("a two-step read of a large record succeeds if the database is reopened between the steps", async () => {
   const first = await EngineHarness.open();
   await flushedBy(first, ELEMENTS);
   const harness = await first.restartOnSlowDisk();
@@ -112,7 +112,7 @@ test.each([
   [TINY_CACHE_BYTES, 1000],
   [64 * 1024 * 1024, 1],
 ])(
-  "edits survive flushes, full disks and crashes with a cache of %i bytes and reads of %i µs",
+  "edits of large records survive flushes, full disks and crashes: cache of %i bytes, reads of %i µs",
   async (cacheBytes, readUs) => {
     const events = fc.array(
       fc.oneof(

@@ -10,7 +10,7 @@ const KEY_COUNT = 6000;
 const textOf = (i: number): string => `${i}`.padEnd(450, ".");
 
 describe.each([
-  ["on this thread", 0],
+  ["on the main thread", 0],
   ["on the thread pool", 1000],
 ])("with reads %s", (_, latencyUs) => {
   /** A cold cache. `read` checks the values, and returns how many of them came from the database. */
@@ -33,7 +33,7 @@ describe.each([
     return { harness, read, diskReads };
   }
 
-  test("one pass over all keys leaves the working set in the cache, and reads each key once", async () => {
+  test("one pass over all keys does not evict the working set", async () => {
     const { read } = await open();
     for (let round = 0; round < 2; round++) await read(0, 400);
     await read(400, 1000);
@@ -42,7 +42,7 @@ describe.each([
     expect(await read(0, 400)).toBeLessThan(40);
   });
 
-  test("a write that follows a read finds the record in a full cache", async () => {
+  test("writing a recently read key needs no disk read, even if the cache is full", async () => {
     const { harness, read, diskReads } = await open();
     await read(1000, 2000);
     await read(0, 50);
@@ -53,14 +53,14 @@ describe.each([
     expect(await harness.run((tx) => readText(tx, "k7"))).toBe("new");
   });
 
-  test("a new working set gets into a full cache", async () => {
+  test("a new working set replaces the old one in a full cache", async () => {
     const { read } = await open();
     for (let round = 0; round < 3; round++) await read(1000, 1000);
     for (let round = 0; round < 4; round++) await read(0, 500);
     expect(await read(0, 500)).toBeLessThan(50);
   });
 
-  test("a Zipf load misses less than the 28 % that a plain second chance gives", async () => {
+  test("a Zipf workload has a miss rate below the 28 % of plain second-chance eviction", async () => {
     const { read } = await open();
     const random = new Prng(1);
     const zipf = () => Math.floor(KEY_COUNT ** (random.nextUint32() / 2 ** 32)) - 1;

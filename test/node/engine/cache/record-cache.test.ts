@@ -5,7 +5,7 @@ import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 const CACHE_BYTES = 2 * 1024 * 1024;
 
-test("a data set of many times the cache stays within it, whatever the sizes", async () => {
+test("the cache stays within its limit under a much larger data set with changing value sizes", async () => {
   const harness = await EngineHarness.open({
     engine: { cacheBytes: CACHE_BYTES, slotDirtyBytes: 100_000, dirtyLimitBytes: 400_000 },
   });
@@ -35,7 +35,7 @@ test("a data set of many times the cache stays within it, whatever the sizes", a
   await harness.close();
 });
 
-test("what is used stays, what is not goes", async () => {
+test("frequently read keys stay cached while 20,000 cold keys are written", async () => {
   const harness = await EngineHarness.open({ engine: { cacheBytes: CACHE_BYTES } });
   const write = (key: string) => harness.run((tx) => writeText(tx, key, "x".repeat(200)));
   for (let i = 0; i < 100; i++) await write(`hot ${i}`);

@@ -67,7 +67,7 @@ test("items never overlap, whatever is allocated, freed and compacted", () => {
   );
 });
 
-test("classes waste at most an eighth above 256 bytes, and fits() agrees with allocate()", () => {
+test("a size class wastes at most an eighth of an item larger than 256 bytes", () => {
   const slab = new Slab(CHUNK_BYTES);
   for (let sizeBytes = 1; sizeBytes <= 3000; sizeBytes += 7) {
     const ref = slab.allocate(sizeBytes);
@@ -79,7 +79,7 @@ test("classes waste at most an eighth above 256 bytes, and fits() agrees with al
   }
 });
 
-test("room of one size becomes room of another", () => {
+test("compaction releases the chunks of a size class that is mostly free", () => {
   const slab = new Slab(CHUNK_BYTES);
   const refs = Array.from({ length: 1000 }, () => slab.allocate(100));
   const usedBytes = slab.usedBytes;
@@ -89,7 +89,7 @@ test("room of one size becomes room of another", () => {
   expect(slab.usedBytes).toBeLessThan(usedBytes / 5);
 });
 
-test("a large item has a chunk of its own, given back when it is freed", () => {
+test("a large item gets its own chunk, which is released when the item is freed", () => {
   const slab = new Slab(CHUNK_BYTES);
   const ref = slab.allocate(1_000_001);
   expect(slab.usedBytes).toBe(1_000_016);
@@ -98,7 +98,7 @@ test("a large item has a chunk of its own, given back when it is freed", () => {
   expect(slab.usedBytes).toBe(0);
 });
 
-test("a cache of large items evicts before their chunks use up the slab's numbers", () => {
+test("a cache of large items evicts before the slab runs out of chunk ids", () => {
   const slab = new Slab(4096);
   const spaces = new Map();
   const cache = new RecordCache({ cacheBytes: 2 ** 40 }, { slab, dirty: new DirtyTracker(slab), spaces });

@@ -46,7 +46,7 @@ async function expireAll(harness: EngineHarness): Promise<void> {
 }
 
 for (const cacheBytes of [TINY_CACHE_BYTES, 1 << 26]) {
-  test(`removes what is due by the slot's time, and nothing else (cache of ${cacheBytes})`, async () => {
+  test(`the expirer removes exactly the keys that have expired by the slot's clock: cache of ${cacheBytes} bytes`, async () => {
     const harness = await EngineHarness.open({ engine: { cacheBytes } });
     harness.slowReads(1000);
     await harness.run((tx) => {
@@ -72,7 +72,7 @@ for (const cacheBytes of [TINY_CACHE_BYTES, 1 << 26]) {
   });
 }
 
-test("the index has one entry for each record that expires, however often that was changed", async () => {
+test("the expiry index has one entry per expiring key, however often the key's TTL changes", async () => {
   const step = fc.record({
     key: fc.constantFrom("a", "b", "c"),
     /** 0: no expiry; undefined: deleted. */
@@ -107,7 +107,7 @@ test("the index has one entry for each record that expires, however often that w
   );
 });
 
-test("removes what expires before its first flush, and what of it is frozen", async () => {
+test("the expirer removes keys that are not flushed yet, including keys in a pending flush", async () => {
   let ceiling = Number.POSITIVE_INFINITY;
   const harness = await EngineHarness.open({ deps: { ceilingOf: () => ceiling } });
   await harness.run((tx) => {
@@ -145,7 +145,7 @@ test("removes what expires before its first flush, and what of it is frozen", as
   await next.close();
 });
 
-test("the record decides, not the index", async () => {
+test("a stale entry in the expiry index does not remove a key whose TTL was extended or cleared", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => {
     for (const key of ["later", "never", "gone"]) writeExpiring(tx, key, { expireAtMs: 1000 });
@@ -167,7 +167,7 @@ test("the record decides, not the index", async () => {
   await harness.close();
 });
 
-test("a removal that was not flushed is repeated after a crash", async () => {
+test("an expired key is removed again after a crash if its removal was not flushed", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => writeExpiring(tx, "k", { expireAtMs: 1000 }));
   harness.space.advanceTime(2000);
@@ -181,7 +181,7 @@ test("a removal that was not flushed is repeated after a crash", async () => {
   await next.close();
 });
 
-test("the trees of an expired collection are collected", async () => {
+test("the pages of an expired collection are garbage-collected", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => {
     const trees = [tx.newTreeId(), tx.newTreeId()];
@@ -198,7 +198,7 @@ test("the trees of an expired collection are collected", async () => {
   await harness.close();
 });
 
-test("a slot that always has more due holds up no other", async () => {
+test("a slot with many expired keys does not delay expiry in other slots", async () => {
   const harness = await EngineHarness.open();
   const { engine, space } = harness;
   const other = engine.openSlot({ ...SLOT, slot: 1 }, 2);
@@ -219,7 +219,7 @@ test("a slot that always has more due holds up no other", async () => {
 });
 
 for (const when of ["while the index is read", "between two rounds"]) {
-  test(`finds what is flushed ${when} and lies before what was found there`, async () => {
+  test(`the expirer finds a key that is flushed at a position that its cursor has passed: flushed ${when}`, async () => {
     const harness = await EngineHarness.open();
     const { engine, store, space } = harness;
     const isBetween = when === "between two rounds";
@@ -254,7 +254,7 @@ async function openWithKeys(keyCount: number): Promise<EngineHarness> {
   return harness;
 }
 
-test("a stored key costs one delete in the index, and an unflushed key none", async () => {
+test("expiring a key deletes an entry of the expiry index only if the key was flushed", async () => {
   const harness = await openWithKeys(40);
   await harness.run((tx) => writeExpiring(tx, "unflushed", { expireAtMs: 1000 }));
   harness.space.advanceTime(2000);
@@ -263,7 +263,7 @@ test("a stored key costs one delete in the index, and an unflushed key none", as
   await harness.close();
 });
 
-test("a round does not chase keys that expire one by one, and reads few entries that are not due", async () => {
+test("an expiry round ends without chasing keys that expire while it runs", async () => {
   const harness = await openWithKeys(600);
   const { engine, space, store } = harness;
   const reads = vi.spyOn(store, "readRanges");
@@ -277,7 +277,7 @@ test("a round does not chase keys that expire one by one, and reads few entries 
   await harness.close();
 });
 
-test("a slot is searched again while another slot's backlog keeps the round going", async () => {
+test("the expirer revisits a slot while it is still working through another slot's expired keys", async () => {
   const harness = await openWithKeys(2500);
   const { engine, space, clock } = harness;
   const other = engine.openSlot({ ...SLOT, slot: 1 }, 2);
@@ -293,7 +293,7 @@ test("a slot is searched again while another slot's backlog keeps the round goin
   await harness.close();
 });
 
-test("a flush of later expiries keeps the cursor", async () => {
+test("flushing a key with a later expiry time does not reset the expirer's cursor", async () => {
   const harness = await openWithKeys(3);
   harness.space.advanceTime(2000);
   await harness.run((tx) => writeExpiring(tx, "later", { expireAtMs: 3000 }));
@@ -302,7 +302,7 @@ test("a flush of later expiries keeps the cursor", async () => {
   await harness.close();
 });
 
-test("a record that could not be read is removed once the disk has recovered", async () => {
+test("an expired key that could not be read is removed once the disk has recovered", async () => {
   const harness = await (await openWithKeys(1)).crash();
   harness.store.faults.onReadSync = () => {
     throw new OperatingError("StoreUnreadable", "I/O error");
@@ -317,7 +317,7 @@ test("a record that could not be read is removed once the disk has recovered", a
   await harness.close();
 });
 
-test("each key is reported once and leaves no entry, whatever happens during the expirer's reads", async () => {
+test("each expired key is reported exactly once, even with writes and flushes during the expirer's reads", async () => {
   const step = fc.record({
     keys: fc.uniqueArray(fc.nat(79), { maxLength: 60, size: "max" }),
     database: fc.nat(1),
@@ -364,7 +364,7 @@ test("each key is reported once and leaves no entry, whatever happens during the
   );
 });
 
-test("postponed fields are tried again in a slot whose keys expire all the time", async () => {
+test("a postponed removal of expired hash fields is retried even while other keys expire constantly", async () => {
   const harness = await EngineHarness.open();
   const { engine, space, clock, nowMs } = harness;
   await harness.run((tx) => {

@@ -17,7 +17,7 @@ function writeTree(tx: Transaction, pageCount: number): number {
   return tree;
 }
 
-test("a discarded tree is deleted in rounds, also after a crash in the middle", async () => {
+test("the incremental deletion of a discarded tree resumes after a crash", async () => {
   const harness = await EngineHarness.open();
   const tree = await harness.run((tx) => writeTree(tx, 6000));
   await harness.engine.flusher.flushAll();
@@ -48,7 +48,7 @@ test("pages of a tree that is discarded before its flush never reach the databas
   await harness.close();
 });
 
-test("FLUSHDB is immediate; its records are deleted from cache and database later", async () => {
+test("FLUSHDB takes effect immediately, and the old records are deleted in the background", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => {
     for (let i = 0; i < 1000; i++) writeText(tx, `k${i}`, "x");
@@ -64,7 +64,7 @@ test("FLUSHDB is immediate; its records are deleted from cache and database late
   await harness.close();
 });
 
-test("FLUSHDB: what the database is told of after a look at it is deleted too", async () => {
+test("records of a FLUSHDB are deleted even if the garbage collector ran before the FLUSHDB was persisted", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => writeText(tx, "k", "x"));
   await harness.engine.flusher.flushAll();
@@ -77,7 +77,7 @@ test("FLUSHDB: what the database is told of after a look at it is deleted too", 
   await harness.close();
 });
 
-test("a FLUSHDB that a full disk refused and has nevertheless, and that is replayed, leaves nothing behind", async () => {
+test("a replayed FLUSHDB leaks no records if its first batch was stored despite a disk-full error", async () => {
   const harness = await EngineHarness.open();
   const { engine, store, space } = harness;
   const write = () => harness.run((tx) => writeText(tx, "k", "x"));
@@ -99,7 +99,7 @@ test("a FLUSHDB that a full disk refused and has nevertheless, and that is repla
   await harness.close();
 });
 
-test("what fails while the database is closed is tried again", async () => {
+test("garbage collection that fails on a closed database is retried after it reopens", async () => {
   const harness = await EngineHarness.open();
   harness.engine.garbage.start();
   await harness.run((tx) => writeText(tx, "k", "x"));
@@ -115,7 +115,7 @@ test("what fails while the database is closed is tried again", async () => {
   await harness.close();
 });
 
-test("many small trees are deleted as fast as a large one", async () => {
+test("500 small discarded trees are all deleted within two seconds", async () => {
   const harness = await EngineHarness.open();
   const trees = await harness.run((tx) => Array.from({ length: 500 }, () => writeTree(tx, 3)));
   await harness.engine.flusher.flushAll();
@@ -131,7 +131,7 @@ test("many small trees are deleted as fast as a large one", async () => {
   await harness.close();
 });
 
-test("neither another slot nor what FLUSHDB left waits for a large tree, which is read once", async () => {
+test("deleting a large tree does not delay garbage collection in other slots", async () => {
   const harness = await EngineHarness.open();
   const { engine, space, store } = harness;
   const other = engine.openSlot({ ...SLOT, slot: 1 }, 2);
@@ -156,7 +156,7 @@ test("neither another slot nor what FLUSHDB left waits for a large tree, which i
   await harness.close();
 });
 
-test("a slot's size is that of what it holds, whatever was changed and dropped before a flush", async () => {
+test("a slot's size returns to zero if its only tree is edited and then discarded before a flush", async () => {
   const harness = await EngineHarness.open();
   for (let round = 0; round < 20; round++) {
     const tree = await harness.run((tx) => writeTree(tx, 10));
@@ -176,7 +176,7 @@ test("a slot's size is that of what it holds, whatever was changed and dropped b
   await next.close();
 });
 
-test("a crash while a tree is deleted leaves the slot's size as it is, and no page behind", async () => {
+test("a crash during the deletion of a tree keeps the slot's size correct and leaks no page", async () => {
   const harness = await EngineHarness.open();
   const write = vi.spyOn(harness.store, "write");
   const tree = await harness.run((tx) => writeTree(tx, 6000));
@@ -200,24 +200,28 @@ test("a crash while a tree is deleted leaves the slot's size as it is, and no pa
 test.each([
   [4, 0],
   [10, 1],
-])("a dropped slot of %i large pages is deleted whole, and compacted %i times", async (pageCount, compactCount) => {
-  const harness = await EngineHarness.open();
-  const { engine, space, store } = harness;
-  await harness.run((tx) => writeText(tx, "k", "x"));
-  await engine.flusher.flushAll();
-  const batch = store.newBatch();
-  for (let page = 1; page <= pageCount; page++) batch.put(pageKey(space.generation, 1, page), Buffer.alloc(1_500_000));
-  await store.write(batch, { sync: true });
-  const compact = vi.spyOn(store, "compact");
-  await engine.dropSlot(space.table, space.slot);
-  while (!(await engine.garbage.runRound()));
-  const range = generationRange(space.generation);
-  expect((await store.iterate(range).next(1)).length).toBe(0);
-  expect(compact.mock.calls).toEqual(new Array(compactCount).fill([range]));
-  await harness.close();
-});
+])(
+  "a dropped slot is deleted completely, and compacted only if it was large: %i pages, %i compactions",
+  async (pageCount, compactCount) => {
+    const harness = await EngineHarness.open();
+    const { engine, space, store } = harness;
+    await harness.run((tx) => writeText(tx, "k", "x"));
+    await engine.flusher.flushAll();
+    const batch = store.newBatch();
+    for (let page = 1; page <= pageCount; page++)
+      batch.put(pageKey(space.generation, 1, page), Buffer.alloc(1_500_000));
+    await store.write(batch, { sync: true });
+    const compact = vi.spyOn(store, "compact");
+    await engine.dropSlot(space.table, space.slot);
+    while (!(await engine.garbage.runRound()));
+    const range = generationRange(space.generation);
+    expect((await store.iterate(range).next(1)).length).toBe(0);
+    expect(compact.mock.calls).toEqual(new Array(compactCount).fill([range]));
+    await harness.close();
+  },
+);
 
-test("a generation that a copy waits for is deleted before an older one that was begun", async () => {
+test("obsolete data that blocks an incoming snapshot is deleted before older garbage", async () => {
   const harness = await EngineHarness.open();
   const { garbage, incoming } = harness.engine;
   const drop = async (pageCount: number): Promise<number> => {

@@ -50,29 +50,32 @@ test.each([
   [0, 1],
   [1, 0],
   [1, 2],
-])("database %i keeps all, and database %i leaves no record, page or expiry entry", async (kept, flushed) => {
-  const harness = await EngineHarness.open({ engine: { cacheBytes: TINY_CACHE_BYTES } });
-  await fill(harness, kept);
-  await harness.engine.flusher.flushAll();
-  const before = { keys: await storedKeys(harness), sizeBytes: harness.space.sizeBytes };
-  for (const isStored of [true, false, true]) {
-    await fill(harness, flushed);
-    if (isStored) await harness.engine.flusher.flushAll();
-    const { dirtyBytes } = harness.engine.stats;
-    await flush(harness, flushed);
-    expect(harness.engine.stats.dirtyBytes).toBe(dirtyBytes);
-    await harness.engine.keyspaces.runRound();
-  }
-  await collectAll(harness);
-  expect({ keys: await storedKeys(harness), sizeBytes: harness.space.sizeBytes }).toEqual(before);
-  expect([await countOf(harness, kept), await countOf(harness, flushed)]).toEqual([
-    [102, 50, 102],
-    [0, 0, 0],
-  ]);
-  expect([harness.space.keyCount, harness.space.expiringCount, harness.failures]).toEqual([102, 50, []]);
-});
+])(
+  "database %i is untouched when FLUSHDB deletes all records, pages and expiry entries of database %i",
+  async (kept, flushed) => {
+    const harness = await EngineHarness.open({ engine: { cacheBytes: TINY_CACHE_BYTES } });
+    await fill(harness, kept);
+    await harness.engine.flusher.flushAll();
+    const before = { keys: await storedKeys(harness), sizeBytes: harness.space.sizeBytes };
+    for (const isStored of [true, false, true]) {
+      await fill(harness, flushed);
+      if (isStored) await harness.engine.flusher.flushAll();
+      const { dirtyBytes } = harness.engine.stats;
+      await flush(harness, flushed);
+      expect(harness.engine.stats.dirtyBytes).toBe(dirtyBytes);
+      await harness.engine.keyspaces.runRound();
+    }
+    await collectAll(harness);
+    expect({ keys: await storedKeys(harness), sizeBytes: harness.space.sizeBytes }).toEqual(before);
+    expect([await countOf(harness, kept), await countOf(harness, flushed)]).toEqual([
+      [102, 50, 102],
+      [0, 0, 0],
+    ]);
+    expect([harness.space.keyCount, harness.space.expiringCount, harness.failures]).toEqual([102, 50, []]);
+  },
+);
 
-test("the work goes on after a crash, and a flush that is taken back loses nothing to the collector", async () => {
+test("the cleanup after FLUSHDB resumes after a crash, and deletes nothing if the FLUSHDB is rolled back", async () => {
   let harness = await EngineHarness.open();
   await fill(harness, 1);
   await harness.engine.flusher.flushAll();
@@ -91,7 +94,7 @@ test("the work goes on after a crash, and a flush that is taken back loses nothi
   expect(await storedKeys(harness)).toEqual([]);
 });
 
-test("a key space that belongs to a database again while its records are read is left alone", async () => {
+test("the collector deletes nothing if FLUSHDB is rolled back while it reads the records", async () => {
   const harness = await EngineHarness.open();
   await fill(harness, 1);
   await harness.engine.flusher.flushAll();
@@ -107,7 +110,7 @@ test("a key space that belongs to a database again while its records are read is
   expect(await countOf(harness, 1)).toEqual([102, 50, 102]);
 });
 
-test("much that was deleted is compacted once the database has the deletions", async () => {
+test("after a large FLUSHDB, the key range is compacted once the deletions are on disk", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => {
     tx.database = 3;
@@ -124,7 +127,7 @@ test("much that was deleted is compacted once the database has the deletions", a
   expect(compact.mock.calls).toEqual([[records], [bodyRange(records)]]);
 });
 
-test("a scan of a small database reads nothing of a large one", async () => {
+test("a scan of one numbered database reads no records of the others", async () => {
   const first = await EngineHarness.open();
   for (const database of [0, 2]) await fill(first, database, 300);
   await fill(first, 1, 3);
@@ -137,7 +140,7 @@ test("a scan of a small database reads nothing of a large one", async () => {
   );
 });
 
-test("the expirer names the database that a key is in by now, and none that was flushed", async () => {
+test("an expiry event names the key's database after SWAPDB, and is omitted after FLUSHDB", async () => {
   const harness = await EngineHarness.open();
   const { expirer, flusher } = harness.engine;
   const reported: string[] = [];
@@ -153,7 +156,7 @@ test("the expirer names the database that a key is in by now, and none that was 
   expect([await countOf(harness, 9), harness.space.expiringCount]).toEqual([[3, 0, 3], 0]);
 });
 
-test("FLUSHALL keeps the internal database, and changes the generation where that is empty", async () => {
+test("FLUSHALL keeps the keys of the internal database", async () => {
   const harness = await EngineHarness.open();
   await fill(harness, 4);
   const { generation } = harness.space;
@@ -169,7 +172,7 @@ test("FLUSHALL keeps the internal database, and changes the generation where tha
   expect(await harness.run((tx) => readText(tx, "library"))).toBeUndefined();
 });
 
-test("numbers of key spaces come round without meeting one that is in use", () => {
+test("key space numbers wrap around at 2^32 and skip the numbers in use", () => {
   const first = DatabaseMap.first({ keyCount: 0, expiringCount: 0 }).toRecord();
   const map = new DatabaseMap({ ...first, nextKeyspace: 2 ** 32 - 1 });
   const numbers = [0, 1, 2].map(() => {

@@ -68,7 +68,7 @@ test.each(seeds({ first: 1, count: 3 }))(
   },
 );
 
-test("a correction survives a restart, and keeps the writes that were not flushed yet", async () => {
+test("a corrected slot size survives a restart, and includes writes that were unflushed during the check", async () => {
   const commands = new EngineCommands(await EngineHarness.open({ engine }), dataCommands);
   await commands.call("SET", "a", "12345678");
   commands.harness.space.sizeBytes += 5000;
@@ -85,7 +85,7 @@ test.each([
   ["SADD", 1],
   ["RPUSH", 1],
 ])(
-  "what a deleted value of %s took is discounted at once, within a tenth, and in the end exactly",
+  "deleting a large collection immediately lowers usedBytes by its size, within 10 percent: %s",
   async (name, width) => {
     const commands = new EngineCommands(await EngineHarness.open({ engine }), dataCommands);
     await commands.call("SET", "kept", "v".repeat(300_000));
@@ -104,7 +104,7 @@ test.each([
   },
 );
 
-test("flushing many small keys does not hide the large values of another database", async () => {
+test("after FLUSHDB of many small keys, the size estimate still reflects a large value in another database", async () => {
   const commands = new EngineCommands(await EngineHarness.open({ engine }), dataCommands);
   await commands.call("SET", "kept", "v".repeat(300_000));
   const { space } = commands.harness;

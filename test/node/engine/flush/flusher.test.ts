@@ -31,7 +31,7 @@ async function tick(count: number): Promise<void> {
 const write = (key: string, bytes = 10) => harness.run((tx) => writeText(tx, key, "x".repeat(bytes)));
 const flushed = (space: SlotSpace = harness.space) => harness.engine.durableIndex(space);
 
-test("a slot is flushed by age", async () => {
+test("a slot is flushed when its oldest unflushed write reaches the age limit", async () => {
   await open();
   await write("a");
   await tick(AGE_TICKS - 1);
@@ -45,9 +45,9 @@ test("a slot is flushed by age", async () => {
 });
 
 test.each([
-  ["five times as long", 1, 5 * AGE_TICKS],
-  ["no longer once a recovery would have much to replay", 46, AGE_TICKS],
-])("a busy node lets a slot wait %s", async (_, writeCount, ticks) => {
+  ["by a factor of five", 1, 5 * AGE_TICKS],
+  ["unless a recovery would have too much to replay", 46, AGE_TICKS],
+])("a busy node extends the time until a slot is flushed %s", async (_, writeCount, ticks) => {
   await open({ engine: { slotDirtyBytes: 1e8, dirtyLimitBytes: 1e8 } });
   for (let i = 0; i < writeCount; i++) await write("a", 3e6);
   await tick(ticks - 1);
@@ -56,7 +56,7 @@ test.each([
   expect(flushed()).toBe(writeCount);
 });
 
-test("above 131,072 records that a recovery would read, a young slot is flushed and writes are slowed", async () => {
+test("more than 131,072 unflushed records trigger an early flush and throttle writes", async () => {
   const gate = Promise.withResolvers<void>();
   const engine = { cacheBytes: 1e8, slotDirtyBytes: 1e8, dirtyLimitBytes: 1e8 };
   await open({ engine, deps: { log: { syncExecuted: () => gate.promise } } });
@@ -88,7 +88,7 @@ test("a slot with many dirty bytes is flushed at once", async () => {
   expect(flushed()).toBe(2);
 });
 
-test("nothing is written before the log has it, and a refused append only puts it off", async () => {
+test("a flush waits for the log to be synced, and is retried if the log write fails", async () => {
   let gate = Promise.withResolvers<void>();
   await open({ deps: { log: { syncExecuted: () => gate.promise } } });
   await write("a");
@@ -104,7 +104,7 @@ test("nothing is written before the log has it, and a refused append only puts i
   expect(flushed()).toBe(1);
 });
 
-test("what the log refused is undone first, however much of it is due for the database", async () => {
+test("writes that the log refused are rolled back and not flushed, even above the slot's dirty limit", async () => {
   const refuse = async (): Promise<void> => {
     await new Promise((resolve) => setImmediate(resolve));
     throw new OperatingError("LogRefused", "the append failed");
@@ -116,7 +116,7 @@ test("what the log refused is undone first, however much of it is due for the da
   expect([flushed(), harness.engine.stats.dirtyBytes, harness.failures]).toEqual([0, 0, []]);
 });
 
-test("every batch is synced", async () => {
+test("every flushed batch is synced to disk", async () => {
   await open();
   for (const key of ["a", "b", "c"]) {
     await write(key);
@@ -126,7 +126,7 @@ test("every batch is synced", async () => {
   expect(harness.store.unsyncedBatchCount).toBe(0);
 });
 
-test("a ceiling holds a slot back, others not, until too much is dirty", async () => {
+test("a slot's flush waits for its followers until the slot has too many dirty bytes, without delaying other slots", async () => {
   let ceiling = 1;
   await open({ deps: { ceilingOf: (space) => (space.slot === SLOT.slot ? ceiling : Number.POSITIVE_INFINITY) } });
   const other = harness.engine.openSlot({ ...SLOT, slot: 9 }, 9);
@@ -149,7 +149,7 @@ test("a ceiling holds a slot back, others not, until too much is dirty", async (
   expect(flushed()).toBe(3);
 });
 
-test("neither pressure, a request nor a stop flushes beyond the commit index", async () => {
+test("a slot is never flushed beyond its commit index, even under memory pressure, on request or at shutdown", async () => {
   let commitIndex = 0;
   await open({ deps: { commitIndexOf: () => commitIndex } });
   await write("a", 90_000);
@@ -165,7 +165,7 @@ test("neither pressure, a request nor a stop flushes beyond the commit index", a
   expect(flushed()).toBe(1);
 });
 
-test("asked for, a slot that is held back is flushed with what changed since it was frozen", async () => {
+test("an explicit flush stores all of a slot's writes without waiting for its followers", async () => {
   await open({ deps: { ceilingOf: () => 0 } });
   const { flusher } = harness.engine;
   for (const flush of [() => flusher.flushAll(), () => flusher.flush(harness.space)]) {
@@ -183,7 +183,7 @@ test("asked for, a slot that is held back is flushed with what changed since it 
   }
 });
 
-test("a replay waits for a batch while too much is dirty, and not where none can be written", async () => {
+test("with too many dirty bytes, log replay waits for a flush, unless no flush is possible", async () => {
   const gate = Promise.withResolvers<void>();
   await open({ deps: { log: { syncExecuted: () => gate.promise } } });
   await write("a", 40_000);
@@ -205,7 +205,7 @@ test("a replay waits for a batch while too much is dirty, and not where none can
   expect([harness.engine.flusher.writeDelayMs() > 0, flushed()]).toEqual([true, 0]);
 });
 
-test("replays wait for the same batches, and for some only, however much clients keep dirty", async () => {
+test("concurrent log replays wait for a bounded number of flushes, even if clients keep writing", async () => {
   await open();
   let isKeptFull = true;
   const keepFull = async () => {
@@ -224,7 +224,7 @@ test("replays wait for the same batches, and for some only, however much clients
   await kept;
 });
 
-test("writes are slowed gradually from half of the dirty limit on", async () => {
+test("write throttling starts at half of the dirty limit and increases gradually", async () => {
   const gate = Promise.withResolvers<void>();
   await open({ deps: { log: { syncExecuted: () => gate.promise } } });
   const { flusher } = harness.engine;
@@ -243,7 +243,7 @@ test("writes are slowed gradually from half of the dirty limit on", async () => 
   expect(flusher.writeDelayMs()).toBe(0);
 });
 
-test("a full disk loses nothing, keeps reads going, and is left when there is room", async () => {
+test("on a full disk, unflushed writes stay readable, and are flushed once space is free", async () => {
   let hasRoom = false;
   const store = new MemoryStore({ capacityBytes: 400 });
   await open({ store, deps: { makeDiskRoom: () => hasRoom } });
@@ -264,7 +264,7 @@ test("a full disk loses nothing, keeps reads going, and is left when there is ro
   expect(harness.engine.stats.dirtyBytes).toBe(0);
 });
 
-test("a refused batch that may be in the database: it is not opened before a replay has got to where that was", async () => {
+test("after a failed batch that may have been stored, the database reopens only once replay has reached that batch", async () => {
   let hasRoom = false;
   await open({ deps: { makeDiskRoom: () => hasRoom } });
   const { store, engine, space } = harness;
@@ -283,7 +283,7 @@ test("a refused batch that may be in the database: it is not opened before a rep
   expect([engine.flusher.isFull, flushed(), engine.stats.dirtyBytes]).toEqual([false, 1, 0]);
 });
 
-test("a slot that goes back while the database could not be opened yet waits for that, and goes to what is there then", async () => {
+test("a slot's rollback waits until the database can be reopened, and then uses the stored state", async () => {
   await open();
   const { store, engine, space } = harness;
   const noRoom = () => Promise.reject(new OperatingError("StoreFull", "no room"));
@@ -307,7 +307,7 @@ test("a slot that goes back while the database could not be opened yet waits for
   expect([engine.flusher.isFull, space.appliedIndex, flushed()]).toEqual([false, 1, 1]);
 });
 
-test("any other failure of the database is fatal", async () => {
+test("a database write error other than a full disk is fatal", async () => {
   await open();
   harness.store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFailed", "broken"));
   await write("a");
@@ -316,7 +316,7 @@ test("any other failure of the database is fatal", async () => {
   await expect(harness.engine.flusher.flushAll()).rejects.toMatchObject({ code: "StoreFailed" });
 });
 
-test("a scan keeps its slot from being flushed by age for a while", async () => {
+test("a scan briefly postpones the age-based flush of its slot", async () => {
   await open();
   await write("a");
   await tick(AGE_TICKS);
@@ -332,7 +332,7 @@ test("a scan keeps its slot from being flushed by age for a while", async () => 
   expect(flushed()).toBe(2);
 });
 
-test("an idle cache comes down to its limit, though one flush gives up only a part", async () => {
+test("an idle cache that is still over its limit after a flush shrinks to the limit", async () => {
   const MIB = 1024 * 1024;
   await open({ engine: { cacheBytes: 4 * MIB, dirtyLimitBytes: 64 * MIB, slotDirtyBytes: 64 * MIB } });
   for (let batch = 0; batch < 150; batch++) {
@@ -346,7 +346,7 @@ test("an idle cache comes down to its limit, though one flush gives up only a pa
   expect(harness.engine.stats.cacheBytes).toBeLessThanOrEqual(4 * MIB);
 });
 
-test("what changes while a slot waits for its followers counts, copies too", async () => {
+test("a record that changes while its flush waits for followers counts twice towards the dirty bytes", async () => {
   await open({ deps: { ceilingOf: () => 0 }, engine: { slotDirtyBytes: 30_000 } });
   const { engine } = harness;
   await write("a", 9_000);

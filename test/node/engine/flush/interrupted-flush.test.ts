@@ -26,7 +26,7 @@ async function flushInterrupted(node: TestDataPlane, interrupt: () => void): Pro
   await node.plane.save().catch(() => undefined);
 }
 
-test("pages go with their entry when that is cut from the log after a crash", async () => {
+test("the pages of an interrupted flush are deleted if their log entry is truncated after the crash", async () => {
   const leader = await start();
   await leader.run(0, "SET", "kept", longText(4 * MIB));
   await leader.endTurn();
@@ -41,7 +41,7 @@ test("pages go with their entry when that is cut from the log after a crash", as
   expect([await countStored(follower), await follower.replica(0).digest()]).toEqual(before);
 });
 
-test("pages go with a slot that is dropped during its first flush", async () => {
+test("dropping a slot during its first flush deletes the pages that were already written", async () => {
   const node = await start();
   let dropped: Promise<void> | undefined;
   await flushInterrupted(node, () => {
@@ -51,7 +51,7 @@ test("pages go with a slot that is dropped during its first flush", async () => 
   expect(await countStored(node)).toBeLessThan(3);
 });
 
-test("a half-written log entry gives its room back before the database needs it to open", async () => {
+test("at startup, a half-written staging file is deleted before the database is opened", async () => {
   const node = await start();
   const staged = () => node.disk.files.list("/data/binlog").filter((name) => name.endsWith(".staged"));
   const run = new TestRun(node.replica(0).shard, ["SET", "large", longText(9 * MIB)]);

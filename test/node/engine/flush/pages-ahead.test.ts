@@ -5,7 +5,11 @@ import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plan
 const MIB = 1024 * 1024;
 const TEXT = Array.from({ length: 7000 }, (_, i) => `${i}`.padEnd(1024, "t")).join("");
 /** What the database has of the slot before the large value comes. */
-const BEFORE = { "no slot record": undefined, "another key": "other", "the value's first pages": "k" };
+const BEFORE = {
+  "the slot was never flushed": undefined,
+  "another key is already stored": "other",
+  "the value's first pages are already stored": "k",
+};
 
 function start(disk = new TestDisk()): Promise<TestDataPlane> {
   return new TestDataPlane(disk, { cacheBytes: 256 * MIB }).lead(1);
@@ -41,7 +45,7 @@ async function expectRecovery(dying: TestDataPlane): Promise<void> {
   expect([await countStored(node), node.fatals]).toEqual([2, []]);
 }
 
-test.each(Object.entries(BEFORE))("a large value is flushed in small batches beside %s", async (_, storedKey) => {
+test.each(Object.entries(BEFORE))("a large value is flushed in batches below 4 MiB: %s", async (_, storedKey) => {
   const node = await startWithDirtyValue(storedKey);
   const write = vi.spyOn(node.disk.store, "write");
   await node.plane.save();
@@ -50,7 +54,7 @@ test.each(Object.entries(BEFORE))("a large value is flushed in small batches bes
 });
 
 test.each(Object.entries(BEFORE))(
-  "a crash between its batches loses and leaks nothing beside %s",
+  "a crash between the batches of a large value loses no data and leaks no pages: %s",
   async (_, storedKey) => {
     const node = await startWithDirtyValue(storedKey);
     const { faults } = node.disk.store;
@@ -63,13 +67,16 @@ test.each(Object.entries(BEFORE))(
   },
 );
 
-test.each(["FLUSHDB", "DEL k"])("%s between its batches leaves none of its pages", async (line) => {
-  const node = await startWithDirtyValue("k");
-  let count = 0;
-  node.disk.store.faults.beforeWrite = async () => {
-    if (++count === 1) await node.run(0, ...line.split(" "));
-  };
-  await node.plane.save();
-  await collect(node);
-  expect([await countStored(node), node.plane.engine.stats.dirtyBytes, node.fatals]).toEqual([2, 0, []]);
-});
+test.each(["FLUSHDB", "DEL k"])(
+  "deleting a large value in the middle of its flush leaks no pages: %s",
+  async (line) => {
+    const node = await startWithDirtyValue("k");
+    let count = 0;
+    node.disk.store.faults.beforeWrite = async () => {
+      if (++count === 1) await node.run(0, ...line.split(" "));
+    };
+    await node.plane.save();
+    await collect(node);
+    expect([await countStored(node), node.plane.engine.stats.dirtyBytes, node.fatals]).toEqual([2, 0, []]);
+  },
+);

@@ -13,7 +13,7 @@ async function pass(harness: EngineHarness, ticks: number): Promise<void> {
   }
 }
 
-test("the last save is the time up to which the database has everything", async () => {
+test("the last-save time is the time up to which all writes are in the database", async () => {
   const harness = await EngineHarness.open(OPTIONS);
   const { engine, clock, space } = harness;
   const { saveTime } = engine.flusher;
@@ -39,7 +39,7 @@ test("the last save is the time up to which the database has everything", async 
   await engine.abandon();
 });
 
-test("a flush of all saves up to its call, though there is nothing to write", async () => {
+test("flushAll advances the last-save time even if there is nothing to write", async () => {
   const harness = await EngineHarness.open(OPTIONS);
   harness.clock.advance(5000);
   await harness.engine.flusher.flushAll();
@@ -47,7 +47,7 @@ test("a flush of all saves up to its call, though there is nothing to write", as
   await harness.engine.abandon();
 });
 
-test("what a full disk refused keeps the time back", async () => {
+test("the last-save time does not advance while a full disk blocks the flush", async () => {
   const harness = await EngineHarness.open({ ...OPTIONS, deps: { makeDiskRoom: () => false } });
   const { engine, clock } = harness;
   engine.flusher.start();

@@ -8,13 +8,13 @@ const whole = (text: string) => {
   return { buf, start: 0, end: buf.length };
 };
 
-test("a record's key is the documented example", () => {
+test("a record key is encoded as in the documented example", () => {
   expect(codec.recordKey({ generation: 7, keyspace: 0 }, 0x9d3c01f2, whole("a")).toString("hex")).toBe(
     "0000000000000007019d3c01f261",
   );
 });
 
-test("keys give back what they were made of", () => {
+test("each kind of database key parses back to its fields", () => {
   expect(codec.parseSlotKey(codec.slotKey(0xfffffffe, 16383))).toEqual({ table: 0xfffffffe, slot: 16383 });
   expect(codec.parseDroppedGenerationKey(codec.droppedGenerationKey(2 ** 40 + 5))).toBe(2 ** 40 + 5);
   expect(codec.parseDroppedTreeKey(codec.droppedTreeKey(9, 2 ** 47 + 3))).toBe(2 ** 47 + 3);
@@ -29,7 +29,7 @@ test("keys give back what they were made of", () => {
 const isWithin = (key: Buffer, range: { gte: Buffer; lt: Buffer }) =>
   Buffer.compare(key, range.gte) >= 0 && Buffer.compare(key, range.lt) < 0;
 
-test("a range holds its own keys and no others", () => {
+test("the range of a generation, a tree or a slot's records contains only its own keys", () => {
   const hash = fc.nat(0xffffffff);
   fc.assert(
     fc.property(
@@ -56,13 +56,13 @@ test("a range holds its own keys and no others", () => {
   expect(isWithin(codec.countersKey(), codec.slotKeyRange())).toBe(false);
 });
 
-test("the record of another key space, and its salted hash, are those of the documents", () => {
+test("a record key and its salted hash in key space 1 match the documented example", () => {
   const key = codec.recordKey({ generation: 7, keyspace: 1 }, 0x9d3c01f2, whole("a"));
   expect(key.toString("hex")).toBe("000000000000000705000000019d3c01f261");
   expect((0x9d3c01f2 ^ saltOf(1)) >>> 0).toBe(0x030b7843);
 });
 
-test("a record lies in the range of its key space alone, and gives that back", () => {
+test("a record key lies only in the range of its own key space", () => {
   const u32 = fc.oneof(fc.constantFrom(0, 1, 2, 0xffffffff), fc.nat(0xffffffff));
   fc.assert(
     fc.property(u32, u32, u32, (keyspace, other, hash) => {

@@ -14,7 +14,7 @@ const record: SlotRecord = {
   expiringCount: 14,
 };
 
-test("a slot record survives its encoding", () => {
+test("a slot record round-trips through encoding", () => {
   const bytes = encodeSlotRecord(record);
   expect(bytes.length).toBe(80);
   expect(bytes.toString("hex", 0, 24)).toBe("01000000fedcba9800000000000000020000000000000007");
@@ -22,7 +22,7 @@ test("a slot record survives its encoding", () => {
   expect(decodeSlotRecord(bytes)).toEqual(record);
 });
 
-test("another version or length is refused", () => {
+test("a slot record whose version or length is invalid is rejected", () => {
   const newer = encodeSlotRecord(record);
   newer[0] = 2;
   expect(() => decodeSlotRecord(newer)).toThrow(/version 2 .*newer version/);
@@ -31,7 +31,7 @@ test("another version or length is refused", () => {
 
 const databases = DatabaseMap.first({ keyCount: 5, expiringCount: 4 }).toRecord();
 
-test("a map of databases makes it version 3, with and without term ends", () => {
+test("a slot record with a database map is encoded as version 3, and round-trips", () => {
   const bytes = encodeSlotRecord({ ...record, databases });
   expect([bytes[0], bytes.length]).toEqual([3, 424]);
   expect(bytes.toString("hex", 80, 108)).toBe("00000011000000000000000000000005000000000000000400000001");
@@ -45,7 +45,7 @@ test("a map of databases makes it version 3, with and without term ends", () => 
   expect(() => decodeSlotRecord(bytes)).toThrow(/two databases one key space/);
 });
 
-test("a damaged record of version 3 is read or called corrupt", () => {
+test("decoding a damaged version 3 slot record throws no error other than StoreCorrupt", () => {
   fc.assert(
     fc.property(fc.nat(440), fc.nat(255), fc.nat(460), (at, byte, length) => {
       const bytes = Buffer.concat([encodeSlotRecord({ ...record, databases })], length < 230 ? 424 : length);

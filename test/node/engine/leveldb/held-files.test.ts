@@ -43,9 +43,9 @@ async function start(names: readonly string[], tableDescriptors: number) {
 }
 
 describe.runIf(canRun("tests of held files", existsSync(DESCRIPTORS) ? "" : "they need Linux's /proc"))(
-  "held files",
+  "keeping LevelDB's files open",
   () => {
-    test("a file that LevelDB deletes stays open until the next look, and its lock is never opened", async () => {
+    test("a data file that LevelDB deletes stays open until the next poll", async () => {
       const { directory, make, held, look } = await start(["000003.log", "000004.ldb", "LOCK", "LOG", "CURRENT"], 10);
       expect(held()).toEqual(["000003.log", "000004.ldb"]);
       rmSync(join(directory, "000003.log"));
@@ -55,7 +55,7 @@ describe.runIf(canRun("tests of held files", existsSync(DESCRIPTORS) ? "" : "the
       expect(held()).toEqual(["000004.ldb", "000005.log"]);
     });
 
-    test("the newest files get the descriptors that there are", async () => {
+    test("the newest files are kept open if there are too few file descriptors for all", async () => {
       const { make, held, look } = await start(["999998.ldb", "999999.ldb", "1000000.ldb"], 2);
       expect(held()).toEqual(["1000000.ldb", "999999.ldb"]);
       make("1000001.log");
@@ -66,12 +66,12 @@ describe.runIf(canRun("tests of held files", existsSync(DESCRIPTORS) ? "" : "the
     test.each([
       [1002, ["001001.ldb"]],
       [1004, []],
-    ])("of three descriptors, %i tables leave %j", async (length, expected) => {
+    ])("many SST files reduce a budget of three descriptors: with %i files, %j stay open", async (length, expected) => {
       const names = Array.from({ length }, (_, number) => `${`${number}`.padStart(6, "0")}.ldb`);
       expect((await start(names, 3)).held()).toEqual(expected);
     });
 
-    test("a stop in the middle of a look leaves nothing open and no timer", async () => {
+    test("stopping during a poll leaves no open file and no timer", async () => {
       const { service, clock, make, held } = await start(["000003.log"], 10);
       make("000004.ldb");
       clock.advance(1000);
@@ -79,7 +79,7 @@ describe.runIf(canRun("tests of held files", existsSync(DESCRIPTORS) ? "" : "the
       expect([held(), clock.pendingCount]).toEqual([[], 0]);
     });
 
-    test("a directory that is gone is no fault", async () => {
+    test("a poll of a deleted directory closes all files without an error", async () => {
       const { directory, held, look } = await start(["000003.log"], 10);
       rmSync(directory, { recursive: true });
       await look();

@@ -35,7 +35,7 @@ async function readPages(lastKey: number, limit: number): Promise<number> {
   return entries.length;
 }
 
-test("closed iterators do not keep their last slices", async () => {
+test("closed iterators do not retain the memory of their last batch", async () => {
   const collectYoung = heapCollector("young");
   const before = measureAnonymousBytes();
   // The slices are 240 MiB together.
@@ -46,7 +46,7 @@ test("closed iterators do not keep their last slices", async () => {
   expect(measureAnonymousBytes() - before).toBeLessThan(100 * MIB);
 });
 
-test("the slice that ends a range stays in the library, and is told", async () => {
+test("the final batch of a range, which the LevelDB binding retains, is reported as abandoned bytes", async () => {
   abandonedBytes = 0;
   await readPages(99, 60);
   expect(abandonedBytes).toBeLessThan(4 * PAGE_BYTES);

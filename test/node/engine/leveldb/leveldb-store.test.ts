@@ -24,7 +24,7 @@ const newLocation = () => join(root, String(count++));
 
 describeStore("LevelStore", async () => new LevelStore({ ...options, location: newLocation() }));
 
-test("a database in use is refused with the reason", async () => {
+test("opening a database that is already open fails with an explanation", async () => {
   const location = newLocation();
   const first = new LevelStore({ ...options, location });
   await first.open();
@@ -35,7 +35,7 @@ test("a database in use is refused with the reason", async () => {
   await first.close();
 });
 
-test("a database of LevelDB's own table size goes on with ours", async () => {
+test("a database that was written with LevelDB's default SST file size stays readable and writable", async () => {
   const location = newLocation();
   const bytes = { keyEncoding: "buffer", valueEncoding: "buffer" } as const;
   const keyOf = (i: number) => Buffer.from(`key ${i}`);
@@ -66,7 +66,7 @@ test("a database of LevelDB's own table size goes on with ours", async () => {
   await store.close();
 });
 
-test("a damaged database is refused as such", async () => {
+test("opening a database with a corrupt manifest fails with StoreCorrupt", async () => {
   const location = newLocation();
   const store = new LevelStore({ ...options, location });
   await store.open();
@@ -77,7 +77,7 @@ test("a damaged database is refused as such", async () => {
 });
 
 test.runIf(canMount())(
-  "after a full disk it takes nothing before it is opened anew: what it took is there then",
+  "after a disk-full error, LevelDB refuses writes until it is reopened, and keeps all acknowledged writes",
   async () => {
     const disk = new SmallDisk(newLocation(), 24);
     const store = new LevelStore({ ...options, location: join(disk.path, "database") });
@@ -113,13 +113,13 @@ test.runIf(canMount())(
   },
 );
 
-test("a closed store says so", async () => {
+test("operations on a closed store fail with an error", async () => {
   const store = new LevelStore({ ...options, location: newLocation() });
   expect(() => store.newBatch()).toThrow("is not open");
   await expect(store.getMany([Buffer.from("k")])).rejects.toMatchObject({ code: "StoreFailed" });
 });
 
-test("an open iterator or pin makes no new table keep old versions of a key, which reads could find instead of the newest", async () => {
+test("an open iterator or pin does not make compaction keep old versions of a key", async () => {
   const location = newLocation();
   const store = new LevelStore({ ...options, location });
   await store.open();

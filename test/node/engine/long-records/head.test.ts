@@ -22,12 +22,12 @@ function headAfter(body: Buffer, ...versions: Buffer[]): Buffer {
   return encodeHead(last, map);
 }
 
-test("a head with changes has the documented bytes", () => {
+test("the head of an edited long record is encoded as documented", () => {
   const head = headAfter(BODY, Buffer.concat([BODY, Buffer.from("y")]));
   expect(head.toString("hex", 9)).toBe("00001f421f4101000300031f3e01787879");
 });
 
-test("a head and the first body give the record after any edits, also where the bytes repeat", () => {
+test("joining the head with the original body rebuilds a long record after any sequence of edits", () => {
   const splice = fc.tuple(fc.nat(6000), fc.nat(200), fc.uint8Array({ maxLength: 200, size: "max", max: 3 }));
   const pattern = fc.uint8Array({ minLength: 1, maxLength: 900, size: "max", max: 3 });
   const writes = fc.array(fc.array(splice, { maxLength: 4 }), { maxLength: 6 });
@@ -45,7 +45,7 @@ test("a head and the first body give the record after any edits, also where the 
   fc.assert(property, { numRuns: budget(500) });
 });
 
-test("a head with wrong or missing bytes gives no record, or one of its stated length", () => {
+test("joinRecord with a corrupt head returns either undefined or a record of the length that the head states", () => {
   const whole = headAfter(BODY, Buffer.from(BODY).fill("y", 4000, 4010));
   const property = fc.property(fc.nat(whole.length - 1), fc.nat(255), fc.nat(2 * whole.length), (at, byte, end) => {
     const head = Buffer.from(whole)

@@ -29,7 +29,7 @@ const setList = (sizeBytes: number) => (tx: Transaction) =>
     sizeBytes,
   );
 
-test("records stay whole below level 6, and the directory's version rises once before the first head is written", async () => {
+test("long records are split only from feature level 6, and only after the directory's format version is raised", async () => {
   let level = 5;
   const events: string[] = [];
   const harness = await EngineHarness.open({ deps: { level: () => level, raiseVersion: () => events.push("raise") } });
@@ -43,14 +43,14 @@ test("records stay whole below level 6, and the directory's version rises once b
   expect(await flushAfter(harness, set("y".repeat(8000)))).toBe(0);
 });
 
-test("a long collection raises the version on a node that has not learned of level 6 yet", async () => {
+test("storing a long collection raises the directory's format version even on a node that is still at feature level 5", async () => {
   const raiseVersion = vi.fn();
   const harness = await EngineHarness.open({ deps: { level: () => 5, raiseVersion } });
   expect(await flushAfter(harness, setList(2049))).toBe(1);
   expect(raiseVersion).toHaveBeenCalledOnce();
 });
 
-test("no head is written while the disk has no room for the new version", async () => {
+test("no long record is written while a full disk prevents raising the directory's format version", async () => {
   const raiseVersion = vi.fn().mockImplementationOnce(() => {
     throw new OperatingError("StoreFull", "no room");
   });
@@ -66,7 +66,7 @@ test.each([
   ["becomes short", [set("a")], 0],
   ["becomes short and changes again", [set("a"), set("b".repeat(500)), remove, set("c")], 0],
   ["becomes short and long again", [remove, set("a"), set(`${LONG}y`)], 1],
-])("no lone body stays after a long record %s, cached or not", async (_, changes, count) => {
+])("no orphaned body remains after a long record %s", async (_, changes, count) => {
   for (const isCached of [true, false]) {
     const first = await EngineHarness.open();
     await flushAfter(first, set(LONG));
@@ -74,7 +74,7 @@ test.each([
   }
 });
 
-test("FLUSHDB after SWAPDB leaves only the bodies of the other database", async () => {
+test("FLUSHDB after SWAPDB deletes the long records of the flushed database only", async () => {
   const harness = await EngineHarness.open();
   const fill = (tx: Transaction) => {
     for (const [i, database] of [0, 1, 1].entries()) {
@@ -94,7 +94,7 @@ test("FLUSHDB after SWAPDB leaves only the bodies of the other database", async 
   expect(await flushAfter(harness)).toBe(1);
 });
 
-test("scans, samples and size checks need no body, and a read that misses one reports damage", async () => {
+test("a long record's missing body is reported as damage by a read, but does not affect scans, samples or size checks", async () => {
   const first = await EngineHarness.open();
   await flushAfter(first, set(LONG));
   const { store } = first;

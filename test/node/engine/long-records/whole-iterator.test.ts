@@ -20,14 +20,14 @@ import { countLongRecords } from "../../../support/storage/stored-halves.ts";
 const NAME = { buf: Buffer.from("a"), start: 0, end: 1 };
 const writer = new RecordWriter({ level: () => 6 });
 
-test("a head and the key of its body have the documented bytes", () => {
+test("a long record's head and the key of its body are encoded as documented", () => {
   const record = Buffer.concat([Buffer.of(1), Buffer.alloc(8000, "x")]);
   expect(encodeHead(record).toString("hex")).toBe("81787878787878787800001f41");
   const key = recordKey({ generation: 7, keyspace: 0 }, 0x9d3c01f2, NAME);
   expect(bodyKey(key).toString("hex")).toBe("000000000000000700019d3c01f261");
 });
 
-describe.each(["memory", "RocksDB", "LevelDB"] as const)("in %s", (engine) => {
+describe.each(["memory", "RocksDB", "LevelDB"] as const)("long records in the %s store", (engine) => {
   const folder = mkdtempSync(join(tmpdir(), "long-records-"));
   const store: Store = engine === "memory" ? new MemoryStore() : createDiskStore(engine, folder);
   let generation = 0;
@@ -62,7 +62,7 @@ describe.each(["memory", "RocksDB", "LevelDB"] as const)("in %s", (engine) => {
     return keys;
   }
 
-  test("point reads and iterators return whole records, among pages and long records of earlier releases", async () => {
+  test("point reads and iterators reassemble split records that lie among pages and unsplit records", async () => {
     const row = fc.record({
       form: fc.constantFrom("record", "record", "record", "earlier", "page", "absent"),
       keyspace: fc.nat(2),
@@ -112,14 +112,14 @@ describe.each(["memory", "RocksDB", "LevelDB"] as const)("in %s", (engine) => {
     await fc.assert(property, { numRuns: budget(15) });
   });
 
-  test("an iterator that may cut values keeps the bytes that were asked for", async () => {
+  test("an iterator with valueBytes returns at least that prefix of each value", async () => {
     await storeStrings([5, 500]);
     const iterator = store.iterate({ ...generationRange(generation), valueBytes: 21 });
     const values = (await iterator.next(9).finally(() => iterator.close())).map(({ value }) => value);
     expect(values).toEqual([Buffer.alloc(5, 1), Buffer.alloc(engine === "RocksDB" ? 21 : 500, 1)]);
   });
 
-  test("an iterator reports a record without its body as damage", async () => {
+  test("an iterator throws StoreCorrupt for a record whose body is missing", async () => {
     for (const position of [0, 2]) {
       const key = (await storeStrings([3000, 3000, 3000]))[position] as Buffer;
       const batch = store.newBatch();
@@ -136,12 +136,15 @@ describe.each(["memory", "RocksDB", "LevelDB"] as const)("in %s", (engine) => {
     ["only long records", (_: number) => 3000, { jobs: 100, keys: 200 }],
     ["one long record in a hundred", (i: number) => (i === 50 ? 3000 : 500), { jobs: 101, keys: 102 }],
     ["as many long records as short ones", (i: number) => (i % 2 ? 3000 : 500), { jobs: 100, keys: 200 }],
-  ])("a slot with %s learns which keys to look up", async (_, sizeOf, expected) => {
-    const keys = await storeStrings(Array.from({ length: 100 }, (_, i) => sizeOf(i)));
-    const space = { longReadShare: 0 };
-    for (const databaseKey of keys) await readWhole(store, [{ databaseKey, space }]);
-    const getMany = vi.fn(store.getMany.bind(store));
-    for (const databaseKey of keys) await readWhole({ getMany }, [{ databaseKey, space }]);
-    expect({ jobs: getMany.mock.calls.length, keys: getMany.mock.calls.flat(2).length }).toEqual(expected);
-  });
+  ])(
+    "reads fetch head and body together only in a slot where long records are common: %s",
+    async (_, sizeOf, expected) => {
+      const keys = await storeStrings(Array.from({ length: 100 }, (_, i) => sizeOf(i)));
+      const space = { longReadShare: 0 };
+      for (const databaseKey of keys) await readWhole(store, [{ databaseKey, space }]);
+      const getMany = vi.fn(store.getMany.bind(store));
+      for (const databaseKey of keys) await readWhole({ getMany }, [{ databaseKey, space }]);
+      expect({ jobs: getMany.mock.calls.length, keys: getMany.mock.calls.flat(2).length }).toEqual(expected);
+    },
+  );
 });

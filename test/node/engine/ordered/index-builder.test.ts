@@ -26,7 +26,7 @@ async function takeOneTurn({ engine }: EngineHarness): Promise<void> {
   await engine.indexBuilder.runRound(1);
 }
 
-test("an empty slot has its index at once, and stores nothing for it", async () => {
+test("the ordered index of an empty slot is ready immediately, without a flush", async () => {
   const harness = await EngineHarness.open();
   harness.engine.indexes.set(harness.space, true);
   expect([harness.space.hasKeyIndex, harness.space.indexedShare]).toEqual([true, 1]);
@@ -34,7 +34,7 @@ test("an empty slot has its index at once, and stores nothing for it", async () 
   expect(harness.engine.stats.flushes).toBe(0);
 });
 
-test("the stored bytes are those of the format's example", async () => {
+test("the ordered index is stored as in the documented example", async () => {
   const harness = await EngineHarness.open();
   const { engine, store, space } = harness;
   engine.indexes.set(space, true);
@@ -48,7 +48,7 @@ test("the stored bytes are those of the format's example", async () => {
   ]);
 });
 
-test("a build shows its progress, and goes on where it was after a loss of power", async () => {
+test("an index build resumes from its last progress after a power cut", async () => {
   const count = TURN.entryCount + 1000;
   const first = await openWith(count);
   const { sizeBytes } = first.space;
@@ -66,7 +66,7 @@ test("a build shows its progress, and goes on where it was after a loss of power
   expect([next.space.hasKeyIndex, next.space.sizeBytes]).toEqual([true, sizeBytes]);
 });
 
-test("the engine's own timers build the index, without waiting for the slot's usual flush", async () => {
+test("a running engine builds the index without waiting for the slot's age-based flush", async () => {
   const harness = await openWith(10, { engine: { ageTicks: 1000 } });
   harness.engine.start();
   harness.engine.indexes.set(harness.space, true);
@@ -78,7 +78,7 @@ test("the engine's own timers build the index, without waiting for the slot's us
   await harness.close();
 });
 
-test("an index that was off for a moment is removed before it is built again", async () => {
+test("an index that was briefly disabled is deleted and then rebuilt", async () => {
   const harness = await openWith(2);
   const { engine, space, store } = harness;
   engine.indexes.set(space, true);
@@ -93,7 +93,7 @@ test("an index that was off for a moment is removed before it is built again", a
   expect(await harness.run((tx) => scanInOrder(tx))).toEqual(["k1 1 0", "new 1 0"]);
 });
 
-test("an index is not trusted after a program that does not know it has flushed the slot", async () => {
+test("an index is discarded if a release without index support has flushed the slot", async () => {
   const first = await openWith(2);
   first.engine.indexes.set(first.space, true);
   await settle(first);
@@ -107,7 +107,7 @@ test("an index is not trusted after a program that does not know it has flushed 
   expect(await checkStoredIndex(next.store, SLOT)).toEqual({ phase: "none", entryCount: 0 });
 });
 
-test("a slot whose index state cannot be read opens, and builds its index again", async () => {
+test("an index is rebuilt if its stored state cannot be read", async () => {
   const first = await openWith(2);
   first.engine.indexes.set(first.space, true);
   await settle(first);
@@ -122,7 +122,7 @@ test("a slot whose index state cannot be read opens, and builds its index again"
   expect(await checkStoredIndex(next.store, SLOT)).toEqual({ phase: "complete", entryCount: 2 });
 });
 
-test("a key that changes while its flush is being written is in the next flush", async () => {
+test("a key that is deleted during a flush leaves the stored index with the next flush", async () => {
   const harness = await EngineHarness.open();
   const { engine, store, space } = harness;
   engine.indexes.set(space, true);
@@ -134,7 +134,7 @@ test("a key that changes while its flush is being written is in the next flush",
   expect(await checkStoredIndex(store, SLOT)).toEqual({ phase: "complete", entryCount: 0 });
 });
 
-test("an index that is switched off while its first flush is held back is removed after that", async () => {
+test("an index that is disabled while its first flush is pending is deleted after that flush", async () => {
   let ceiling = 0;
   const harness = await EngineHarness.open({ engine: { ageTicks: 0 }, deps: { ceilingOf: () => ceiling } });
   const { engine, store, space, clock } = harness;
@@ -150,7 +150,7 @@ test("an index that is switched off while its first flush is held back is remove
   await harness.close();
 });
 
-test("entries of a refused batch that reached the database after a revert are not trusted", async () => {
+test("the index ignores the entries of a rolled-back batch that was stored despite a disk-full error", async () => {
   const harness = await EngineHarness.open();
   const { engine, store, space } = harness;
   engine.indexes.set(space, true);
@@ -169,7 +169,7 @@ test("entries of a refused batch that reached the database after a revert are no
   expect(await harness.run((tx) => scanInOrder(tx))).toEqual(["kept 1 0"]);
 });
 
-test("no flush comes between a build's read and its write", async () => {
+test("a key that is deleted and flushed during a build step does not end up in the index", async () => {
   const harness = await openWith(1);
   const { engine, store, space } = harness;
   engine.indexes.set(space, true);
@@ -185,7 +185,7 @@ test("no flush comes between a build's read and its write", async () => {
   expect(await checkStoredIndex(store, SLOT)).toEqual({ phase: "complete", entryCount: 0 });
 });
 
-test("a build waits while the disk is low, and a removal does not", async () => {
+test("low disk space pauses an index build, but not the deletion of an index", async () => {
   let isLow = true;
   const harness = await openWith(2, { deps: { isDiskLow: () => isLow } });
   const { engine, space, store } = harness;
@@ -201,7 +201,7 @@ test("a build waits while the disk is low, and a removal does not", async () => 
   expect([space.index, store.getSync(indexStateKey(space.generation))]).toEqual([undefined, undefined]);
 });
 
-test("small slots share a batch", async () => {
+test("the index builds of small slots share write batches", async () => {
   const harness = await EngineHarness.open();
   const { engine, store } = harness;
   const spaces = Array.from({ length: 100 }, (_, slot) => engine.openSlot({ ...SLOT, slot }, slot + 1));
@@ -214,7 +214,7 @@ test("small slots share a batch", async () => {
   expect(writes).toHaveBeenCalledTimes(Math.ceil(spaces.length / TURN.slotCount));
 });
 
-test("a flush writes an entry once for each key that has changed its existence, type or expiry", async () => {
+test("a flush writes one index entry per new key, and none for a key that was only overwritten", async () => {
   const harness = await openWith(2);
   const { engine, space, store } = harness;
   engine.indexes.set(space, true);

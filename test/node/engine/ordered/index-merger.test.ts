@@ -50,54 +50,60 @@ function shrink(limits: { entryCount: number; blockCount: number }): void {
   });
 }
 
-test.each(seeds({ first: 1, count: 6 }))("scans are right after each step of a long merge, seed %i", async (seed) => {
-  const random = new Prng(seed);
-  shrink({ entryCount: 1 + random.nextBelow(5), blockCount: 1 + random.nextBelow(8) });
-  let harness = await open();
-  const model = new Set<string>();
-  let mostMerges = 0;
-  for (let round = 0; round < 150; round++) {
-    const from = random.nextBelow(300);
-    const written = Array.from({ length: random.nextBelow(12) }, () => nameOf(random.nextBelow(300)));
-    const deleted = random.nextBelow(3) === 0 ? names(from, random.nextBelow(25)) : [];
-    await flush(harness, round === 0 ? names(0, 300) : written, deleted);
-    for (const key of round === 0 ? names(0, 300) : written) model.add(key);
-    for (const key of deleted) model.delete(key);
-    await takeOneTurn(harness);
-    mostMerges = Math.max(mostMerges, harness.space.index?.merges.length ?? 0);
-    if (random.nextBelow(40) === 0) harness = await harness.crash();
-    const [gte, lt] = [nameOf(from), nameOf(from + random.nextBelow(100))];
-    const expected = [...model].filter((key) => key >= gte && key < lt).map((key) => `${key} 1 0`);
-    const span = { gte: Buffer.from(gte), lt: Buffer.from(lt), isReverse: round % 2 === 0, expectedCount: 1 };
-    const found = await harness.run((tx) => scanInOrder(tx, span));
-    assert.deepEqual(span.isReverse ? found.reverse() : found, expected.sort());
-    if (round % 10 === 0) await checkStoredIndex(harness.store, SLOT);
-  }
-  expect(mostMerges).toBeGreaterThan(0);
-  await mergeAll(harness);
-  expect(await checkStoredIndex(harness.store, SLOT)).toEqual({ phase: "complete", entryCount: model.size });
-});
+test.each(seeds({ first: 1, count: 6 }))(
+  "scans return the correct keys after each step of a long index merge: seed %i",
+  async (seed) => {
+    const random = new Prng(seed);
+    shrink({ entryCount: 1 + random.nextBelow(5), blockCount: 1 + random.nextBelow(8) });
+    let harness = await open();
+    const model = new Set<string>();
+    let mostMerges = 0;
+    for (let round = 0; round < 150; round++) {
+      const from = random.nextBelow(300);
+      const written = Array.from({ length: random.nextBelow(12) }, () => nameOf(random.nextBelow(300)));
+      const deleted = random.nextBelow(3) === 0 ? names(from, random.nextBelow(25)) : [];
+      await flush(harness, round === 0 ? names(0, 300) : written, deleted);
+      for (const key of round === 0 ? names(0, 300) : written) model.add(key);
+      for (const key of deleted) model.delete(key);
+      await takeOneTurn(harness);
+      mostMerges = Math.max(mostMerges, harness.space.index?.merges.length ?? 0);
+      if (random.nextBelow(40) === 0) harness = await harness.crash();
+      const [gte, lt] = [nameOf(from), nameOf(from + random.nextBelow(100))];
+      const expected = [...model].filter((key) => key >= gte && key < lt).map((key) => `${key} 1 0`);
+      const span = { gte: Buffer.from(gte), lt: Buffer.from(lt), isReverse: round % 2 === 0, expectedCount: 1 };
+      const found = await harness.run((tx) => scanInOrder(tx, span));
+      assert.deepEqual(span.isReverse ? found.reverse() : found, expected.sort());
+      if (round % 10 === 0) await checkStoredIndex(harness.store, SLOT);
+    }
+    expect(mostMerges).toBeGreaterThan(0);
+    await mergeAll(harness);
+    expect(await checkStoredIndex(harness.store, SLOT)).toEqual({ phase: "complete", entryCount: model.size });
+  },
+);
 
 test.each([
   { isWritten: true, runLimit: 10, rewriteLimit: 5 },
   { isWritten: false, runLimit: 3, rewriteLimit: 14 },
-])("a slot has few runs, and rewrites each key a few times: %o", async ({ isWritten, runLimit, rewriteLimit }) => {
-  const harness = await open();
-  let [mostRuns, mergedCount] = [0, 0];
-  for (let i = 0; i < 256; i++) {
-    await flush(harness, names(4 * i, 4));
-    if (isWritten) await harness.run((tx) => writeText(tx, nameOf(0), "again"));
-    const ids = new Set(harness.space.index?.runs.list.map(({ id }) => id));
-    await mergeAll(harness);
-    const runs = harness.space.index?.runs.list ?? [];
-    for (const { id, entryCount } of runs) if (!ids.has(id)) mergedCount += entryCount;
-    mostRuns = Math.max(mostRuns, runs.length);
-  }
-  expect(mostRuns).toBeLessThanOrEqual(runLimit);
-  expect(mergedCount / 1024).toBeLessThanOrEqual(rewriteLimit);
-});
+])(
+  "merging limits both the number of sorted runs and how often a key is rewritten: %o",
+  async ({ isWritten, runLimit, rewriteLimit }) => {
+    const harness = await open();
+    let [mostRuns, mergedCount] = [0, 0];
+    for (let i = 0; i < 256; i++) {
+      await flush(harness, names(4 * i, 4));
+      if (isWritten) await harness.run((tx) => writeText(tx, nameOf(0), "again"));
+      const ids = new Set(harness.space.index?.runs.list.map(({ id }) => id));
+      await mergeAll(harness);
+      const runs = harness.space.index?.runs.list ?? [];
+      for (const { id, entryCount } of runs) if (!ids.has(id)) mergedCount += entryCount;
+      mostRuns = Math.max(mostRuns, runs.length);
+    }
+    expect(mostRuns).toBeLessThanOrEqual(runLimit);
+    expect(mergedCount / 1024).toBeLessThanOrEqual(rewriteLimit);
+  },
+);
 
-test("later flushes are merged while a long merge is under way", async () => {
+test("newly flushed runs are merged while a long merge is still in progress", async () => {
   shrink({ entryCount: 4, blockCount: 4 });
   const harness = await open();
   for (let i = 0; i < 4; i++) await flush(harness, names(100 * i, 100));
@@ -109,7 +115,7 @@ test("later flushes are merged while a long merge is under way", async () => {
   expect(runSizes(harness)).toEqual([400, 4]);
 });
 
-test("deleted keys leave the index once they are most of it", async () => {
+test("a merge empties the index after all its keys are deleted", async () => {
   const harness = await open();
   await flush(harness, names(0, 100));
   await flush(harness, [], names(0, 100));
@@ -128,14 +134,14 @@ async function scanUntilMerge(harness: EngineHarness): Promise<number> {
   return scanCount;
 }
 
-test("runs are merged once scans have spent as much on them as that costs, the small ones first", async () => {
+test("sorted runs are merged, smallest first, once they have cost scans as much as the merge would cost", async () => {
   const harness = await open();
   for (const written of [names(0, 3000), names(3000, 300), names(3300, 30)]) await flush(harness, written);
   expect([await scanUntilMerge(harness), runSizes(harness)]).toEqual([2, [3000, 330]]);
   expect([await scanUntilMerge(harness), runSizes(harness)]).toEqual([27, [3330]]);
 });
 
-test("scans that pass deleted keys have them merged away sooner", async () => {
+test("scans that have to skip deleted keys trigger an earlier merge", async () => {
   const harness = await open();
   await flush(harness, names(0, 1000));
   await flush(harness, [], names(0, 120));
@@ -154,7 +160,7 @@ test("a scan reads again if a merge has moved its keys during the read", async (
   expect(runSizes(harness)).toEqual([4]);
 });
 
-test("a scan waits for a merge whose batch the database has, but has not confirmed", async () => {
+test("a scan returns all keys if it starts while a merge's write is stored but not yet acknowledged", async () => {
   const harness = await open();
   for (let i = 0; i < 4; i++) await flush(harness, [nameOf(i)]);
   const { store } = harness;
@@ -169,7 +175,7 @@ test("a scan waits for a merge whose batch the database has, but has not confirm
   expect(await scanned).toHaveLength(4);
 });
 
-test("an index is built again after a full disk has refused a merge", async () => {
+test("an index is rebuilt after a merge fails on a full disk", async () => {
   const harness = await open();
   for (let i = 0; i < 4; i++) await flush(harness, [nameOf(i)]);
   const { engine, store, space } = harness;
@@ -186,7 +192,7 @@ test("an index is built again after a full disk has refused a merge", async () =
   expect(await checkStoredIndex(store, SLOT)).toEqual({ phase: "complete", entryCount: 4 });
 });
 
-test("a flush that was held back does not store the runs as they were before a refused merge", async () => {
+test("a delayed flush does not store an outdated list of runs after a merge has failed", async () => {
   let ceiling = Number.POSITIVE_INFINITY;
   const harness = await open({ engine: { ageTicks: 0 }, deps: { ceilingOf: () => ceiling } });
   for (let i = 0; i < 4; i++) await flush(harness, [nameOf(i)]);
@@ -206,7 +212,7 @@ test("a flush that was held back does not store the runs as they were before a r
   await harness.close();
 });
 
-test("while the disk is low, only a slot with very many runs is merged", async () => {
+test("with low disk space, an index is merged only once it has more than 32 runs", async () => {
   const harness = await open({ deps: { isDiskLow: () => true } });
   const counts = [];
   for (let i = 0; i < 33; i++) {

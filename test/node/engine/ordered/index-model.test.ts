@@ -115,7 +115,7 @@ class IndexScenario {
   }
 }
 
-test("the index agrees with a model and with the stored records, through builds, removals and crashes", async () => {
+test("the ordered index matches a reference model and the stored records through builds, deletions and crashes", async () => {
   vi.spyOn(BLOCK, "entryCount", "get").mockReturnValue(2);
   onTestFinished(() => void vi.restoreAllMocks());
   const writes = fc.array(

@@ -19,7 +19,7 @@ function runsOf(block: KeyBlock): string[][] {
   return runs;
 }
 
-test("keys are found despite equal hashes, and lie in sorted runs whatever their lengths and zeros", () => {
+test("a KeyBlock finds and sorts its keys correctly despite hash collisions, zero bytes and long prefixes", () => {
   const tail = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 6 });
   const text = fc.tuple(fc.constantFrom(0, 125, 128), tail).map(([length, end]) => "k".repeat(length) + end);
   const keys = fc.array(fc.tuple(fc.constantFrom(0, 1, 2 ** 32 - 1), text), { maxLength: 300, size: "max" });
@@ -40,7 +40,7 @@ test("keys are found despite equal hashes, and lie in sorted runs whatever their
   fc.assert(property, { numRuns: budget(20) });
 });
 
-test("no run grows beyond 16,384 keys, and a block fills up", () => {
+test("a full KeyBlock consists of four sorted runs of 16,384 keys", () => {
   const block = new KeyBlock();
   for (let i = 0; !block.isFull; i++) block.add(hashed(0, `${Math.imul(i, 0x9e3779b1) >>> 0}`, i));
   const runs = runsOf(block);

@@ -34,7 +34,7 @@ function attempt({ engine }: EngineHarness, space: SlotSpace): Promise<void> | u
   }
 }
 
-test("a prefix reads two blocks of a run, in one trip", async () => {
+test("a scan of a narrow prefix reads only two index blocks, in one database call", async () => {
   const harness = await openFlushed(names(2000));
   const reads = vi.spyOn(harness.store, "readRanges");
   const span = { ...ALL_KEYS, gte: Buffer.from("k0123"), lt: Buffer.from("k0124") };
@@ -42,7 +42,7 @@ test("a prefix reads two blocks of a run, in one trip", async () => {
   expect(reads.mock.settledResults.map(({ value }) => value[0].count)).toEqual([2]);
 });
 
-test("the seeks of many slots share a trip, and slots without stored keys need none", async () => {
+test("concurrent scans of many slots share one database call, which omits slots without stored keys", async () => {
   const harness = await EngineHarness.open();
   const spaces = Array.from({ length: 30 }, (_, slot) => harness.engine.openSlot({ ...SLOT, slot }, slot + 1));
   for (const space of spaces) harness.engine.indexes.set(space, true);
@@ -56,7 +56,7 @@ test("the seeks of many slots share a trip, and slots without stored keys need n
   expect(spaces.filter((space) => attempt(harness, space) !== undefined)).toEqual([]);
 });
 
-test("flushes during the read and after it do not make a scan read again", async () => {
+test("a scan does not reread the index because of flushes during or after its read", async () => {
   const harness = await openFlushed(["a", "b", "c"]);
   const flushChange = async (gone: string, added: string) => {
     await harness.run((tx) => [deleteText(tx, gone), writeText(tx, added, "v")]);
@@ -71,7 +71,7 @@ test("flushes during the read and after it do not make a scan read again", async
   expect(harness.engine.stats.indexReads).toBe(1);
 });
 
-test("a piece is let go after a few flushes, and after a while without any", async () => {
+test("index entries that were loaded for a scan are released after three flushes or a few idle seconds", async () => {
   const harness = await openFlushed(["a"]);
   const { engine, clock } = harness;
   await attempt(harness, harness.space);
@@ -90,7 +90,7 @@ test("a piece is let go after a few flushes, and after a while without any", asy
 });
 
 test.each([false, true])(
-  "a long run of deleted keys takes several calls and few reads (reverse: %s)",
+  "a scan skips 5,000 deleted keys in many short steps but only five reads: reverse %s",
   async (isReverse) => {
     const keys = names(5001);
     const harness = await openFlushed(keys);
@@ -116,7 +116,7 @@ test.each([false, true])(
   },
 );
 
-test("a large overlay is sorted over several calls", async () => {
+test("a scan sorts a transaction's 3,000 uncommitted keys over several steps", async () => {
   const harness = await openFlushed([]);
   await harness.run((tx) => {
     for (const key of names(3000).reverse()) writeText(tx, key, "v");
@@ -125,14 +125,14 @@ test("a large overlay is sorted over several calls", async () => {
   });
 });
 
-test("a piece of the longest keys is limited by its bytes", async () => {
+test("a scan of maximum-length keys loads only a few keys at a time", async () => {
   const harness = await openFlushed(names(12).map((name) => name.padEnd(MAX_USER_KEY_BYTES, "x")));
   await harness.run((tx) => tx.scanKeys(ALL_KEYS, () => false));
   expect(harness.engine.stats.indexPieceBytes).toBeLessThan(6 * MAX_USER_KEY_BYTES);
   expect(await harness.run((tx) => scanInOrder(tx).length)).toBe(12);
 });
 
-test("a lasting transaction sees its own keys and those that are flushed while it is open", async () => {
+test("a scan in a long-running transaction sees its own writes and keys that are flushed meanwhile", async () => {
   const harness = await openFlushed(["b"]);
   await harness.run((tx) => writeText(tx, "c", "v"));
   const tx = harness.engine.beginLasting(harness.space, 1, 1);

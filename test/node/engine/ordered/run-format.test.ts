@@ -46,16 +46,16 @@ const run = fc
   .uniqueArray(entry, { selector: ({ name }) => name, maxLength: 30, size: "max" })
   .map((entries) => entries.map((one) => ({ ...one })).sort((a, b) => (a.name < b.name ? -1 : 1)));
 
-test("a run is read as it was written", () => {
+test("a sorted run of index entries round-trips through encoding", () => {
   fc.assert(fc.property(run, (entries) => void expect(read(write(entries))).toEqual(entries)));
 });
 
-test("blocks of short keys stay out of RocksDB's blob files", () => {
+test("index blocks of short keys stay below RocksDB's blob threshold of 2 KiB", () => {
   const entries = Array.from({ length: 1000 }, (_, i) => ({ name: `${1e4 + i}`.padEnd(60, "x"), type: 1, endMs: i }));
   expect(Math.max(...write(entries).map(({ length }) => length))).toBeLessThan(2048);
 });
 
-test("any bytes give entries, or the error for damaged data", () => {
+test("decoding random bytes as an index block throws no error other than StoreCorrupt", () => {
   const bytes = fc.array(fc.oneof(fc.nat(3), fc.nat(255)), { maxLength: 40 });
   const property = fc.property(bytes, (block) => {
     try {
@@ -67,7 +67,7 @@ test("any bytes give entries, or the error for damaged data", () => {
   fc.assert(property, { numRuns: budget(2000) });
 });
 
-test("keys that descend are damage in stored blocks, and a broken invariant in a writer", () => {
+test("both the reader and the writer of index blocks reject keys in descending order", () => {
   const [high, low] = ["pppp2", "pppp1"].map((name) => ({ name, type: 1, endMs: 0 })) as [Entry, Entry];
   expect(() => read([...write([high]), ...write([low])])).toThrow("a block of an ordered index is damaged");
   expect(() => write([high, low])).toThrow("the keys of a run ascend");

@@ -23,24 +23,24 @@ function keep(...ranges: readonly LoadedRange[]): LoadedRanges {
   return kept;
 }
 
-test("a range that reached its limit is whole up to its last hash", () => {
+test("a range read that hit its limit covers only the hashes below its last hash", () => {
   const range = rangeOf(5, [5, 7, 9], 3);
   expect(rangePiece(range, 5)).toEqual({ pack: range.pack, from: 0, endHash: 9 });
   expect(rangePiece(range, 6).from).toBe(1);
   expect([4, 5, 8, 9].map((hash) => keep(range).find(from(hash)) === range)).toEqual([false, true, true, false]);
 });
 
-test("a range that ended before its limit is whole to the end", () => {
+test("a range read that ended before its limit covers all remaining hashes", () => {
   const range = rangeOf(5, [5, 7], 3);
   expect(rangePiece(range, 8)).toEqual({ pack: range.pack, from: 2, endHash: HASHES });
   expect(keep(range).find(from(0xffffffff))).toBe(range);
 });
 
-test("no range at all stands for an empty database", () => {
+test("rangePiece treats an undefined range as an empty database", () => {
   expect(rangePiece(undefined, 3)).toMatchObject({ pack: { count: 0 }, from: 0, endHash: HASHES });
 });
 
-test("of several pieces the one that reaches farthest serves; the latest stay, and no more than there is room for", () => {
+test("the cache of loaded ranges returns the range that reaches farthest, and evicts the oldest when it is full", () => {
   const far = rangeOf(5, [5, 7, 100], 3);
   const near = rangeOf(6, [7, 8], 2);
   const kept = keep(far, near);

@@ -5,7 +5,7 @@ import { type PendingRead, PendingReads } from "../../../../node/engine/reads/pe
 /** All keys fall into two buckets, and some share a whole hash. */
 const entryOf = (key: number) => ({ hash: (key % 2) + 2 ** 20 * (key % 3), databaseKey: Buffer.from(`k${key}`) });
 
-test("finds exactly the reads that were added and not removed", () => {
+test("PendingReads finds exactly the reads that were added and not removed", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(11), { minLength: 1, maxLength: 60 }), (toggled) => {
       const pending = new PendingReads<PendingRead>();

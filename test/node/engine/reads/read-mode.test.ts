@@ -13,7 +13,7 @@ function after(mode: ReadMode, sampleUs: number, count: number): ReadMode {
   return next;
 }
 
-test("fast reads stay synchronous, slow ones go to the pool, and come back only when clearly fast", () => {
+test("reads move to the thread pool when they get slow, and move back only when they are clearly fast again", () => {
   const fast = after(FIRST_READ_MODE, 6, 1000);
   expect(fast.isAsynchronous).toBe(false);
   const slow = after(fast, 1000, 10);
@@ -23,11 +23,11 @@ test("fast reads stay synchronous, slow ones go to the pool, and come back only 
   expect(after(slow, 20, 100).isAsynchronous).toBe(false);
 });
 
-test("three reads that took very long change nothing", () => {
+test("three very slow reads are not enough to move reads to the thread pool", () => {
   expect(after(after(FIRST_READ_MODE, 6, 100), 50_000, 3).isAsynchronous).toBe(false);
 });
 
-test("reads that only queue behind those of the pool come back, and those of a slow disk do not", () => {
+test("reads return to the main thread if their latency comes from a busy pool, but not if the disk is slow", () => {
   const beside = (sampleUs: number) =>
     Array.from({ length: 200 }).reduce<ReadMode>(
       (mode) => nextReadMode(mode, sampleUs, { isPoolBusy: true }),
@@ -40,12 +40,15 @@ test.each([
   { latencyUs: 100, idle: 6, busy: 15 },
   { latencyUs: 300, idle: 1, busy: 5 },
   { latencyUs: 1000, idle: 1, busy: 1 },
-])("with reads of $latencyUs µs, only a busy thread makes larger jobs", ({ latencyUs, idle, busy }) => {
-  const mode = after(FIRST_READ_MODE, latencyUs, 1000);
-  expect([keysPerPoolRead(mode, 30), keysPerPoolRead(mode, 510)]).toEqual([idle, busy]);
-});
+])(
+  "a busy main thread puts more keys into each pool job, unless reads are very slow: $latencyUs µs per read",
+  ({ latencyUs, idle, busy }) => {
+    const mode = after(FIRST_READ_MODE, latencyUs, 1000);
+    expect([keysPerPoolRead(mode, 30), keysPerPoolRead(mode, 510)]).toEqual([idle, busy]);
+  },
+);
 
-test("reads of 30 µs overlap only if they are of pages or large values", () => {
+test("reads that take 30 µs run in parallel only if the values are large", () => {
   const read = (sizeBytes: number) =>
     Array.from({ length: 100 }).reduce<ReadMode>((mode) => nextReadMode(mode, 30, { sizeBytes }), FIRST_READ_MODE);
   expect([500, 3000].map(read).map(shouldOverlap)).toEqual([false, true]);

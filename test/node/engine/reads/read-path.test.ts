@@ -21,7 +21,7 @@ function readPathOver({ store, clock }: EngineHarness): { reads: ReadPath; dirty
   };
 }
 
-test("the flusher holds a slot back until its records are read for a scan, however long that takes", async () => {
+test("a slot's flush stays postponed after a scan's read, however long the read took", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => writeText(tx, "a", "1"));
   await harness.engine.flusher.flushAll();
@@ -33,7 +33,7 @@ test("the flusher holds a slot back until its records are read for a scan, howev
   expect(harness.space.holdUntilTick).toBeGreaterThan(dirty.tick);
 });
 
-test("a scan that reads while a full disk's database is closed and opened anew goes on after that", async () => {
+test("a scan completes if the database is reopened after a disk-full error during its read", async () => {
   const before = await EngineHarness.open();
   await before.run((tx) => writeText(tx, "a", "1"));
   await before.engine.flusher.flushAll();
@@ -56,7 +56,7 @@ test.each([
   ["the page cache", 10, { alone: 0, together: 0 }],
   ["a local SSD", 100, { alone: 0, together: 16 }],
   ["a cloud disk", 1000, { alone: 20, together: 20 }],
-])("of twenty reads from %s, the pool takes those that gain by it", async (_, latencyUs, expected) => {
+])("reads go to the thread pool only when that is faster: %s", async (_, latencyUs, expected) => {
   const harness = await EngineHarness.open();
   const { reads } = readPathOver(harness);
   harness.slowReads(latencyUs);
@@ -67,7 +67,7 @@ test.each([
   expect(counts).toEqual(expected);
 });
 
-test("a scan that expects many records reads them at its first miss", async () => {
+test("a scan that expects 1,000 records loads them all at its first cache miss", async () => {
   const first = await EngineHarness.open();
   await first.run((tx) => {
     for (let i = 0; i < 1000; i++) writeText(tx, `key ${i}`, "x");

@@ -7,7 +7,7 @@ import { View } from "../../../../node/engine/transaction.ts";
 
 const bytes = fc.uint8Array({ maxLength: 80 }).map((array) => Buffer.from(array));
 
-test("keys and the heads of values are as they were added, and found by hash", () => {
+test("a RecordPack returns each record's key and value prefix, and finds records by hash", () => {
   const record = fc.record({ hash: fc.nat(50), key: bytes, value: bytes });
   fc.assert(
     fc.property(fc.array(record, { maxLength: 200 }), fc.nat(51), (records, from) => {

@@ -26,7 +26,7 @@ async function start() {
 
 const setField = (key: string, atMs: number) => ["HSETEX", key, "PXAT", String(atMs), "FIELDS", "1", "f", "v"];
 
-test("every key with an expiry is found, whatever was written into the stretches that earlier samples have passed", async () => {
+test("the sampler finds every key with a TTL, including keys written into ranges that it has already passed", async () => {
   const { send, sample, flush } = await start();
   const random = new Prng(seedOr(1));
   const drawTime = () => SOON_MS + random.nextBelow(200);
@@ -51,7 +51,7 @@ test("every key with an expiry is found, whatever was written into the stretches
   }
 });
 
-test("hashes with expiring fields are read once, and not again after a flush", async () => {
+test("the sampler does not reread hashes with expiring fields after a flush", async () => {
   const { send, sample, store, flush } = await start();
   const set = (key: string, atMs: number) => ["SET", key, "v", "PXAT", String(atMs)];
   await send([...Array.from({ length: 2000 }, (_, i) => setField(`h${i}`, SOON_MS + i)), set("late", SOON_MS + 9000)]);
@@ -64,7 +64,7 @@ test("hashes with expiring fields are read once, and not again after a flush", a
   expect(getMany.mock.calls.flat(2).length).toBe(3);
 });
 
-test("one key with an expiry is found among many that are not flushed yet", async () => {
+test("the sampler finds the only key with a TTL among 17,000 unflushed keys", async () => {
   const { send, sample } = await start();
   await send([
     ["EVAL", "redis.call('SET', 'one', 'v', 'EX', 1000) for i = 1, 17000 do redis.call('SET', i, 'v') end", "0"],

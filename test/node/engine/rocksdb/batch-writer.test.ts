@@ -39,7 +39,7 @@ async function countFound(store: RocksStore, batchCount: number): Promise<number
 }
 
 test.each(["ends", "fails"])(
-  "a batch is staged during a sync, and waits with its commit until that %s",
+  "a batch is prepared during a WAL sync, but is not committed before the sync %s",
   async (end) => {
     const { Database, constants } = loadBinding();
     const database = new Database();
@@ -70,7 +70,7 @@ test.each([
   ["cur-size-all-mem-tables", 2 * SMALL_TUNING.memtableBytes, true],
   ["actual-delayed-write-rate", 1000, true],
   ["is-write-stopped", 1, true],
-])("a commit leaves the thread only if it may stall: %s is %d", async (property, value, leavesThread) => {
+])("a commit moves to another thread only if RocksDB may stall it: %s is %d", async (property, value, leavesThread) => {
   const database = new (loadBinding().Database)();
   database.open(newLocation(), nativeOptions(SMALL_TUNING, { maxOpenFiles: 20, filterBits: 10 }));
   onTestFinished(() => database.close());
@@ -95,7 +95,7 @@ test.each([
 });
 
 test.runIf(canMount())(
-  "batches in flight that fill the disk fail with StoreFull, and the earlier ones stay",
+  "when concurrent batches fill the disk, the later ones fail with StoreFull and the earlier ones are kept",
   async () => {
     const disk = new SmallDisk(newLocation(), 24);
     onTestFinished(() => disk.remove());
@@ -117,7 +117,7 @@ test.runIf(canMount())(
   },
 );
 
-test("after a kill with batches in flight, the database opens with all that had ended", async () => {
+test("after a kill with batches in flight, the database has every acknowledged batch", async () => {
   const location = newLocation();
   const program = `
     import { RocksStore } from ${JSON.stringify(join(import.meta.dirname, "../../../../node/engine/rocksdb/rocksdb-store.ts"))};

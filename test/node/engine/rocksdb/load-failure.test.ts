@@ -14,7 +14,7 @@ test.each([
   ["/lib64/libstdc++.so.6: version `GLIBCXX_3.4.30' not found (required by a.node)", /GCC 12.*RHEL 9.*LD_LIBRARY_PATH/],
   ["Error loading shared library libstdc++.so.6: No such file or directory", /libstdc\+\+ of GCC 12/],
   ["/lib64/libc.so.6: version `GLIBC_2.34' not found (required by a.node)", /glibc 2\.34 or later; upgrade/],
-])("the linker's message %j gets its remedy, whichever package is the installed one", (text, remedy) => {
+])("a failure to load RocksDB is explained with the linker's message and a remedy: %j", (text, remedy) => {
   for (const errors of [
     [linkerError(text), missing],
     [missing, linkerError(text)],
@@ -24,13 +24,16 @@ test.each([
   }
 });
 
-test("without any package, the remedy is the installation", () => {
+test("if no native package is installed, the error points to --omit=optional", () => {
   expect(explainLoadFailure("linux-x64", [missing, missing])).toMatch(/^[^\n]*--omit=optional[^\n]*$/);
 });
 
-test.runIf(existsSync(BINARY))("the binary needs the library versions that the message and the manual name", () => {
-  const text = readFileSync(BINARY, "latin1");
-  const newest = (pattern: RegExp) =>
-    [...new Set(text.match(pattern))].sort((a, b) => a.localeCompare(b, "en", { numeric: true })).at(-1);
-  expect({ libstdcxx: newest(/GLIBCXX_[\d.]+/g), glibc: newest(/GLIBC_[\d.]+/g) }).toEqual(NEEDED_VERSIONS);
-});
+test.runIf(existsSync(BINARY))(
+  "NEEDED_VERSIONS matches the glibc and libstdc++ versions that the RocksDB binary requires",
+  () => {
+    const text = readFileSync(BINARY, "latin1");
+    const newest = (pattern: RegExp) =>
+      [...new Set(text.match(pattern))].sort((a, b) => a.localeCompare(b, "en", { numeric: true })).at(-1);
+    expect({ libstdcxx: newest(/GLIBCXX_[\d.]+/g), glibc: newest(/GLIBC_[\d.]+/g) }).toEqual(NEEDED_VERSIONS);
+  },
+);

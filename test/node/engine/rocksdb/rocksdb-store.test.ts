@@ -30,7 +30,7 @@ async function opened(location: string, tuning: RocksTuning = SMALL_TUNING) {
 describeStore("RocksStore", async () => new RocksStore({ location: newLocation(), tuning: SMALL_TUNING }));
 
 test.runIf(canMount())(
-  "after a full disk it takes nothing until it is opened again, and keeps what it took",
+  "after a disk-full error, RocksDB refuses writes until it is reopened, and keeps all acknowledged writes",
   async () => {
     const disk = new SmallDisk(newLocation(), 24);
     onTestFinished(() => disk.remove());
@@ -50,7 +50,7 @@ test.runIf(canMount())(
   },
 );
 
-test.runIf(canMount())("a compaction that fills the disk is an error, and loses nothing", async () => {
+test.runIf(canMount())("a compaction that fills the disk fails with StoreFull and loses no data", async () => {
   const disk = new SmallDisk(newLocation(), 32);
   onTestFinished(() => disk.remove());
   const store = await opened(join(disk.path, "database"));
@@ -72,7 +72,7 @@ test.runIf(canMount())("a compaction that fills the disk is an error, and loses 
   expect(await store.getMany(written.map(([key]) => key))).toEqual(written.map(([, value]) => value));
 });
 
-test("the room for a compaction covers the oldest quarter of the blob files, which can hold nearly all bytes", async () => {
+test("the disk space reserved for compaction suffices even if the oldest blob file holds nearly all data", async () => {
   const location = newLocation();
   const store = await opened(location, { ...SMALL_TUNING, memtableBytes: 64 * 1024 * 1024 });
   for (const [at, length] of [1000, 1, 1, 1].entries()) {
@@ -89,14 +89,14 @@ test("the room for a compaction covers the oldest quarter of the blob files, whi
   expect(reservedBytes / writtenBytes).toBeCloseTo(1, 1);
 });
 
-test("a range's size is its share of the files", async () => {
+test("approximateSize estimates the bytes that a key range occupies on disk", async () => {
   const store = await opened(newLocation());
   await putAll(store, entries(0, 8000, 500));
   await store.compact(ALL_KEYS);
   expect((await store.approximateSize({ gte: keyOf(0), lt: keyOf(2000) })) / 1_000_000).toBeCloseTo(1, 0);
 });
 
-test("indexes that outgrow their memory ask for one reopening, which keeps fewer files open", async () => {
+test("the store asks to be reopened once when its SST indexes exceed their memory budget", async () => {
   const store = await opened(newLocation(), { ...SMALL_TUNING, indexBytes: 30_000 });
   expect(await store.indexUse()).toMatchObject({ needsReopening: false });
   await putAll(store, entries(0, 12_000, 500));
@@ -108,7 +108,7 @@ test("indexes that outgrow their memory ask for one reopening, which keeps fewer
   expect([presentBytes > 30_000, needsReopening]).toEqual([true, false]);
 });
 
-test("a database that is short of memory halves its filters, and then does without them", async () => {
+test("a database that is short of memory first halves its Bloom filters, and then disables them", async () => {
   const location = newLocation();
   const useWithin = async (indexBytes: number, work?: (store: RocksStore) => Promise<void>) => {
     const store = await opened(location, { ...SMALL_TUNING, indexBytes });
@@ -133,7 +133,7 @@ test("a database that is short of memory halves its filters, and then does witho
 test.each([
   ["SST", /\.sst$/, 250],
   ["blob", /\.blob$/, 2500],
-])("%s files get another compression when they are rewritten, and can be changed back", async (_, pattern, size) => {
+])("a full compaction converts %s files from lz4 to zstd and back", async (_, pattern, size) => {
   const location = newLocation();
   // LZ4 finds no repeats in hex digits, and zstd halves them.
   const written = entries(0, 200, size).map(([key, value]) => [key, Buffer.from(value.toString("hex"))] as const);
@@ -149,7 +149,7 @@ test.each([
   expect(shares.map((share) => Math.round(2 * share) / 2)).toEqual([1, 0.5, 1]);
 });
 
-test("damage that a compaction meets stops writes, and closing the database keeps its files", async () => {
+test("corruption found by a compaction stops writes, but the intact data stays readable after reopening", async () => {
   const location = newLocation();
   const store = await opened(location);
   await putAll(store, entries(0, 1000, 500));

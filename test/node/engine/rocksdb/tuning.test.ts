@@ -21,18 +21,18 @@ const totalsOf = (fileCount: number, filterBits: number) => ({
 });
 
 test.each([
-  ["indexes that fit are limited by descriptors", 70, 10, [960, 10]],
-  ["near the limit, new files get smaller filters", 90, 10, [960, 5]],
-  ["smaller filters stay where full ones would not fit", 140, 5, [960, 5]],
-  ["filters are dropped before any file is closed", 140, 10, [960, 0]],
-  ["dropped filters do not count", 260, 10, [960, 0]],
-  ["indexes that do not fit are limited by memory", 1000, 10, [256, 0]],
+  ["if the SST indexes fit in memory, only file descriptors limit the open files", 70, 10, [960, 10]],
+  ["near the memory limit, new files get smaller Bloom filters", 90, 10, [960, 5]],
+  ["Bloom filters stay small if full-size filters would not fit", 140, 5, [960, 5]],
+  ["Bloom filters are disabled before the number of open files is reduced", 140, 10, [960, 0]],
+  ["disabled Bloom filters do not count towards the memory limit", 260, 10, [960, 0]],
+  ["if the SST indexes do not fit in memory, fewer files stay open", 1000, 10, [256, 0]],
 ])("%s", (_, fileCount, writtenBits, expected) => {
   const { maxOpenFiles, filterBits } = fitOpenFiles(tuning, totalsOf(fileCount, writtenBits), allOpenFiles(tuning));
   expect([filesOf(maxOpenFiles), filterBits]).toEqual(expected);
 });
 
-test("a growing database is reopened once for each step, and a shrinking one gets its files and filters back", () => {
+test("a database is reopened only at a few size thresholds, to adjust its open files and Bloom filters", () => {
   let [files, totals] = [allOpenFiles(tuning), totalsOf(0, 10)];
   const reopenings: number[][] = [];
   const rising = Array.from({ length: 900 }, (_, index) => index + 1);

@@ -67,7 +67,7 @@ describe.each(STORAGE_ENGINES)("%s", (engine) => {
     await expect(createDiskStore(engine, location).open()).rejects.toMatchObject(refusal);
   });
 
-  test("a flipped bit in the length of the last record is not taken for an incomplete write", async () => {
+  test("a flipped bit in the last record's length is not mistaken for an incomplete write", async () => {
     const { location, log } = await crashed(engine);
     const lengthAt = statSync(log).size - (statSync(log).size % 32_768) + 4;
     for (let bit = 0; bit < 16; bit++) {
@@ -77,7 +77,7 @@ describe.each(STORAGE_ENGINES)("%s", (engine) => {
     }
   });
 
-  test("a log that ends anywhere, or whose last batch has a hole, is no damage, and opens without that batch", async () => {
+  test("a write-ahead log that is truncated, or has a hole in its last batch, does not count as corrupt", async () => {
     const { location, log } = await crashed(engine);
     const whole = readFileSync(log);
     for (let run = 0; run < budget(100); run++) {
@@ -95,7 +95,7 @@ describe.each(STORAGE_ENGINES)("%s", (engine) => {
     await store.close();
   });
 
-  test("after a flipped bit in an SST or blob file, the check fails or all values are right", async () => {
+  test("a flipped bit in an SST or blob file is either detected or changes no value", async () => {
     const outcomes = { found: 0, harmless: 0 };
     for (let run = 0; run < budget(16); run++) {
       // RocksDB's block cache outlives a database, so a file that was read before would not be read again.

@@ -6,7 +6,7 @@ const bytes = fc
   .tuple(fc.nat(255), fc.oneof(fc.nat(20), fc.nat(70_000)))
   .map(([fill, length]) => Buffer.alloc(length, fill));
 
-test("puts and deletes of any size come back in their order, also after a move to another thread", () => {
+test("a packed batch unpacks to the same puts and deletes in order, after its buffers are transferred", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(bytes, fc.option(bytes, { nil: undefined }))), (operations) => {
       const batch = new PackedBatch();
@@ -23,7 +23,7 @@ test("puts and deletes of any size come back in their order, also after a move t
   );
 });
 
-test("its bytes are those of the example", () => {
+test("a packed batch is encoded as in the documented example", () => {
   const batch = new PackedBatch();
   batch.put(Buffer.from("k"), Buffer.from("vv"));
   expect(Buffer.concat(batch.take()).toString("hex")).toBe("01000000020000006b7676");

@@ -20,33 +20,36 @@ function newDirectory(): string {
   return path;
 }
 
-test.each(STORAGE_ENGINES)("%s counts compactions and stalls, and goes on after it is opened again", async (engine) => {
-  const location = newDirectory();
-  const tuning = { ...SMALL_TUNING, memtableBytes: 64 * 1024 };
-  const store = engine === "RocksDB" ? new RocksStore({ location, tuning }) : new LevelStore({ location, ...tuning });
-  await store.open();
-  onTestFinished(() => store.close());
-  expect(await store.statistics()).toEqual(NO_STATISTICS);
-  // Each batch fills a memtable, so the writes outrun the flushes.
-  const overload = async () => {
-    for (let round = 0; round < 20; round++) {
-      const batch = store.newBatch();
-      for (let i = 0; i < 70; i++) batch.put(randomBytes(8), randomBytes(1000));
-      await store.write(batch, { sync: false });
+test.each(STORAGE_ENGINES)(
+  "%s counts compactions and write stalls, and keeps the counts when it is reopened",
+  async (engine) => {
+    const location = newDirectory();
+    const tuning = { ...SMALL_TUNING, memtableBytes: 64 * 1024 };
+    const store = engine === "RocksDB" ? new RocksStore({ location, tuning }) : new LevelStore({ location, ...tuning });
+    await store.open();
+    onTestFinished(() => store.close());
+    expect(await store.statistics()).toEqual(NO_STATISTICS);
+    // Each batch fills a memtable, so the writes outrun the flushes.
+    const overload = async () => {
+      for (let round = 0; round < 20; round++) {
+        const batch = store.newBatch();
+        for (let i = 0; i < 70; i++) batch.put(randomBytes(8), randomBytes(1000));
+        await store.write(batch, { sync: false });
+      }
+      const { compactionCount, compactionMs, stallCount, stallMs } = await store.statistics();
+      return Math.min(compactionCount, compactionMs, stallCount, stallMs) > 0;
+    };
+    await waitFor(overload, { what: "a compaction and a stall" });
+    const before = await store.statistics();
+    await store.close();
+    await expect(store.statistics()).rejects.toMatchObject({ code: "StoreFailed" });
+    await store.open();
+    const after = await store.statistics();
+    for (const name of ["compactionCount", "compactionMs", "stallCount", "stallMs"] as const) {
+      expect(after[name]).toBeGreaterThanOrEqual(before[name]);
     }
-    const { compactionCount, compactionMs, stallCount, stallMs } = await store.statistics();
-    return Math.min(compactionCount, compactionMs, stallCount, stallMs) > 0;
-  };
-  await waitFor(overload, { what: "a compaction and a stall" });
-  const before = await store.statistics();
-  await store.close();
-  await expect(store.statistics()).rejects.toMatchObject({ code: "StoreFailed" });
-  await store.open();
-  const after = await store.statistics();
-  for (const name of ["compactionCount", "compactionMs", "stallCount", "stallMs"] as const) {
-    expect(after[name]).toBeGreaterThanOrEqual(before[name]);
-  }
-});
+  },
+);
 
 const CF_STATS = `
 Priority    Files   Size     Score Comp(sec) CompMergeCPU(sec) Comp(cnt) Avg(sec)
@@ -57,12 +60,12 @@ Write Stall (count): memtable-limit-stops: 1, total-delays: 3, total-stops: 1
 `;
 const DB_STATS = "Cumulative stall: 01:02:3.004 H:M:S, 2.7 percent\nInterval stall: 00:00:9.000 H:M:S, 2.7 percent\n";
 
-test("RocksDB's flushes are no compactions, and its delays and stops are both stalls", () => {
+test("parseStatistics does not count flushes as compactions, and counts both write delays and stops as stalls", () => {
   const expected = { compactionCount: 6, compactionMs: 3250, stallCount: 4, stallMs: 3_723_004 };
   expect(parseStatistics(CF_STATS, DB_STATS)).toEqual(expected);
 });
 
-test("a damaged text of RocksDB still gives numbers", () => {
+test("parseStatistics returns finite, non-negative numbers for garbled input", () => {
   const damaged = (text: string) =>
     fc
       .tuple(fc.nat(text.length), fc.nat(30), fc.string())
@@ -88,7 +91,7 @@ ${"x".repeat(70_000)}
 2026/02/01-00:00:00.000000 7f3c compacted to: files[ 0 2 0 0 0 0 0 ]
 `;
 
-test("LevelDB's log gives the same figures however much of a line was written at each reading", async () => {
+test("statistics from LevelDB's LOG file are correct even if it is read while a line is half written", async () => {
   const location = newDirectory();
   const cut = fc.oneof(fc.nat(200), fc.integer({ min: 70_000, max: LEVEL_LOG.length }));
   await fc.assert(

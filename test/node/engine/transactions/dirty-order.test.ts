@@ -7,7 +7,7 @@ import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 const STRING_HEAD = Buffer.of(1);
 
 test.each(seeds({ first: 1, count: 1 }))(
-  "a walk sees each record once, while several blocks of records are dirty and writes go on (seed %i)",
+  "a scan returns each record once despite many unflushed records and concurrent writes: seed %i",
   async (seed) => {
     const random = new Prng(seed);
     const harness = await EngineHarness.open();

@@ -29,7 +29,7 @@ function missed(attempt: () => unknown): void {
   expect(thrown).toBe(MISS);
 }
 
-test("what was missed is loaded, once", async () => {
+test("load() fetches a missed record exactly once", async () => {
   const { misses, loads } = record();
   const { space } = await EngineHarness.open();
   const nothing = Buffer.alloc(0);
@@ -39,14 +39,14 @@ test("what was missed is loaded, once", async () => {
   expect(() => misses.load()).toThrow("something was missed");
 });
 
-test("nothing is missed once reads are made here", () => {
+test("a read does not raise a cache miss once synchronous reads are forced", () => {
   const { misses } = record();
   expect(misses.mustMiss(Buffer.of(1))).toBe(true);
   misses.isForcedSync = true;
   expect([misses.mustMiss(Buffer.of(1)), misses.count]).toEqual([false, 2]);
 });
 
-test("a scan that needs more than the last piece gets a larger one, and a walk that goes on a middling one", async () => {
+test("a scan loads a larger batch of records when its previous batch was not enough", async () => {
   const { misses, loads, ranges } = record();
   const { space } = await EngineHarness.open();
   expect(misses.rangeFrom({ space, keyspace: 0, fromHash: 5 })).toBeUndefined();
@@ -74,7 +74,7 @@ test("a scan that needs more than the last piece gets a larger one, and a walk t
   ]);
 });
 
-test("a long piece goes once its scan is through, but not while the command wants more", async () => {
+test("a large batch of scanned records is released after the scan, unless the command is about to be retried", async () => {
   const { misses, ranges } = record();
   const { space } = await EngineHarness.open();
   space.isComplete = false;

@@ -16,7 +16,7 @@ describeTransaction("OverlayTransaction, with a tiny cache and slow reads,", asy
   return harness;
 });
 
-test("touched keys and FLUSHDB are known before the commit", async () => {
+test("a transaction reports its written keys and flushed databases before it commits", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => writeText(tx, "old", "1"));
   const tx = harness.engine.begin(harness.space, 1, 1);
@@ -33,7 +33,7 @@ test("touched keys and FLUSHDB are known before the commit", async () => {
   expect(await harness.run((next) => readText(next, "old"))).toBe("1");
 });
 
-test("a read of an absent key in a new data set asks no database", async () => {
+test("reading a missing key in a new slot does not read the database", async () => {
   let reads = 0;
   const harness = await EngineHarness.open();
   harness.store.faults.onReadSync = () => reads++;
@@ -50,7 +50,7 @@ test("a read of an absent key in a new data set asks no database", async () => {
   expect(reads).toBe(0);
 });
 
-test("a commit that fails half way ends the node before anything of it is flushed", async () => {
+test("a commit that fails halfway is fatal for the node, and none of its writes is flushed", async () => {
   const harness = await EngineHarness.open();
   const tx = harness.engine.begin(harness.space, 1, 1);
   for (const key of ["a", "b"]) writeText(tx, key, "1");
@@ -69,7 +69,7 @@ test("a commit that fails half way ends the node before anything of it is flushe
   await again.close();
 });
 
-test("a rollback that fails ends the node", async () => {
+test("a failed rollback is fatal for the node", async () => {
   const harness = await EngineHarness.open();
   await harness.run((tx) => writeText(tx, "a", "1"));
   await harness.engine.flusher.flushAll();

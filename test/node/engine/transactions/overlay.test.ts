@@ -18,19 +18,22 @@ class CountingOverlay extends Overlay {
 
 const TREES = 1000;
 
-test.each(["without pages", "with pages of each"])("discarding many trees %s looks at each entry once", (what) => {
-  const overlay = new CountingOverlay();
-  const key = Buffer.from("key");
-  for (let tree = 1; tree <= TREES; tree++) {
-    overlay.addRecord(tree, key, 0, key.length);
-    if (what !== "without pages") overlay.addPage(tree, 1);
-  }
-  overlay.visitCount = 0;
-  for (let tree = 1; tree <= TREES; tree++) overlay.discardTree(tree);
-  expect(overlay.visitCount).toBeLessThanOrEqual(overlay.count);
-});
+test.each(["without pages", "with one page per tree"])(
+  "discarding many trees visits each overlay entry at most once: %s",
+  (what) => {
+    const overlay = new CountingOverlay();
+    const key = Buffer.from("key");
+    for (let tree = 1; tree <= TREES; tree++) {
+      overlay.addRecord(tree, key, 0, key.length);
+      if (what !== "without pages") overlay.addPage(tree, 1);
+    }
+    overlay.visitCount = 0;
+    for (let tree = 1; tree <= TREES; tree++) overlay.discardTree(tree);
+    expect(overlay.visitCount).toBeLessThanOrEqual(overlay.count);
+  },
+);
 
-test("a discarded tree's pages are void, whenever they were added, and no others", () => {
+test("discarding a tree invalidates all of its pages in the overlay, and no others", () => {
   const overlay = new Overlay();
   const add = (tree: number, page: number) => {
     overlay.addPage(tree, page).state = OVERLAY_WRITTEN;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { PageBuffers } from "../../../../node/engine/transactions/page-buffers.ts";
 
-test("buffers of one transaction are apart, and the next transaction has the same ones", () => {
+test("page buffers are distinct within a transaction, and are reused by the next transaction", () => {
   const buffers = new PageBuffers();
   const first = Array.from({ length: 100 }, () => buffers.take(3000));
   expect(new Set(first.map((buffer) => buffer.buffer)).size).toBe(100);
@@ -11,7 +11,7 @@ test("buffers of one transaction are apart, and the next transaction has the sam
   expect(buffers.take(10_000).length).toBe(10_000);
 });
 
-test("a large transaction has the buffers of the one before, up to 16 MiB", () => {
+test("a large transaction reuses about 16 MiB of the previous transaction's page buffers", () => {
   const buffers = new PageBuffers();
   const takeMany = () => Array.from({ length: 4200 }, () => buffers.take(100));
   const first = new Set(takeMany());

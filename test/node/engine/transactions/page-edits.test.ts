@@ -34,7 +34,7 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom("freeze" as const, "flush" as const, "refused flush" as const) },
 );
 
-test("what is edited in the cache's memory and rolled back is as before, in the cache and after a crash", async () => {
+test("a rollback undoes in-place page edits, both in the cache and in what is recovered after a crash", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
       const { harness, log } = await openHolding();
@@ -70,7 +70,7 @@ test("what is edited in the cache's memory and rolled back is as before, in the 
   );
 });
 
-test("however many parts of a page are edited, a rollback brings all of it back", async () => {
+test("a rollback restores a whole page after any number of partial edits", async () => {
   const harness = await EngineHarness.open({});
   const edit = fc.record({ from: fc.nat(3200), size: fc.nat(600), capacity: fc.nat(3500), fill: fc.nat(255) });
   const page = Buffer.from(Array.from({ length: 3000 }, (_, i) => (i * 31) & 0xff));
@@ -159,7 +159,7 @@ class TwoTrees {
   }
 }
 
-test("trees that miss in the middle of their changes, or are given up, agree with a model", async () => {
+test("trees match a reference model when their changes are interrupted by cache misses or rolled back", async () => {
   const change = fc.record({ numbers: fc.array(fc.nat(1_000_000), { maxLength: 40 }), keeps: fc.nat(3) });
   let missCount = 0;
   await fc.assert(
@@ -188,7 +188,7 @@ test("trees that miss in the middle of their changes, or are given up, agree wit
   expect(missCount).toBeGreaterThan(0);
 });
 
-test("a value that is overwritten and given up is as before, to its last byte", async () => {
+test("a rollback restores a tree value that was overwritten with an equally long, shorter or longer value", async () => {
   const harness = await EngineHarness.open({});
   const tree = new KeyedTree();
   const descriptor = Buffer.alloc(DESCRIPTOR_BYTES);

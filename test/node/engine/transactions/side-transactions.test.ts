@@ -10,7 +10,7 @@ const SLOT_COUNT = 16;
 const KEY_COUNT = 3200;
 const MIB = 1024 * 1024;
 
-test("a large transaction over many slots leaves the pooled entries of only one slot on the heap", async () => {
+test("after a large transaction across many slots, only about one slot's share of overlay entries stays pooled", async () => {
   const node = await new TestDataPlane(new TestDisk(), { cacheBytes: 32 * MIB }).lead(SLOT_COUNT);
   const reach = { ...hashLayout(SLOT_COUNT), hasOrderedKeys: false, isTogether: true };
   const batch = Array.from({ length: KEY_COUNT }, (_, i) => callOf(["SET", `key:${i}`, i]));

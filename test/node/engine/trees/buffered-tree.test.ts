@@ -122,7 +122,7 @@ function stir(scene: Scene, random: Prng, deletedShare: number): void {
   else scene.put([n], dice < 700 ? 150 : random.nextBelow(300));
 }
 
-test("a tree with buffers behaves as a sorted map while it grows, changes and shrinks to nothing", () => {
+test("a tree with write buffers behaves like a sorted map as it grows, changes and is emptied", () => {
   const settings = fc.record({
     seed: fc.nat(),
     hashBits: fc.constantFrom(32, 19, 16, 13),
@@ -147,7 +147,7 @@ test("a tree with buffers behaves as a sorted map while it grows, changes and sh
   fc.assert(property, { numRuns: budget(4) });
 });
 
-test("the pages do not depend on runs, or on how the writes are divided into transactions", () => {
+test("the same writes produce identical pages, whether they are batched or made in separate transactions", () => {
   const [whole, single] = [new Scene(), new Scene()];
   const numbers = range(6000).map((n) => (n * 7) % 4000);
   for (const [mayBuffer, length] of [
@@ -167,7 +167,7 @@ test("the pages do not depend on runs, or on how the writes are divided into tra
   }
 });
 
-test("scattered writes dirty a fraction of the bytes that they do without buffers", () => {
+test("write buffers reduce the bytes dirtied by scattered writes to less than a third", () => {
   const [buffered = 0, plain = 0] = [true, false].map((mayBuffer) => {
     const scene = new Scene({ mayBuffer });
     scene.put(range(20_000), 100);
@@ -181,7 +181,7 @@ test("scattered writes dirty a fraction of the bytes that they do without buffer
   expect(buffered / plain).toBeLessThan(0.33);
 });
 
-test("most new keys read no leaf", () => {
+test("most inserts of new keys read no leaf page", () => {
   const scene = new Scene();
   scene.put(range(10_000), 100);
   const readCounts = range(500, 10_000).map((n) => {
@@ -192,7 +192,7 @@ test("most new keys read no leaf", () => {
   expect(readCounts.filter((count) => count === 3).length).toBeGreaterThan(450);
 });
 
-test("endless overwrites take neither more page numbers nor much more space", () => {
+test("page numbers and stored size stay bounded under repeated overwrites", () => {
   const scene = new Scene();
   const lastPages = range(12).map(() => {
     scene.put(range(3000), 100);
@@ -204,7 +204,7 @@ test("endless overwrites take neither more page numbers nor much more space", ()
   expect(new Set(lastPages.slice(2)).size).toBe(1);
 });
 
-test("a tree of medium size loses its buffers once it is only overwritten", () => {
+test("a medium-sized tree drops its write buffers when it receives only overwrites", () => {
   const scene = new Scene({ overwriteBytes: 1e9 });
   scene.put(range(4000), 100);
   expect(scene.bufferCount).toBeGreaterThan(1);
@@ -212,20 +212,23 @@ test("a tree of medium size loses its buffers once it is only overwritten", () =
   expect(scene.bufferCount).toBe(0);
 });
 
-test.each([100, 5000])("the first overwrites of %i B after a fill merge few of the buffers", (length) => {
-  const scene = new Scene();
-  scene.put(range(40_000), 100);
-  scene.put(range(20), length);
-  expect(scene.stored.tx.lastChanges.size).toBeLessThan(scene.stored.tx.pages.size / 8);
-});
+test.each([100, 5000])(
+  "the first 20 overwrites after a bulk load change less than an eighth of the pages: values of %i bytes",
+  (length) => {
+    const scene = new Scene();
+    scene.put(range(40_000), 100);
+    scene.put(range(20), length);
+    expect(scene.stored.tx.lastChanges.size).toBeLessThan(scene.stored.tx.pages.size / 8);
+  },
+);
 
-test("large elements get no buffer", () => {
+test("a tree of large elements uses no write buffers", () => {
   const scene = new Scene();
   scene.put(range(1000), 900);
   expect(scene.stored.tree.mayHaveBuffers).toBe(false);
 });
 
-test("a copy has the buffers too", () => {
+test("copying a tree also copies its write buffers", () => {
   const scene = new Scene();
   scene.put(range(4000), 100);
   const copy = new BufferedTree();

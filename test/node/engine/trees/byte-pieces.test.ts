@@ -5,7 +5,7 @@ import { ByteTree } from "../../../../node/engine/trees/byte-tree.ts";
 import { DESCRIPTOR_BYTES } from "../../../../node/engine/trees/tree-pages.ts";
 import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
-test("pieces of a tree with two levels of inner pages are listed without its chunks, and load as its bytes", () => {
+test("BytePieces lists the parts of a large string without reading their data, and then loads the correct bytes", () => {
   const tx = new MapTransaction();
   const model = Buffer.alloc(100 * 20_000);
   const descriptor = Buffer.alloc(DESCRIPTOR_BYTES);

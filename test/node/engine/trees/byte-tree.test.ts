@@ -64,10 +64,10 @@ function runStep(stored: StoredTree<ByteTree>, model: Buffer, next: Step): Buffe
 }
 
 describe.each([
-  { name: "warm", missEverything: false, numRuns: budget(100) },
-  { name: "missing", missEverything: true, numRuns: budget(30) },
-])("a tree of bytes, $name", ({ missEverything, numRuns }) => {
-  test("holds what a string holds, and keeps its invariants", () => {
+  { name: "cached", missEverything: false, numRuns: budget(100) },
+  { name: "uncached", missEverything: true, numRuns: budget(30) },
+])("a ByteTree ($name)", ({ missEverything, numRuns }) => {
+  test("behaves like a byte string and keeps its invariants", () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 25 }), (steps) => {
         const stored = new StoredTree(new ByteTree(), missEverything);
@@ -84,7 +84,7 @@ describe.each([
   });
 });
 
-test("overwriting a part of 10 MB touches its chunks only", () => {
+test("overwriting four bytes of a 10 MB string changes only one page", () => {
   const stored = new StoredTree(new ByteTree(), false);
   stored.run((tree) => tree.append(Buffer.alloc(10_000_000), 0, 10_000_000));
   checkTree(stored.tx, stored.tree);
@@ -96,7 +96,7 @@ test("overwriting a part of 10 MB touches its chunks only", () => {
   expect(stored.tx.lastChanges.size).toBe(1);
 });
 
-test("zeros that nobody wrote take no pages", () => {
+test("the unwritten zeros of a sparse string occupy no pages", () => {
   const stored = new StoredTree(new ByteTree(), false);
   const length = 50_000_000;
   stored.run((tree) => tree.extend(length));
@@ -117,7 +117,7 @@ test("zeros that nobody wrote take no pages", () => {
   checkTree(stored.tx, copy);
 });
 
-test("a long string that is not cached is read by a few loads of many pages", async () => {
+test("an uncached 3 MB string is read with one cache miss per tree level", async () => {
   const before = await EngineHarness.open();
   const descriptor = Buffer.alloc(DESCRIPTOR_BYTES);
   const length = 3_000_000;
@@ -140,7 +140,7 @@ test("a long string that is not cached is read by a few loads of many pages", as
   await harness.close();
 });
 
-test("a handle that is kept keeps no input alive", async () => {
+test("a ByteTree does not retain the buffer that was passed to append()", async () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   const stored = new StoredTree(new ByteTree(), false);

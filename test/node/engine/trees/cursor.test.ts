@@ -10,7 +10,7 @@ test.each([
   { direction: "backwards", count: 1000, maxMisses: 20 },
   // Of some 10,000 pages: beyond the page above. Each that were read on the main thread would count.
   { direction: "forwards", count: 40_000, maxMisses: 40 },
-])("a walk $direction through $count elements that are not cached reads ahead", async (walk) => {
+])("a cursor reads ahead when it walks $direction through $count uncached elements", async (walk) => {
   const { direction, count, maxMisses } = walk;
   const before = await EngineHarness.open();
   const descriptor = Buffer.alloc(DESCRIPTOR_BYTES);

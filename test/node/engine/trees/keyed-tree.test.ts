@@ -134,10 +134,10 @@ function runStep(stored: Stored, model: Map<string, string>, next: Step): void {
 }
 
 describe.each([
-  { name: "warm", missEverything: false, numRuns: budget(150) },
-  { name: "missing", missEverything: true, numRuns: budget(30) },
-])("a keyed tree, $name", ({ missEverything, numRuns }) => {
-  test("holds what a sorted map holds, and keeps its invariants", () => {
+  { name: "cached", missEverything: false, numRuns: budget(150) },
+  { name: "uncached", missEverything: true, numRuns: budget(30) },
+])("a KeyedTree ($name)", ({ missEverything, numRuns }) => {
+  test("behaves like a sorted map and keeps its invariants", () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), (steps) => {
         const stored = new StoredTree(new KeyedTree(), missEverything);
@@ -155,7 +155,7 @@ describe.each([
     );
   });
 
-  test("finds ranks and keys by rank, and walks both ways from any place", () => {
+  test("supports look-ups by rank, and iteration in both directions from any key", () => {
     const anyKeys = fc.uniqueArray(fc.nat(5000), { minLength: 1, maxLength: 600 });
     fc.assert(
       fc.property(anyKeys, fc.nat(5000), fc.nat(4), (numbers, probe, steps) => {
@@ -188,7 +188,7 @@ describe.each([
   });
 });
 
-test("ascending and descending inserts fill their pages", () => {
+test("inserts in ascending or descending order produce nearly full pages", () => {
   for (const direction of [1, -1]) {
     const stored = new StoredTree(new KeyedTree(), false);
     stored.run((tree) => {
@@ -203,7 +203,7 @@ test("ascending and descending inserts fill their pages", () => {
   }
 });
 
-test("a point operation in 100,000 elements reads a page a level", () => {
+test("a rank look-up among 100,000 elements reads one page per tree level", () => {
   const stored = new StoredTree(new KeyedTree(), false);
   const keyOf = (i: number) => Buffer.from(String((i * 7919) % 100_003).padStart(6, "0"));
   stored.run((tree) => {
@@ -219,7 +219,7 @@ test("a point operation in 100,000 elements reads a page a level", () => {
   expect(levels).toBeLessThanOrEqual(4);
 });
 
-test("a copy is another tree with the same elements", () => {
+test("deleting from a copy of a tree does not change the original", () => {
   const stored = new StoredTree(new KeyedTree(), false);
   const copy = new KeyedTree();
   stored.run((tree) => {
@@ -246,7 +246,7 @@ test("removing everything leaves one empty page", () => {
   }
 });
 
-test("a run of inserts gives the replies and the very pages of single inserts", () => {
+test("batched inserts produce the same results and identical pages as single inserts", () => {
   const batch = fc.record({
     seed: fc.nat(),
     count: fc.nat(500),

@@ -124,7 +124,7 @@ function runStep(stored: Stored, model: string[], next: Step): void {
   }
 }
 
-test("small leaves that meet when their parents are merged are merged, too", () => {
+test("small leaves that become siblings when their parents merge are merged too", () => {
   const stored = new StoredTree(new ListTree(), false);
   const model: string[] = [];
   const pushMany = (text: string, count: number, isAtStart: boolean) =>
@@ -138,10 +138,10 @@ test("small leaves that meet when their parents are merged are merged, too", () 
 });
 
 describe.each([
-  { name: "warm", missEverything: false, numRuns: budget(150) },
-  { name: "missing", missEverything: true, numRuns: budget(30) },
-])("a tree list, $name", ({ missEverything, numRuns }) => {
-  test("holds what an array holds, and keeps its invariants", () => {
+  { name: "cached", missEverything: false, numRuns: budget(150) },
+  { name: "uncached", missEverything: true, numRuns: budget(30) },
+])("a ListTree ($name)", ({ missEverything, numRuns }) => {
+  test("behaves like an array and keeps its invariants", () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), (steps) => {
         const stored = new StoredTree(new ListTree(), missEverything);
@@ -158,7 +158,7 @@ describe.each([
   });
 });
 
-test("a queue of 50,000 goes through a bounded number of pages", () => {
+test("a list that is used as a queue does not accumulate pages over 50,000 pushes and pops", () => {
   const stored = new StoredTree(new ListTree(), false);
   const bytes = Buffer.from("0123456789");
   stored.run((tree) => {
@@ -173,7 +173,7 @@ test("a queue of 50,000 goes through a bounded number of pages", () => {
   expect(stored.tx.pages.size).toBeLessThan(25);
 });
 
-test("an element in the middle of 100,000 is found with a page a level", () => {
+test("reading the middle of 100,000 elements reads one page per tree level", () => {
   const stored = new StoredTree(new ListTree(), false);
   stored.run((tree) => {
     for (let i = 0; i < 100_000; i++) {
@@ -190,7 +190,7 @@ test("an element in the middle of 100,000 is found with a page a level", () => {
   expect([found, reads]).toEqual(["50000", stored.tree.height + 1]);
 });
 
-test("trimming all but the middle frees the pages without reading the leaves", () => {
+test("trimming a long list frees the removed leaf pages without reading them", () => {
   const stored = new StoredTree(new ListTree(), false);
   stored.run((tree) => {
     const bytes = Buffer.alloc(100, "x");

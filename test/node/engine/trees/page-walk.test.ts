@@ -5,7 +5,7 @@ import { walkPages } from "../../../../node/engine/trees/page-walk.ts";
 import { DESCRIPTOR_BYTES } from "../../../../node/engine/trees/tree-pages.ts";
 import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
-test("gives each page of a tree of three levels once, and no hole", () => {
+test("walkPages yields each stored page of a sparse three-level tree exactly once", () => {
   const [tx, tree, buf] = [new MapTransaction(), new ByteTree(), Buffer.alloc(DESCRIPTOR_BYTES)];
   const bytes = Buffer.from(Uint32Array.from({ length: 200_000 }, (_, i) => i).buffer);
   tx.begin();

@@ -71,7 +71,7 @@ function searchOf(key: Buffer | string): KeySearch {
   return search;
 }
 
-test("the worked example of page.ts", () => {
+test("a leaf page is encoded as in the example in page.ts", () => {
   const page = new View();
   makeLeafPage(page, KEYED, 32);
   put(page, 0, ["a", "1"]);
@@ -79,7 +79,7 @@ test("the worked example of page.ts", () => {
   expect(page.buf.toString("hex")).toBe("0100000200000013000000000101613101006200" + "001062000000" + "000c61000000");
 });
 
-test("elements are put, overwritten and removed in place, and what is lost is garbage", () => {
+test("bytes that an in-place overwrite or removal frees in a page are counted as garbage", () => {
   const page = new View();
   makeLeafPage(page, KEYED, 64);
   put(page, 0, ["b", "2"]);
@@ -96,7 +96,7 @@ test("elements are put, overwritten and removed in place, and what is lost is ga
   expect(contentBytes(page)).toBe(before - 2 - 10);
 });
 
-test("a page that gets room keeps its elements, and one without room is not written", () => {
+test("a full page rejects an insert, and accepts it after the page is enlarged", () => {
   const page = new View();
   makeLeafPage(page, KEYED, 28);
   put(page, 0, ["a", "1234"]);
@@ -112,7 +112,7 @@ test("a page that gets room keeps its elements, and one without room is not writ
   expect(entries(page)).toEqual(["a=1234", "b=1234"]);
 });
 
-test("keys that share their first bytes are told apart by the rest, short ones come first", () => {
+test("keys with a common prefix are ordered and found by their full bytes", () => {
   const keys = [
     "",
     "a",
@@ -141,7 +141,7 @@ test("keys that share their first bytes are told apart by the rest, short ones c
   expect(findElement(page, searchOf(absent))).toBe(keys.indexOf("abcde"));
 });
 
-test("children are found by their separators, and the first one has none", () => {
+test("findChild picks a child by its separator, and the first child for any lower key", () => {
   const page = new View();
   makeInnerPage(page, KEYED, 256);
   ["", "f", "m"].forEach((separator, index) => {
@@ -171,7 +171,7 @@ const keySet = fc
   .uniqueArray(anyKey, { maxLength: 160, size: "max", selector: (key) => Buffer.from(key).toString("hex") })
   .map((keys) => keys.map((key) => Buffer.from(key)).sort(Buffer.compare));
 
-test("an element is found where looking at each one finds it", () => {
+test("findElement agrees with a linear search", () => {
   fc.assert(
     fc.property(keySet, fc.array(anyKey, { maxLength: 20 }), (keys, others) => {
       const page = new View();
@@ -190,7 +190,7 @@ test("an element is found where looking at each one finds it", () => {
   );
 });
 
-test("a child is found where looking at each separator finds it", () => {
+test("findChild agrees with a linear search", () => {
   fc.assert(
     fc.property(keySet, fc.array(anyKey, { maxLength: 20 }), (keys, others) => {
       const separators = keys.filter((key) => key.length > 0);
@@ -211,7 +211,7 @@ test("a child is found where looking at each separator finds it", () => {
   );
 });
 
-test("counts below children are those that were set, whatever is put in and taken out, and positions agree", () => {
+test("an inner page keeps the correct element count of each child through random inserts and removals", () => {
   const change = fc.oneof(
     {
       weight: 4,

@@ -47,7 +47,7 @@ function insert(tree: Tree, all: readonly Entry[]): void {
 test.each([
   ["keyed tree", () => new KeyedTree()],
   ["list", () => new ListTree()],
-])("a %s gets the very pages that inserts at its end give", (_, makeTree: () => Tree) => {
+])("bulk appending produces the same pages as single inserts at the end: %s", (_, makeTree: () => Tree) => {
   let greatestHeight = 0;
   fc.assert(
     fc.property(entries, (all) => {
@@ -69,7 +69,7 @@ test.each([
   expect(greatestHeight).toBeGreaterThan(1);
 });
 
-test.each([0, 5000])("keys that do not ascend are a programmer's error, with values of %i bytes", (sizeBytes) => {
+test.each([0, 5000])("appending a key out of order throws: values of %i bytes", (sizeBytes) => {
   const value = Buffer.alloc(sizeBytes);
   for (const second of ["a", "b"]) {
     const all = ["b", second].map((key): Entry => [Buffer.from(key), value]);

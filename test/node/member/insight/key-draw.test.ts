@@ -28,7 +28,7 @@ async function draw(nodes: LinkedNodes, { node = 0, share = 1, stepMs = 0 } = {}
   return { ...answer, keys: answer.slots.flatMap(({ drawn }) => drawn.map(([key]) => key)) };
 }
 
-test("a small table is drawn whole, over all databases and flushed or not; of a large one, the same share of each", async () => {
+test("a key sample covers all databases evenly, including unflushed keys", async () => {
   const nodes = await openNodes({ slots: 2 });
   const client = nodes.client(0);
   await sendMany(client, 1500, (i) => `SET old${i} v`);
@@ -45,7 +45,7 @@ test("a small table is drawn whole, over all databases and flushed or not; of a 
   expect(late.slots.map(({ drawn }) => drawn.length > 0).sort()).toEqual([false, true]);
 });
 
-test("a large key counts for itself with its present size, and long or binary keys are cut but not changed", async () => {
+test("a key sample lists large keys separately with their current size, and truncates long key names", async () => {
   const nodes = await openNodes({ firstKeys: ["m", ""] });
   const client = nodes.client(0);
   for (const key of ["huge", "shrunk"]) await client.call(["SET", key, "v".repeat(200_000)]);

@@ -24,7 +24,7 @@ function survey(nodes: LinkedNodes, node = 0, random = new Prng(1)) {
   );
 }
 
-test("hot keys count forwarded commands and those of scripts, by database, and reads on a follower there", async () => {
+test("the hot-key survey counts forwarded commands, commands in scripts and reads on followers", async () => {
   const nodes = await openNodes();
   const client = nodes.client(2);
   // The lighter load comes first. After the heavier one, the gaps between samples would be too wide to see it.
@@ -43,7 +43,7 @@ test("hot keys count forwarded commands and those of scripts, by database, and r
   expect(await reader.call("PIKA FREQ k")).toBeGreaterThan(0);
 });
 
-test("large keys are found among many, on disk too, and shown with the size that they have now", async () => {
+test("the survey finds the large keys among 6,000 small ones, and reports their current sizes", async () => {
   const nodes = await openNodes({ cacheBytes: 256 * 1024 });
   const client = nodes.client(2);
   const listed = async () => (await survey(nodes)).large.filter(({ sizeBytes }) => sizeBytes > 1000);
@@ -66,7 +66,7 @@ test("large keys are found among many, on disk too, and shown with the size that
   expect(await survey(nodes)).toMatchObject({ large: [], totalKeys: 0 });
 });
 
-test("a large key that no command has named is found by the draw", async () => {
+test("random sampling finds a large key that no recent command has accessed", async () => {
   const nodes = await openNodes();
   const client = nodes.client(0);
   await client.pipeline("SELECT 5", "SETRANGE cold 50000 v");
@@ -77,7 +77,7 @@ test("a large key that no command has named is found by the draw", async () => {
   expect([sampledKeys, large[0]]).toMatchObject([501, { key: "cold", database: 5 }]);
 });
 
-test("OBJECT FREQ answers a number directly after a SCAN and with an LFU policy, and otherwise Redis's error", async () => {
+test("OBJECT FREQ works right after a SCAN or with an LFU policy, and otherwise returns Redis's error", async () => {
   const nodes = await openNodes();
   const client = nodes.client(2);
   await client.pipeline("SET hot v", "SET cold v");

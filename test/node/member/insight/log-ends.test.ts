@@ -4,7 +4,7 @@ import { listLogEnds, skipHousekeeping } from "../../../../node/member/insight/l
 import { RespClient } from "../../../support/clients/resp-client.ts";
 import { LiveNode } from "../../../support/nodes/live-node.ts";
 
-test("the no-ops of expiries do not move a log's reported end, and hide no write", async () => {
+test("the reported end of a log is its last write, ignoring later no-op entries for expiry", async () => {
   const node = await LiveNode.start({ slots: 1, cacheBytes: 32 * 1024 * 1024 });
   const client = new RespClient(node.port);
   onTestFinished(() => {

@@ -6,7 +6,7 @@ import { tableId } from "../../../../node/meta/ids.ts";
 import { TrafficSum } from "../../../../operator/manager/insight/core/traffic.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
-test("reports what came since the last question, and nothing from before a long pause", async () => {
+test("the traffic meter reports the commands since its last measurement, unless that was long ago", async () => {
   const clock = new VirtualClock();
   const counts = new CommandCounts();
   const lookups = { hits: 0, misses: 0 };

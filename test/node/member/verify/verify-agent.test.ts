@@ -12,7 +12,7 @@ import { TABLE } from "../../../support/storage/test-log.ts";
 
 const NODE = "1".repeat(32) as NodeId;
 
-test("a node polls from feature level 3 on, and runs two jobs at most", async () => {
+test("a node polls for verification jobs only at feature level 3 or higher, and runs at most two at a time", async () => {
   const clock = new VirtualClock();
   const node = await new TestDataPlane(new TestDisk()).lead(1);
   const relay = new VerifyRelay(clock);

@@ -18,19 +18,19 @@ import { commandNamesFile } from "../../../support/reference/command-names.ts";
 const NOTHING = "off resetchannels -@all";
 const hash = (n: number) => String(n).padStart(64, "0");
 
-it("rules may name every command: `make docs` writes their list", () => {
+it("the list of ACL command names that `make docs` generates is up to date", () => {
   const [path, text] = commandNamesFile();
   expect(readFileSync(join(import.meta.dirname, "../../../..", path), "utf8")).toBe(text);
 });
 
-describe("declared rules", () => {
+describe("the ACL rules of a declared user", () => {
   it.each([
     ["", "on resetchannels -@all"],
     ["+@READ\n  ~app:*", "on ~app:* resetchannels -@all +@read"],
     ["reset +get", "on resetchannels -@all +get"],
     ["off allkeys allchannels allcommands -migrate", "off ~* &* +@all -migrate"],
     ["%R~* %W~* (%w~a &b +select|0)", "on ~* resetchannels -@all (%W~a resetchannels &b -@all +select|0)"],
-  ])("%j are stored as %j", (rules, stored) => {
+  ])("are normalized from %j to %j", (rules, stored) => {
     expect(findRulesFault(rules)).toBeUndefined();
     expect(declaredRules(rules)).toBe(stored);
     expect(declaredRules(stored)).toBe(stored);
@@ -48,7 +48,7 @@ describe("declared rules", () => {
     ["%R", /Syntax error/],
     ["+\u212aeys", /Unknown command/],
     ["~a ".repeat(2000), /at most 4096 characters/],
-  ])("%j are refused, and would allow nothing", (rules, fault) => {
+  ])("are rejected and grant no permissions if they are invalid: %j", (rules, fault) => {
     expect(findRulesFault(rules)).toMatch(fault);
     expect(findRulesFault(rules)).not.toContain("secret");
     expect(declaredRules(rules)).toBe(NOTHING);
@@ -56,7 +56,7 @@ describe("declared rules", () => {
 });
 
 describe("ACL SETUSER", () => {
-  it("keeps the other fields of the user, and takes hashes only", () => {
+  it("preserves the user's other fields, and accepts passwords only as hashes", () => {
     const user: TableUser = { name: "a", id: 7, rules: "on nopass ~* &* +@all", passwordHashes: [] };
     expect(applyUserRules(user, "a", [`#${hash(1)}`, "-get"])).toEqual({
       ...user,
@@ -68,9 +68,12 @@ describe("ACL SETUSER", () => {
     expect(applyUserRules(user, "a", many)).toMatch(/at most 16 passwords/);
   });
 
-  it.each(["(~a) +get)", "+get|a +@all", "(+select|0))"])("refuses %j, whose stored form would mean more", (word) => {
-    expect(applyUserRules(undefined, "a", [word])).toMatch(/Syntax error$/);
-  });
+  it.each(["(~a) +get)", "+get|a +@all", "(+select|0))"])(
+    "rejects a rule that would grant more after it is stored and parsed again: %j",
+    (word) => {
+      expect(applyUserRules(undefined, "a", [word])).toMatch(/Syntax error$/);
+    },
+  );
 
   const pieces = [
     ..."()~%&+-@|*RWrw \n\0é#!",
@@ -95,7 +98,7 @@ describe("ACL SETUSER", () => {
     fc.constantFrom("(", ")", "+get)", "-@read", "+config|get", "nopass"),
   );
 
-  it("gives one line of error, or rules that mean the same when they are stored and read", () => {
+  it("turns random input into either a one-line error or rules that round-trip through storage", () => {
     let acceptedCount = 0;
     fc.assert(
       fc.property(fc.array(anyWord, { maxLength: 4 }), fc.array(anyWord, { maxLength: 2 }), (first, second) => {
@@ -112,12 +115,12 @@ describe("ACL SETUSER", () => {
   });
 });
 
-it("stored rules may name commands of a later release, and damaged ones allow nothing", () => {
+it("stored rules may name unknown commands, but malformed stored rules grant no permissions", () => {
   expect(printRules(parseStoredRules("on ~* &* +@all -later -@newer"))).toBe("on ~* &* +@all -later -@newer");
   expect(printRules(parseStoredRules("on ~* &* +@all (-get"))).toBe(NOTHING);
 });
 
-it("the cache of permissions shares equal rules, and is bounded", () => {
+it("PermissionsCache returns the same object for equal rules until it evicts them", () => {
   const cache = new PermissionsCache();
   const first = cache.of("on ~first");
   expect(cache.of("on ~first")).toBe(first);

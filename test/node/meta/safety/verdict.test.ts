@@ -6,7 +6,7 @@ test.each([
   [checkNone(["a", "b"]), false, ["not copied: a", "not copied: b"]],
   [checkThat(false), false, []],
   [notMade("a"), false, ["not checked: a"]],
-])("a verdict with %o", (check, isPassed, lines) => {
+])("a verdict's result and text reflect its checks: %o", (check, isPassed, lines) => {
   const verdict = { first: checkThat(true), second: check };
   expect([isComplete(verdict), describeVerdict(verdict)]).toEqual([isPassed, lines]);
 });

@@ -34,7 +34,7 @@ function searchSlots(firstKeys: readonly Buffer[], from: Buffer, isWithin: (key:
 
 const hasPrefix = (key: Buffer, prefix: Buffer) => key.subarray(0, prefix.length).equals(prefix);
 
-test("a key lies in the slot with the largest first key that is not above it, whatever stands around it", () => {
+test("a key belongs to the slot with the greatest first key that is less than or equal to it", () => {
   fc.assert(
     fc.property(firstKeyLists, fc.array(keys), keys, (firstKeys, others, frame) => {
       const layout = layoutFrom(firstKeys);
@@ -47,7 +47,7 @@ test("a key lies in the slot with the largest first key that is not above it, wh
   );
 });
 
-test("the ranges follow each other without a gap", () => {
+test("each range ends where the next range begins", () => {
   fc.assert(
     fc.property(firstKeyLists, (firstKeys) => {
       const ranges = new KeyRanges(firstKeys);
@@ -61,7 +61,7 @@ test("the ranges follow each other without a gap", () => {
   );
 });
 
-test("an interval meets its slots in key order, without the one that begins at its end", () => {
+test("slotsBetween returns the slots that overlap a half-open interval, in key order", () => {
   fc.assert(
     fc.property(firstKeyLists, keys, fc.option(keys, { nil: undefined }), (firstKeys, from, to) => {
       const isWithin = (key: Buffer) => key.compare(from) >= 0 && (to === undefined || key.compare(to) < 0);
@@ -71,7 +71,7 @@ test("an interval meets its slots in key order, without the one that begins at i
   );
 });
 
-test("a prefix meets its slots in key order, and has a slot of its own if that is one", () => {
+test("slotOfPrefix returns a slot only if all keys with the prefix belong to it", () => {
   fc.assert(
     fc.property(firstKeyLists, keys, (firstKeys, prefix) => {
       const layout = layoutFrom(firstKeys);
@@ -83,7 +83,7 @@ test("a prefix meets its slots in key order, and has a slot of its own if that i
   );
 });
 
-test("exactly the keys with a prefix lie between it and its end", () => {
+test("a key is in [prefix, endOfPrefix(prefix)) exactly if it starts with the prefix", () => {
   fc.assert(
     fc.property(keys, keys, keys, (prefix, other, tail) => {
       const end = endOfPrefix(prefix);
@@ -95,19 +95,19 @@ test("exactly the keys with a prefix lie between it and its end", () => {
   );
 });
 
-test("the most split keys, of the greatest length, each begin their slot", () => {
+test("each split key maps to its own slot, even at the maximum number and length of split keys", () => {
   const splitKeys = Array.from({ length: MAX_SPLIT_KEYS }, (_, i) => String(i + 1).padStart(256, "0"));
   const layout = layoutOf({ slots: MAX_SPLIT_KEYS + 1, firstKeys: firstKeysOf(splitKeys) });
   const found = splitKeys.map((key) => slotOf(Buffer.from(key), 0, key.length, layout));
   expect(found).toEqual(splitKeys.map((_, i) => i + 1));
 });
 
-test("first keys that leave keys without a slot, or with two, are a fault", () => {
+test("KeyRanges rejects first keys that lack the empty key or contain a duplicate", () => {
   expect(() => new KeyRanges([Buffer.from("a")])).toThrow("empty key");
   expect(() => new KeyRanges(["", "a", "a"].map((key) => Buffer.from(key)))).toThrow("same key");
 });
 
-test("where keys are hashed, only a whole hash tag narrows a prefix", () => {
+test("in a hashed table, a prefix maps to one slot only if it contains a complete hash tag", () => {
   const layout = hashLayout(4);
   const find = (prefix: string) => slotOfPrefix(layout, Buffer.from(prefix));
   expect(find("x{a}y")).toBe(slotOf(Buffer.from("a"), 0, 1, layout));

@@ -11,11 +11,11 @@ const numbered = (count: number) => Array.from({ length: count }, (_, index) => 
 
 test.each<[string, string[]]>([
   ["one key", ["g"]],
-  ["the most keys", numbered(1023)],
+  ["the maximum of 1023 keys", numbered(1023)],
   ["256 bytes", ["é".repeat(128)]],
-  ["a key and its extension", ["a", "a\0"]],
-  ["the order of UTF-8, which is not that of JavaScript", ["\uff5e", "\u{1f600}"]],
-])("accepted: %s", (_what, keys) => {
+  ["a key that is a prefix of the next", ["a", "a\0"]],
+  ["keys in UTF-8 order that are not in UTF-16 order", ["\uff5e", "\u{1f600}"]],
+])("valid split keys are accepted: %s", (_what, keys) => {
   expect(findSplitKeyFault(keys)).toBeUndefined();
 });
 
@@ -31,12 +31,12 @@ test.each<[string, string[], number | undefined]>([
   ["must come before", ["\u{1f600}", "\uff5e"], 1],
   ["surrogate", ["a\ud83d"], 0],
   ["surrogate", ["a", "\ude00\ud83d"], 1],
-])("refused: %s (%#)", (words, keys, index) => {
+])("invalid split keys are rejected with the reason: %s (%#)", (words, keys, index) => {
   const fault = findSplitKeyFault(keys);
   expect([fault?.index, fault?.message]).toEqual([index, expect.stringContaining(words)]);
 });
 
-test("first keys give the split keys back, however the slots are numbered", () => {
+test("splitKeysOf recovers the split keys from the first keys, whatever the order of the slots", () => {
   const unit = fc.constantFrom(..."\0\x7f a{é\ufeff\ufffd\u{1f600}");
   fc.assert(
     fc.property(fc.uniqueArray(fc.string({ unit, minLength: 1 }), { minLength: 1 }), (keys) => {

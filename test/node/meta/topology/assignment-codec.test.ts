@@ -7,8 +7,8 @@ import { nodeIdOf, slotsArbitrary } from "../../../support/topology-arbitrary.ts
 
 const replica = (id: number, node: number) => ({ id: replicaId(id), node: nodeIdOf(node) });
 
-describe("the assignment value", () => {
-  test("is the worked example of the document", () => {
+describe("an encoded slot assignment", () => {
+  test("matches the documented example", () => {
     const slots: SlotAssignment[] = [
       { term: 1, leader: 0, replicas: [replica(1, 10), replica(2, 11)] },
       { term: 3, leader: 0, replicas: [replica(3, 11), replica(4, 10)] },
@@ -19,7 +19,7 @@ describe("the assignment value", () => {
     expect(decodeAssignment(value, "example")).toEqual(slots);
   });
 
-  test("gives back what was put in", () => {
+  test("decodes to the original assignment", () => {
     fc.assert(
       fc.property(slotsArbitrary(), (slots) => {
         expect(decodeAssignment(encodeAssignment(slots), "x")).toEqual(slots);
@@ -27,7 +27,7 @@ describe("the assignment value", () => {
     );
   });
 
-  test("of 16,384 slots with three replicas is under 256 KiB, also when every replica has moved", () => {
+  test("is under 256 KiB for 16,384 slots with three replicas, even if every replica has moved", () => {
     const make = (idOf: (slot: number, i: number) => number): Buffer =>
       encodeAssignment(
         Array.from({ length: 16384 }, (_, slot) => ({
@@ -41,7 +41,7 @@ describe("the assignment value", () => {
     expect(make((slot, i) => 1 + (((3 * slot + i) * 387_433) % 2 ** 20)).length).toBeLessThan(256 * 1024);
   });
 
-  test("is refused when any byte of it is wrong or missing", () => {
+  test("is rejected if any byte is corrupt or missing", () => {
     const value = encodeAssignment([{ term: 7, leader: 1, replicas: [replica(5, 1), replica(9, 2)] }]);
     for (let at = 0; at < value.length; at++) {
       const broken = Buffer.from(value);

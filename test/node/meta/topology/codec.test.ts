@@ -15,7 +15,7 @@ function sample(): Topology {
 }
 
 describe("the topology document", () => {
-  test("gives back what was put in, through JSON", () => {
+  test("round-trips through JSON", () => {
     fc.assert(
       fc.property(topologyArbitrary(), (topology) => {
         const decoded = decodeTopology(JSON.parse(JSON.stringify(encodeTopology(topology))));
@@ -24,7 +24,7 @@ describe("the topology document", () => {
     );
   });
 
-  test("names the path of the first fault", () => {
+  test("is rejected with the path of its first invalid field", () => {
     const document = encodeTopology(sample());
     const path = (change: object) => {
       const decoded = decodeTopology({ ...document, ...change });
@@ -43,7 +43,7 @@ describe("the topology document", () => {
     expect(decodeJson(topologyDocumentSchema, "{")).toMatchObject({ ok: false, path: "" });
   });
 
-  test("is refused where a replica's node is missing or two replicas share one", () => {
+  test("is rejected if a replica is on an unknown node, or two replicas of a slot are on the same node", () => {
     const topology = sample();
     const table = [...topology.assignments.keys()][0] ?? tableId(1);
     const slots = [...(topology.assignments.get(table) ?? [])];

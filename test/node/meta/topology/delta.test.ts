@@ -7,8 +7,8 @@ import { topologyArbitrary } from "../../../support/topology-arbitrary.ts";
 const overJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 const later = (from: Topology, to: Topology): Topology => ({ ...to, epoch: from.epoch + 1 });
 
-describe("topology deltas", () => {
-  test("lead from one topology to the other", () => {
+describe("a topology delta", () => {
+  test("transforms the old topology into the new one", () => {
     fc.assert(
       fc.property(topologyArbitrary(), topologyArbitrary(), (from, other) => {
         // A table's id is never reused, so its slot count never changes: tables of both must agree in it.
@@ -20,7 +20,7 @@ describe("topology deltas", () => {
     );
   });
 
-  test("of one slot hold that slot only", () => {
+  test("contains only the slot that changed", () => {
     const from = fc
       .sample(topologyArbitrary(), { numRuns: 100, seed: 2 })
       .find(({ assignments }) => [...assignments.values()].some(({ length }) => length === 64));
@@ -36,7 +36,7 @@ describe("topology deltas", () => {
     expect(applyDelta(from, overJson(delta))).toEqual({ ok: true, value: to });
   });
 
-  test("of another epoch or cluster are refused with the path", () => {
+  test("is rejected if it is for another epoch or cluster, or is malformed", () => {
     const from = fc.sample(topologyArbitrary(), { numRuns: 1, seed: 3 })[0] as Topology;
     const delta = diffTopology(from, later(from, from));
     expect(applyDelta({ ...from, epoch: from.epoch + 7 }, delta)).toMatchObject({ ok: false, path: "from" });

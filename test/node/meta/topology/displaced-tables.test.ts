@@ -36,8 +36,8 @@ function topologyWith(name: string, hashSeed: string, epoch: number): Topology {
 const alpha = topologyWith("alpha", "a".repeat(16), 9);
 const beta = topologyWith("beta", "b".repeat(16), 12);
 
-describe("an id that names another table", () => {
-  test("leaves what the node holds as it is, without a leader, and is told by its old name", () => {
+describe("when a new topology reuses a table's id for a different table", () => {
+  test("a node keeps its replicas of the old table, leaderless and under a .displaced name", () => {
     const kept = keepDisplaced(alpha, beta, HOLDER);
     expect(kept.epoch).toBe(12);
     expect([...kept.tables.values()]).toMatchObject([{ name: "alpha.displaced-5", hashSeed: "a".repeat(16) }]);
@@ -49,7 +49,7 @@ describe("an id that names another table", () => {
     expect(decodeTopology(encodeTopology(kept))).toMatchObject({ ok: true });
   });
 
-  test("stays so with each topology and each start, until a manager gives the id up", () => {
+  test("the old table is kept across updates and restarts, until the managers remove the id", () => {
     const kept = keepDisplaced(alpha, beta, HOLDER);
     expect(forgetUnheld(kept)).toBe(kept);
     expect(keepDisplaced(kept, { ...beta, epoch: 13 }, HOLDER)).toEqual({ ...kept, epoch: 13 });
@@ -57,7 +57,7 @@ describe("an id that names another table", () => {
     expect(keepDisplaced(kept, without, HOLDER)).toBe(without);
   });
 
-  test("a node that holds nothing of it shows its clients nothing of the other, and forgets it at its next start", () => {
+  test("a node without replicas of the old table hides the new table until its next restart", () => {
     const kept = keepDisplaced(alpha, beta, nodeIdOf(3));
     expect(kept.assignments.size).toBe(0);
     expect(kept.tables.get(tableId(5))?.name).toBe("alpha.displaced-5");
@@ -67,7 +67,7 @@ describe("an id that names another table", () => {
     expect(keepDisplaced(restarted, beta, nodeIdOf(3))).toBe(beta);
   });
 
-  test("changes nothing where all are the same tables", () => {
+  test("keepDisplaced changes nothing if the table is in fact the same, or there is no earlier topology", () => {
     const next = topologyWith("alpha", "a".repeat(16), 12);
     expect(keepDisplaced(alpha, next, HOLDER)).toBe(next);
     expect(keepDisplaced(undefined, next, HOLDER)).toBe(next);

@@ -11,8 +11,8 @@ const gapsArbitrary = fc
   .map((ends) => ends.toSorted((a, b) => a - b))
   .map((ends) => ends.flatMap((first, i): Gap[] => (i % 2 === 0 ? [[first, ends[i + 1] ?? HIGHEST]] : [])));
 
-describe("gaps", () => {
-  test("what is missing in both is missing in common", () => {
+describe("lists of missing number ranges", () => {
+  test("commonGaps returns the intersection of two lists", () => {
     fc.assert(
       fc.property(gapsArbitrary, gapsArbitrary, (a, b) => {
         const other = inside(b);
@@ -21,7 +21,7 @@ describe("gaps", () => {
     );
   });
 
-  test("added numbers are missing too, and the gaps stay in order", () => {
+  test("withMissing adds numbers and keeps the gaps sorted", () => {
     fc.assert(
       fc.property(gapsArbitrary, fc.shuffledSubarray(numbers), (gaps, added) => {
         const all = withMissing(gaps, added);
@@ -31,7 +31,7 @@ describe("gaps", () => {
     );
   });
 
-  test("a gap that is none changes nothing", () => {
+  test("addGap ignores an empty range", () => {
     const gaps: readonly Gap[] = [[3, 5]];
     expect(addGap(gaps, 8, 7)).toBe(gaps);
     expect(addGap(gaps, 8, 8)).toEqual([
@@ -40,7 +40,7 @@ describe("gaps", () => {
     ]);
   });
 
-  test("there are never more than so many: the oldest are joined, and none of them is forgotten", () => {
+  test("beyond MAX_GAPS, the oldest gaps are merged, and no missing number is forgotten", () => {
     let gaps: readonly Gap[] = [];
     for (let at = 0; at < 3 * MAX_GAPS; at++) gaps = addGap(gaps, 10 * at, 10 * at + 3);
     expect(gaps).toHaveLength(MAX_GAPS);

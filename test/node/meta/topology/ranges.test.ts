@@ -33,7 +33,7 @@ function withRanges(before: Topology, over: Partial<TopologyTable>, assignment?:
   return { ...before, epoch: before.epoch + 1, tables: new Map(before.tables).set(ID, table), assignments };
 }
 
-test("any number of ranges survives the document and a delta", () => {
+test("a Range table with any slot count round-trips through a topology document and a delta", () => {
   fc.assert(
     fc.property(slotsArbitrary([2, 3, 7, 27]), (slots) => {
       const value = withRanges(BASE, {}, slots);
@@ -44,7 +44,7 @@ test("any number of ranges survives the document and a delta", () => {
   );
 });
 
-test("first keys are sent once, and stay the same array", () => {
+test("a delta omits a table's unchanged first keys, and applying it reuses the existing array", () => {
   const from = withRanges(BASE, {});
   const to = withRanges(from, { replicas: 2 });
   const delta = diffTopology(from, to);
@@ -54,7 +54,7 @@ test("first keys are sent once, and stay the same array", () => {
   expect(applied.ok && applied.value.tables.get(ID)?.firstKeys).toBe(from.tables.get(ID)?.firstKeys);
 });
 
-test("a node never keeps first keys that it lacks, or those of another table with that id", () => {
+test("a delta that omits first keys is rejected by a node that does not have that table", () => {
   const from = withRanges(BASE, {});
   const delta = diffTopology(from, withRanges(from, { replicas: 2 }));
   const other = withRanges(BASE, { hashSeed: "1".repeat(16) });
@@ -69,7 +69,7 @@ test.each<[string, Partial<TopologyTable>]>([
   ["has a key twice", { firstKeys: ["", "YQ==", "YQ=="] }],
   ["lacks the empty key", { firstKeys: ["YQ==", "Yg==", "Yw=="] }],
   ["base64", { firstKeys: ["", "a", "b"] }],
-])("a table that leaves a key's slot unclear is refused: %s", (words, over) => {
+])("a table with missing or invalid first keys is rejected: %s", (words, over) => {
   const bad = withRanges(BASE, over);
   const refusal = { ok: false, message: expect.stringContaining(words) };
   expect(decodeTopology(overJson(encodeTopology(bad)))).toMatchObject(refusal);

@@ -21,13 +21,13 @@ const marked: SlotAssignment = {
   replicas: [replica(1), replica(2), { ...replica(3), isLearner: true }],
 };
 
-test("marks are the bits of the format, and only a table with marks is written in version 2", () => {
+test("slot marks are encoded as bits, and only an assignment with marks uses format version 2", () => {
   expect([plain, marked, { ...plain, acceptsLoss: true as const }].map(marksOf)).toEqual([0, 130, 16]);
   expect(withMarks(plain, 130)).toEqual(marked);
   expect([encodeAssignment([plain, plain])[0], encodeAssignment([plain, marked])[0]]).toEqual([1, 2]);
 });
 
-test("marks of a replica that is not there are refused", () => {
+test("slot marks that refer to a nonexistent replica are rejected", () => {
   for (const marks of [4, 256, 2 ** 32]) expect(withMarks(plain, marks)).toBeUndefined();
   const value = encodeAssignment([{ ...plain, acceptsLoss: true }]);
   value[value.length - 5] = 4;
@@ -35,7 +35,7 @@ test("marks of a replica that is not there are refused", () => {
   expect(() => decodeAssignment(value, "k")).toThrow(/slot 0: its marks name a replica/);
 });
 
-test("a delta carries a change of marks alone", () => {
+test("a delta includes a slot whose only change is its marks", () => {
   fc.assert(
     fc.property(topologyArbitrary(), (topology) => {
       const withFirst = (first: SlotAssignment) => ({
@@ -49,7 +49,7 @@ test("a delta carries a change of marks alone", () => {
   );
 });
 
-test("a change is not taken for a whole, nor applied to a table without its slots", () => {
+test("an assignment change is rejected if it is decoded as a full assignment or names an unknown slot", () => {
   const change = encodeAssignmentChange([plain, marked], [1]);
   expect(() => decodeAssignment(change, "k")).toThrow(/flags 1/);
   expect(() => applyAssignmentChange([plain], change, "k")).toThrow(/slot 1 of 1/);

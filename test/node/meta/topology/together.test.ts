@@ -18,6 +18,9 @@ test.each([
   [["ab", "a"], "Together", 2, false],
   [["ab", "ab"], undefined, 2, false],
   [["ab", "ab"], "Together", 1, false],
-])("slots on %j with leaders %s at level %i are together: %s", (slots, leaders, level, expected) => {
-  expect(isTogether(topologyOf(slots, leaders, level), TABLE)).toBe(expected);
-});
+])(
+  "isTogether for slots on nodes %j, with leaders=%s at feature level %i, is %s",
+  (slots, leaders, level, expected) => {
+    expect(isTogether(topologyOf(slots, leaders, level), TABLE)).toBe(expected);
+  },
+);

@@ -77,8 +77,8 @@ function talk(a: Handshake, b: Handshake, tamper: (frame: Sent) => Sent | undefi
   return { ...ends, said };
 }
 
-describe("the handshake", () => {
-  it("takes a dialer that uses another accepted secret, and answers it by that one", () => {
+describe("the peer handshake", () => {
+  it("succeeds with any secret that the acceptor still accepts", () => {
     for (const secret of ["secret", "new"]) {
       const { a, b } = talk(dialer({ secret }), acceptor({ otherHmacs: [hmacOf("new")] }));
       expect([a?.kind, b?.kind]).toEqual(["open", "open"]);
@@ -87,14 +87,14 @@ describe("the handshake", () => {
     expect(b).toMatchObject({ kind: "close", failure: "badProof" });
   });
 
-  it("opens both sides when everything fits", () => {
+  it("opens the link on both sides after four messages", () => {
     const { a, b, said } = talk(dialer(), acceptor());
     expect(a).toEqual({ kind: "open", peer: B, version: 10 });
     expect(b).toEqual({ kind: "open", peer: A, version: 10 });
     expect(said.map(({ type }) => type)).toEqual([1, 2, 3, 4]);
   });
 
-  it("has the documented proofs", () => {
+  it("produces the proofs of the documented example", () => {
     const nonces = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)] as const;
     const { said } = talk(dialer({ nonce: nonces[0] }), acceptor({ nonce: nonces[1] }));
     expect(said.slice(2).map(({ payload }) => payload.toString("hex"))).toEqual([
@@ -107,17 +107,17 @@ describe("the handshake", () => {
     ["another cluster", dialer({ cluster: OTHER_CLUSTER }), acceptor(), "otherCluster"],
     ["a dialer with another secret", dialer({ secret: "guess" }), acceptor(), "badProof"],
     ["an address that belongs to another node", dialer({ meant: E }), acceptor(), "otherNode"],
-    ["a node that reaches itself", dialer({ node: B }), acceptor(), "self"],
+    ["a node that dials itself", dialer({ node: B }), acceptor(), "self"],
     ["a retired node", dialer(), acceptor({ isRetired: (node) => node === A }), "retired"],
-    ["a node that stops", dialer(), acceptor({ refuseAll: "stopping" }), "stopping"],
+    ["a node that is stopping", dialer(), acceptor({ refuseAll: "stopping" }), "stopping"],
     ["a node with too many links", dialer(), acceptor({ refuseAll: "busy" }), "busy"],
-  ])("refuses %s and says so", (_what, from, to, failure) => {
+  ])("fails on both sides with the same reason: %s", (_what, from, to, failure) => {
     const { a, b } = talk(from, to);
     expect(a).toMatchObject({ kind: "close", failure });
     expect(b).toMatchObject({ kind: "close", failure });
   });
 
-  it("refuses versions without overlap", () => {
+  it("fails if the two sides have no protocol version in common", () => {
     const { a, b } = talk(dialer(), acceptor(), (frame) => {
       if (frame.type !== 1) return frame;
       const payload = Buffer.from(frame.payload);
@@ -129,7 +129,7 @@ describe("the handshake", () => {
     expect(a).toMatchObject({ kind: "close", failure: "version" });
   });
 
-  it("does not open to an acceptor that does not know the secret", () => {
+  it("fails if the acceptor does not know the secret", () => {
     const imposter = {
       start: () => [],
       receive: (type: number, payload: Buffer): readonly HandshakeStep[] => {
@@ -140,7 +140,7 @@ describe("the handshake", () => {
     expect(talk(dialer(), imposter).a).toMatchObject({ kind: "close", failure: "badProof" });
   });
 
-  it("does not take its own proof back", () => {
+  it("fails if the acceptor echoes the dialer's proof", () => {
     let proof: Buffer = Buffer.alloc(0);
     const { a } = talk(dialer(), acceptor(), (frame) => {
       if (frame.type === 3) proof = frame.payload;
@@ -149,13 +149,13 @@ describe("the handshake", () => {
     expect(a).toMatchObject({ kind: "close", failure: "badProof" });
   });
 
-  it("does not take its own nonce back", () => {
+  it("fails if the acceptor echoes the dialer's nonce", () => {
     const nonce = freshNonce();
     const { a } = talk(dialer({ nonce }), acceptor({ nonce }));
     expect(a).toMatchObject({ kind: "close", failure: "badNonce" });
   });
 
-  it("does not take a proof of an earlier handshake", () => {
+  it("rejects a proof that is replayed from an earlier handshake", () => {
     const nonce = freshNonce();
     const first = talk(dialer({ nonce }), acceptor());
     const replayed = acceptor();
@@ -164,7 +164,7 @@ describe("the handshake", () => {
     expect(endOf(steps)).toMatchObject({ kind: "close", failure: "badProof" });
   });
 
-  it("notices any changed byte of what both sides said", () => {
+  it("fails if any byte of the first two messages is changed in transit", () => {
     const sizes = [92, 54];
     for (const [at, type] of [1, 2].entries()) {
       for (let offset = 0; offset < (sizes[at] as number); offset++) {
@@ -180,7 +180,7 @@ describe("the handshake", () => {
     }
   });
 
-  it("takes nothing out of order and nothing malformed, and stays closed", () => {
+  it("fails permanently on an out-of-order or malformed message", () => {
     const side = acceptor();
     expect(endOf(side.receive(3, Buffer.alloc(32)))).toMatchObject({ failure: "malformed" });
     expect(side.receive(1, sentOf(dialer().start())[0]?.payload as Buffer)).toEqual([]);

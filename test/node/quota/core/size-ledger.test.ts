@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { coldnessStep, SizeLedger } from "../../../../node/quota/core/size-ledger.ts";
 
-test("a slot counts once when its leader changes", () => {
+test("a slot's size is counted only once when its leader changes", () => {
   const ledger = new SizeLedger(2, 1000);
   ledger.setHeard(0, 400);
   ledger.setLed(1, 100);
@@ -14,7 +14,7 @@ test("a slot counts once when its leader changes", () => {
   expect(ledger.hasChanges).toBe(false);
 });
 
-test("unconfirmed growth is bounded only where others lead too", () => {
+test("a leader must wait for peers to confirm its growth only if other nodes also lead slots of the table", () => {
   const ledger = new SizeLedger(1, 1000);
   ledger.setLed(0, 500);
   expect(ledger.awaitsConfirmation).toBe(false);
@@ -27,7 +27,7 @@ test("unconfirmed growth is bounded only where others lead too", () => {
   expect(ledger.awaitsConfirmation).toBe(false);
 });
 
-test("far above its limit a cache still takes writes, at half the rate of eviction", () => {
+test("far above its limit, an evicting table still accepts writes at half the rate of eviction", () => {
   const ledger = new SizeLedger(1, 100_000);
   ledger.setHeard(0, 200_000);
   let writtenBytes = 0;
@@ -48,7 +48,7 @@ test("a node with warmer keys evicts later, and one with much warmer keys not at
   expect([200, 100, 84, 70].map(excessAt)).toEqual([30, 30, 20, Number.NEGATIVE_INFINITY]);
 });
 
-test("an audit finds a sum that has drifted, but not one that a peer's absurd sizes have rounded", () => {
+test("audit() detects a wrong total, but is not tripped by rounding after a peer reported huge sizes", () => {
   const ledger = new SizeLedger(3, 1000);
   ledger.setLed(0, 101);
   for (const sizeBytes of [Number.MAX_SAFE_INTEGER, 7]) for (const slot of [1, 2]) ledger.setHeard(slot, sizeBytes);
@@ -61,11 +61,14 @@ test("an audit finds a sum that has drifted, but not one that a peer's absurd si
 test.each([
   [1000, 1000 + 2 ** 26],
   [2 ** 30, 2 ** 31],
-])("a limit of %d has its hard ceiling at %d, and only verified sizes reach it", (maxBytes, ceilingBytes) => {
-  const ledger = new SizeLedger(2, maxBytes);
-  ledger.setLed(0, ceilingBytes);
-  ledger.setHeard(1, 1, false);
-  expect(ledger.exceedsCeiling).toBe(false);
-  ledger.setHeard(1, 1, true);
-  expect(ledger.exceedsCeiling).toBe(true);
-});
+])(
+  "a limit of %d bytes has a hard ceiling of %d bytes, which applies only to verified sizes",
+  (maxBytes, ceilingBytes) => {
+    const ledger = new SizeLedger(2, maxBytes);
+    ledger.setLed(0, ceilingBytes);
+    ledger.setHeard(1, 1, false);
+    expect(ledger.exceedsCeiling).toBe(false);
+    ledger.setHeard(1, 1, true);
+    expect(ledger.exceedsCeiling).toBe(true);
+  },
+);

@@ -15,7 +15,7 @@ function drawHashes(count: number): number[] {
   return Array.from({ length: count }, () => random.nextUint32());
 }
 
-test("keys rank by their last use, also after the epochs have come round many times", () => {
+test("RecencySketch ranks keys by their last use, even after its epoch counter has wrapped many times", () => {
   const sketch = new RecencySketch(0);
   sketch.fit(2000, MIB);
   const hashes = drawHashes(200_000);
@@ -30,7 +30,7 @@ test("keys rank by their last use, also after the epochs have come round many ti
   expect(exactCount).toBeGreaterThan(1900);
 });
 
-test("a key that is never used again does not look recent when its epoch's number returns", () => {
+test("an unused key does not appear recently used when the epoch counter wraps around", () => {
   const sketch = new RecencySketch(0);
   const [old = 0, ...others] = drawHashes(20);
   sketch.touch(old, 0);
@@ -40,24 +40,27 @@ test("a key that is never used again does not look recent when its epoch's numbe
   }
 });
 
-test.each([new RecencySketch(0), new FrequencySketch()])("growing keeps what was known: %#", (sketch) => {
-  const [used = 0, unused = 0] = drawHashes(2);
-  sketch.touch(used, 1);
-  sketch.fit(100_000, MIB);
-  expect(sketch.rankOf(used)).toBeGreaterThan(sketch.rankOf(unused));
-  expect(sketch.coldnessOf(sketch.rankOf(unused), 10)).toBeGreaterThanOrEqual(
-    sketch.coldnessOf(sketch.rankOf(used), 10),
-  );
-});
+test.each([new RecencySketch(0), new FrequencySketch()])(
+  "a sketch remembers which key was used after it is enlarged: case %#",
+  (sketch) => {
+    const [used = 0, unused = 0] = drawHashes(2);
+    sketch.touch(used, 1);
+    sketch.fit(100_000, MIB);
+    expect(sketch.rankOf(used)).toBeGreaterThan(sketch.rankOf(unused));
+    expect(sketch.coldnessOf(sketch.rankOf(unused), 10)).toBeGreaterThanOrEqual(
+      sketch.coldnessOf(sketch.rankOf(used), 10),
+    );
+  },
+);
 
-test("a few keys that are used again and again stay warm, although their epoch never ends", () => {
+test("constantly used keys count as recent even if they are too few to advance the sketch's epoch", () => {
   const sketch = new RecencySketch(0);
   const hashes = drawHashes(3);
   for (let nowMs = 0; nowMs <= 60_000; nowMs += 500) for (const hash of hashes) sketch.touch(hash, nowMs);
   expect(sketch.coldnessOf(sketch.rankOf(hashes[0] as number), 60_100)).toBeLessThan(500);
 });
 
-test("counts stop at 255 and fade", () => {
+test("FrequencySketch's counters saturate instead of overflowing, and decay over time", () => {
   const sketch = new FrequencySketch();
   const [popular = 0, ...others] = drawHashes(50);
   for (let i = 0; i < 1000; i++) sketch.touch(popular);
@@ -66,7 +69,7 @@ test("counts stop at 255 and fade", () => {
   expect(sketch.rankOf(popular)).toBe(0);
 });
 
-test("the cells stay within their memory, however many keys there are", () => {
+test("a sketch stays within its memory budget for any number of keys", () => {
   const cells = new SketchCells().resized(1e9, 3 * MIB);
   expect(cells?.bytes.length).toBe(2 * MIB);
   expect(cells?.resized(2e9, 3 * MIB)).toBeUndefined();

@@ -31,7 +31,7 @@ async function ask({ server }: LiveNode, line: string) {
 
 const consensusOf = ({ peering }: LiveNode) => peering.replication.consensus;
 
-it("elects another leader when one stops, and every node routes to it", async () => {
+it("when the leader stops, the other nodes elect a new leader and route to it", async () => {
   expect(await ask(leader, "mset a 1 b 2 c 3 d 4")).toBe("OK");
   await nodes.stopNode(leader);
   expect(others).toContain(await nodes.elected());
@@ -42,7 +42,7 @@ it("elects another leader when one stops, and every node routes to it", async ()
   expect(counts.map(({ leaderlessCount }) => leaderlessCount)).toEqual([0, 0]);
 });
 
-it("steps down without a majority, and raises no term alone", { timeout: 60_000 }, async () => {
+it("a leader that loses its majority steps down without increasing its term", { timeout: 60_000 }, async () => {
   const replica = present(leader.plane.replicas.find(tableId(1), 0), "a replica");
   const { term } = replica;
   for (const node of others) await nodes.stopNode(node);
@@ -51,7 +51,7 @@ it("steps down without a majority, and raises no term alone", { timeout: 60_000 
   expect([replica.term, replica.role]).toEqual([term, "follower"]);
 });
 
-it("reports its voters as established, and only the leader reports anything", async () => {
+it("only the leader reports to the manager that the group's voters are established", async () => {
   const standingOf = (node: LiveNode) =>
     consensusOf(node).standingOf(present(node.plane.executors.find(tableId(1), 3), "a replica"));
   await waitFor(() => standingOf(leader) === REPLICA_SETTLED, { what: "established voters" });

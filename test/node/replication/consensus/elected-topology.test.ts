@@ -21,7 +21,7 @@ const change = fc.record({
   leader: fc.nat(2),
 });
 
-test("a slot is led by its elected leader unless the manager knows a later term, and other slots keep their objects", async () => {
+test("routing uses a slot's elected leader unless the manager's topology has a later term", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(change), async (changes) => {
       let slots = SLOTS.map(() => slotOf(1, 0));

@@ -25,20 +25,20 @@ function witnessOf(...marks: LogMark[]) {
   return { isTrusted: witness.trusts(linkOf(marks.at(-1))), sent: linkOf(marks.at(-1)).sent };
 }
 
-it("trusts a process that has recovered all that the last one had synced", () => {
+it("a restarted peer is trusted if it recovered all of the log that it had synced", () => {
   expect(witnessOf(mark(1, 0, 50), mark(1, 0, 90), mark(2, 90, 95))).toEqual({ isTrusted: true, sent: [] });
 });
 
-it("tells a process that has recovered less, also if an older mark came late by the other link", () => {
+it("a restarted peer that lost synced entries is sent logLost, even if its earlier reports arrived out of order", () => {
   expect(witnessOf(mark(1, 0, 90), mark(1, 0, 50), mark(2, 60, 95))).toEqual({ isTrusted: false, sent: ["logLost"] });
 });
 
-it("is not misled by a late mark of a process that has ended", () => {
+it("a delayed report from a peer's previous process does not make the current process untrusted", () => {
   const marks = [mark(1, 0, 50), mark(2, 90, 95), mark(1, 0, 90), mark(2, 90, 99)];
   expect(witnessOf(...marks)).toEqual({ isTrusted: true, sent: [] });
 });
 
-it("trusts a restored process once it knows of its loss, and measures the next one by that", () => {
+it("a peer that lost synced entries is trusted again once it acknowledges the loss", () => {
   const restored = [mark(1, 0, 90), mark(2, 60, 65), mark(2, 60, 95)];
   expect(witnessOf(...restored).isTrusted).toBe(false);
   const aware = [mark(1, 0, 90), mark(2, 60, 65), { ...mark(2, 60, 70), isAware: true }];

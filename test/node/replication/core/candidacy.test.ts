@@ -23,81 +23,101 @@ function decide(others: readonly OtherReplica[], view: Partial<CandidateView> = 
   return decideCandidacy({ term: 5, needsAll: false, seenTerm: 4, last: at(4, 10), others, minInSync: 0, ...view });
 }
 
-describe("a candidate for a manager's term", () => {
+describe("a candidate whose term comes from the manager", () => {
   it.each<[string, OtherReplica | undefined, object]>([
-    ["leads without others", undefined, { kind: "lead" }],
-    ["leads where the other has the same", other(standing(4, 10)), { kind: "lead" }],
-    ["leads where the other has less", other(standing(4, 9)), { kind: "lead" }],
-    ["leads where the other has a longer log of an older term", other(standing(3, 99)), { kind: "lead" }],
-    ["fetches a longer log", other(standing(4, 11)), { kind: "fetch", node: A }],
-    ["waits for an answer", other(undefined), { kind: "wait" }],
-    ["leads without who is not waited for", other(undefined, { isAwaited: false }), { kind: "lead" }],
+    ["leads if there is no other replica", undefined, { kind: "lead" }],
+    ["leads if the other replica has the same log", other(standing(4, 10)), { kind: "lead" }],
+    ["leads if the other replica has a shorter log", other(standing(4, 9)), { kind: "lead" }],
+    ["leads if the other replica's log is longer but has an older term", other(standing(3, 99)), { kind: "lead" }],
+    ["fetches from a replica with a longer log", other(standing(4, 11)), { kind: "fetch", node: A }],
+    ["waits for a replica that has not answered yet", other(undefined), { kind: "wait" }],
+    ["leads once the wait for a silent replica is over", other(undefined, { isAwaited: false }), { kind: "lead" }],
     [
       "waits until an old leader steps down",
       other(standing(4, 11, { kind: "leading" }), { isAwaited: true }),
       { kind: "wait" },
     ],
     [
-      "does not wait for it for ever",
+      "leads once the wait for an old leader is over",
       other(standing(4, 11, { kind: "leading" }), { isAwaited: false }),
       { kind: "lead" },
     ],
-    ["never counts a copy as more", other(standing(4, 11, { kind: "copying" })), { kind: "lead" }],
-    ["never counts nothing as more", other(standing(0, 0, { kind: "absent" })), { kind: "lead" }],
-    ["leads without what could not be fetched", other(standing(4, 11), { isGivenUp: true }), { kind: "lead" }],
-    ["yields where its term is used", other(standing(5, 11)), { kind: "yield" }],
+    [
+      "does not fetch from a replica that is receiving a snapshot",
+      other(standing(4, 11, { kind: "copying" })),
+      { kind: "lead" },
+    ],
+    ["does not fetch from a node that has no replica", other(standing(0, 0, { kind: "absent" })), { kind: "lead" }],
+    [
+      "leads after it has given up fetching a longer log",
+      other(standing(4, 11), { isGivenUp: true }),
+      { kind: "lead" },
+    ],
+    ["gives up if another replica has already used that term", other(standing(5, 11)), { kind: "yield" }],
   ])("%s", (_what, one, expected) => {
     expect(decide(one === undefined ? [] : [one])).toEqual(expected);
   });
 
-  it("takes the best of several, and waits for all before", () => {
+  it("waits for all replicas to answer, and then fetches from the one with the best log", () => {
     const best = { node: B, standing: standing(4, 12) };
     expect(decide([other(standing(4, 11)), other(standing(4, 12), best)])).toEqual({ kind: "fetch", node: B });
     expect(decide([other(standing(4, 11)), other(undefined)])).toEqual({ kind: "wait" });
   });
 
-  it("fetches a shorter log of a newer term", () => {
+  it("fetches a shorter log if that log has a newer term", () => {
     expect(decide([other(standing(4, 2))], { last: at(3, 10) })).toEqual({ kind: "fetch", node: A });
   });
 
-  it("yields where it has seen its term itself", () => {
+  it("gives up if its own replica has already seen that term", () => {
     expect(decide([], { seenTerm: 5 })).toEqual({ kind: "yield" });
   });
 });
 
-describe("a candidate for a term of its own", () => {
+describe("a candidate that chooses its own term", () => {
   const alone = (said: Standing | undefined, view: Partial<CandidateView> = {}) =>
     decide([other(said, { isAwaited: false }), other(standing(4, 1))], { needsAll: true, ...view });
 
   it.each<[string, Standing | undefined, object]>([
-    ["waits for who does not answer", undefined, { kind: "wait" }],
-    ["leads when all have promised", standing(4, 10, { term: 5 }), { kind: "lead" }],
-    ["takes the promise of a copy", standing(4, 11, { kind: "copying", term: 5 }), { kind: "lead" }],
-    ["waits for who knows another leader", standing(4, 10, { kind: "refusing", term: 3 }), { kind: "wait" }],
-    ["waits for who has no replica", standing(0, 0, { kind: "absent" }), { kind: "wait" }],
-    ["waits while another leads", standing(4, 10, { kind: "leading" }), { kind: "wait" }],
+    ["waits for a replica that does not answer", undefined, { kind: "wait" }],
+    ["leads once all replicas have voted for it", standing(4, 10, { term: 5 }), { kind: "lead" }],
     [
-      "asks for more where its term is given away",
+      "counts the vote of a replica that is receiving a snapshot",
+      standing(4, 11, { kind: "copying", term: 5 }),
+      { kind: "lead" },
+    ],
+    [
+      "waits if a replica refuses because it knows another leader",
+      standing(4, 10, { kind: "refusing", term: 3 }),
+      { kind: "wait" },
+    ],
+    ["waits if a node does not have its replica", standing(0, 0, { kind: "absent" }), { kind: "wait" }],
+    ["waits while another replica leads", standing(4, 10, { kind: "leading" }), { kind: "wait" }],
+    [
+      "raises its term if a replica has voted for another candidate in that term",
       standing(4, 10, { kind: "refusing", term: 5 }),
       { kind: "raise", term: 6 },
     ],
     [
-      "asks for more where a higher one is known",
+      "raises its term above the highest term that a replica reports",
       standing(4, 10, { kind: "refusing", term: 8 }),
       { kind: "raise", term: 9 },
     ],
-    ["fetches what another has more", standing(4, 11, { term: 5 }), { kind: "fetch", node: A }],
+    [
+      "fetches the missing entries from a replica with a longer log",
+      standing(4, 11, { term: 5 }),
+      { kind: "fetch", node: A },
+    ],
   ])("%s", (_what, said, expected) => {
     expect(alone(said)).toEqual(expected);
   });
 
-  it("needs nobody where it is the only replica, but a term that it has not seen", () => {
+  it("leads without votes if it is the only replica, but only in a term that it has not seen", () => {
     expect(decide([], { needsAll: true })).toEqual({ kind: "lead" });
     expect(decide([], { needsAll: true, seenTerm: 5 })).toEqual({ kind: "raise", term: 6 });
   });
 });
 
-it("never leads with less than an answer that counts, nor in a term that an answer has used", () => {
+it("a candidate never leads with a worse log than an eligible replica reported, or in a term that was already used", () => {
   const anyPosition = fc.record({ term: fc.nat(6), index: fc.nat(6), crc: fc.constant(0) });
   const anyStanding = fc.record({
     kind: fc.constantFrom<StandingKind>("standing", "copying", "leading", "absent", "refusing"),
@@ -138,7 +158,7 @@ it("never leads with less than an answer that counts, nor in a term that an answ
   );
 });
 
-it("where replies wait for one follower, it leads without one replica at most, and a learner's word does not count", () => {
+it("with minInSync 1, a candidate leads only if at most one replica has not answered, ignoring learners", () => {
   const silent = { node: A, standing: undefined, isAwaited: false, isGivenUp: false, isLearner: false };
   const heard = { ...silent, node: B, standing: { kind: "standing", term: 4, last: at(4, 10) } } as const;
   const learner = { ...heard, isLearner: true };
@@ -155,17 +175,27 @@ describe("with minInSync 1 after a power cut", () => {
   const silent = other(undefined, { node: B, isAwaited: false });
   const suspect = (index: number) => other(standing(4, index, { kind: "suspect" }));
   it.each<[string, OtherReplica[], Partial<CandidateView>, object]>([
-    ["a suspect replica counts as unheard", [suspect(10), silent], {}, { kind: "wait" }],
-    ["so does a suspect candidate", [other(standing(4, 10)), silent], { isSuspect: true }, { kind: "wait" }],
+    ["a suspect replica counts as not having answered", [suspect(10), silent], {}, { kind: "wait" }],
     [
-      "nobody is left to wait for once all have answered",
+      "a suspect candidate counts itself as not having answered",
+      [other(standing(4, 10)), silent],
+      { isSuspect: true },
+      { kind: "wait" },
+    ],
+    [
+      "a candidate leads once all replicas have answered, even if all are suspect",
       [suspect(9), suspect(10)],
       { isSuspect: true },
       { kind: "lead" },
     ],
-    ["a suspect log that is longer is fetched", [suspect(11), suspect(9)], {}, { kind: "fetch", node: A }],
-    ["a suspect replica's promise counts", [suspect(10), suspect(10)], { needsAll: true }, { kind: "lead" }],
-    ["an accepted loss ends the wait", [suspect(10), silent], { minInSync: 0 }, { kind: "lead" }],
+    [
+      "a candidate fetches a longer log even from a suspect replica",
+      [suspect(11), suspect(9)],
+      {},
+      { kind: "fetch", node: A },
+    ],
+    ["a suspect replica's vote counts", [suspect(10), suspect(10)], { needsAll: true }, { kind: "lead" }],
+    ["a candidate stops waiting once data loss is accepted", [suspect(10), silent], { minInSync: 0 }, { kind: "lead" }],
   ])("%s", (_what, others, view, expected) => {
     expect(decide(others, { minInSync: 1, ...view })).toEqual(expected);
   });

@@ -29,7 +29,7 @@ test.each([
   ["short copies", [4, 4, 4, 4, 4, 4, 4, 4], [0, 10, 20, 40, 80, 160, 300, 300]],
   ["long copies", [600, 600, 600], [0, 1200, 1200]],
   ["resumed copies that get shorter", [80, 40, 20, 19], [0, 0, 0, 38]],
-])("the pauses after %s begin again once the follower was in sync", (_, copies, pauses) => {
+])("the backoff between snapshots resets once the follower is in sync: %s", (_, copies, pauses) => {
   const leader = new Leader();
   expect(copies.map((seconds) => leader.failCopy(seconds))).toEqual(pauses);
   leader.backoff.noteInSync();
@@ -39,10 +39,10 @@ test.each([
 test.each<[string, number, (leader: Leader) => unknown]>([
   ["copyLogBytes is raised", 0, ({ now }) => now.copyLogBytes++],
   ["the bandwidth is raised", 0, ({ now }) => now.bandwidthMiBps++],
-  ["the writes fit the log", 5, ({ perSecond }) => (perSecond.bytes = 4)],
+  ["writes slow down enough to fit the retained log", 5, ({ perSecond }) => (perSecond.bytes = 4)],
   ["only other slots take writes", 5, ({ perSecond }) => (perSecond.entries = 0)],
-  ["fewer writes still exceed the log", 40, ({ perSecond }) => (perSecond.bytes = 10)],
-])("if %s, a pause of 40 s ends after %i s", (_, seconds, change) => {
+  ["writes slow down but still overflow the retained log", 40, ({ perSecond }) => (perSecond.bytes = 10)],
+])("if %s, a snapshot backoff of 40 s ends after %i s", (_, seconds, change) => {
   const leader = new Leader();
   leader.failCopy(20);
   expect(leader.failCopy(20, change)).toBe(seconds);

@@ -7,7 +7,7 @@ function streaming(lastIndex: number, windowBytes = 100): FollowerTrack {
   return track;
 }
 
-it("keeps no more than a window on the way, and opens it by acknowledgements", () => {
+it("sent entries use up a follower's send window, and acknowledgements free it", () => {
   const track = streaming(10);
   expect(track.roomBytes).toBe(100);
   track.sent(2, 60);
@@ -20,13 +20,13 @@ it("keeps no more than a window on the way, and opens it by acknowledgements", (
   expect([track.appendedIndex, track.durableIndex]).toEqual([12, 10]);
 });
 
-it("refuses acknowledgements of what was not sent", () => {
+it("an acknowledgement of entries that were not sent is rejected", () => {
   const track = streaming(10);
   expect(track.acknowledged(11, 0, 20)).toBe(false);
   expect(track.acknowledged(10, 11, 20)).toBe(false);
 });
 
-it("is in sync once it has had everything, until its stream ends", () => {
+it("a follower counts as in sync from when it first catches up until it disconnects", () => {
   const track = streaming(10);
   track.sent(2, 10);
   track.acknowledged(11, 11, 12);
@@ -39,7 +39,7 @@ it("is in sync once it has had everything, until its stream ends", () => {
   expect([track.isInSync, track.appendedIndex]).toEqual([false, 12]);
 });
 
-it("tells what a slot must keep: the log for the slowest, the database behind the fastest in sync", () => {
+it("progressOf returns the oldest entries that followers and snapshots need, and the highest in-sync acknowledgement", () => {
   expect(progressOf([])).toEqual({
     needFrom: Number.POSITIVE_INFINITY,
     copiesNeedFrom: Number.POSITIVE_INFINITY,
@@ -59,7 +59,7 @@ it("tells what a slot must keep: the log for the slowest, the database behind th
   });
 });
 
-it("needs the log behind its copy until it has caught up or gone", () => {
+it("the log after a snapshot is retained until the follower catches up or disconnects", () => {
   const track = streaming(3);
   expect(track.needsLogForCopy).toBe(false);
   track.become("copying");

@@ -3,17 +3,17 @@ import { expect, test } from "vitest";
 import { LagMarks, MAX_MARKS } from "../../../../node/replication/core/lag-marks.ts";
 import { budget } from "../../../support/random-budget.ts";
 
-test("a follower that is always just behind has no lag", () => {
+test("a follower that is always one entry behind has a lag of zero", () => {
   const marks = new LagMarks();
   for (let i = 1; i < 100; i++) expect(marks.measure(10 * i, 10 * i - 1, 1000 * i)).toBe(0);
 });
 
-test("the lag of a follower that has stopped is the time since then", () => {
+test("a stalled follower's lag is the time since it stalled", () => {
   const marks = new LagMarks();
   for (let i = 0; i < 10 * MAX_MARKS; i++) expect(marks.measure(6 + i, 5, 1000 * i)).toBe(1000 * i);
 });
 
-test("the lag never exceeds that of a model that keeps every sample, and equals it while the marks suffice", () => {
+test("the measured lag is exact for up to MAX_MARKS samples, and is never overestimated after that", () => {
   const steps = fc.array(fc.tuple(fc.nat(9), fc.nat(6)), { maxLength: 200, size: "max" });
   fc.assert(
     fc.property(steps, (all) => {

@@ -45,8 +45,8 @@ function probe(leader: LogView, follower: LogView) {
   }
 }
 
-describe("comparing logs", () => {
-  it("streams to who has a part of the leader's log", () => {
+describe("after comparing logs, the leader", () => {
+  it("streams entries to a follower whose log is a prefix of its own", () => {
     const leader = logOf(repeat(1, 10));
     expect(compareLogs(leader, NO_POSITION)).toEqual({ kind: "stream", from: 1 });
     expect(compareLogs(leader, logOf(repeat(1, 4)).last)).toEqual({ kind: "stream", from: 5 });
@@ -54,25 +54,25 @@ describe("comparing logs", () => {
     expect(compareLogs(logOf([]), NO_POSITION)).toEqual({ kind: "stream", from: 1 });
   });
 
-  it("copies all where the leader's log does not reach back so far", () => {
+  it("sends a snapshot if its log no longer has the entries that the follower needs", () => {
     const leader = logOf(repeat(1, 10), 6);
     expect(compareLogs(leader, NO_POSITION)).toEqual({ kind: "snapshot", cause: "emptyFollower" });
     expect(compareLogs(leader, logOf(repeat(1, 4)).last)).toEqual({ kind: "snapshot", cause: "logGone" });
   });
 
-  it("streams to who is just before the leader's oldest entry, if that entry follows on it", () => {
+  it("streams to a follower that ends just before its oldest entry, if the two logs match there", () => {
     const leader = logOf(repeat(1, 10), 6);
     expect(compareLogs(leader, logOf(repeat(1, 5)).last)).toEqual({ kind: "stream", from: 6 });
     expect(compareLogs(leader, logOf(repeat(2, 5)).last)).toEqual({ kind: "snapshot", cause: "logGone" });
   });
 
-  it("streams to who has all of a leader that holds no entry any more", () => {
+  it("streams to an up-to-date follower even if all its own entries were deleted", () => {
     const leader = logOf(repeat(1, 10), 11);
     expect(compareLogs(leader, leader.last)).toEqual({ kind: "stream", from: 11 });
     expect(compareLogs(leader, logOf(repeat(1, 9)).last)).toEqual({ kind: "snapshot", cause: "logGone" });
   });
 
-  it("finds the last common entry, whatever the lengths, and in few rounds", () => {
+  it("finds the last common entry of diverged logs in at most three rounds", () => {
     const length = fc.nat(3000);
     fc.assert(
       fc.property(length, length, fc.integer({ min: 1, max: 3000 }), (common, leaderTail, followerTail) => {
@@ -86,7 +86,7 @@ describe("comparing logs", () => {
     );
   });
 
-  it("sets aside what differs, then asks for a copy, where the common part is gone from either log", () => {
+  it("has the follower truncate its diverged entries before a snapshot, if the last common entry was deleted", () => {
     const branches = (tail: number, count: number) => [...repeat(1, 10), ...repeat(tail, count)];
     const leader = logOf(branches(2, 20), 15);
     const cut = probe(leader, logOf(branches(3, 20))).result;
@@ -97,14 +97,14 @@ describe("comparing logs", () => {
   });
 
   it.each([0, 3, 30])(
-    "sets aside a tail that is all that a log holds, where the leader has %i new entries",
+    "has the follower truncate all its retained entries if they all diverge: %i new entries on the leader",
     (count) => {
       const leader = logOf([...repeat(1, 10), ...repeat(2, count)], 11);
       expect(probe(leader, logOf(repeat(1, 15), 11)).result).toEqual({ kind: "cut", position: { index: 10 } });
     },
   );
 
-  it("never cuts what is common, whatever both still hold", () => {
+  it("never has the follower truncate a common entry", () => {
     const anyLength = fc.integer({ min: 1, max: 40 });
     fc.assert(
       fc.property(anyLength, anyLength, anyLength, fc.nat(30), fc.nat(30), (common, a, b, goneA, goneB) => {

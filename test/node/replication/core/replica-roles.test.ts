@@ -50,40 +50,70 @@ function plan(wants: readonly WantedReplica[], has: readonly PresentReplica[], i
   return { drop: drop.length, create: create.length, lead: lead.length, follow: follow.length };
 }
 
-describe("a table that the topology does not have", () => {
+describe("a table that is missing from the topology", () => {
   const deletedOf = (history?: Topology["history"]) => {
     const isDeleted = deletedTables({ tables: new Map([[tableId(9), "a table"]]), history });
     return [4, 5, 8, 9, 10].filter((id) => isDeleted(tableId(id)));
   };
 
-  it("was deleted where a later one is there", () => {
+  it("counts as deleted if a table with a higher id exists", () => {
     expect(deletedOf()).toEqual([4, 5, 8]);
     expect(deletedOf({ epochs: [], tables: [], nextTable: 10 })).toEqual([4, 5, 8]);
   });
 
-  it("is newer than metadata that were put back from a copy, and never gave its id", () => {
+  it("does not count as deleted if its id was skipped when the metadata were restored from a backup", () => {
     expect(deletedOf({ epochs: [], tables: [[5, 8]], nextTable: 10 })).toEqual([4]);
   });
 });
 
-describe("the plan of roles", () => {
+describe("the role planner", () => {
   it.each([
-    ["a new leader is made and leads", wanted(1, "self"), undefined, { drop: 0, create: 1, lead: 1, follow: 0 }],
-    ["a new follower is made and follows", wanted(1, "other"), undefined, { drop: 0, create: 1, lead: 0, follow: 1 }],
-    ["a leader in its term stays", wanted(3, "self"), present(3, "leader"), { drop: 0, create: 0, lead: 0, follow: 0 }],
-    ["a leader gets a new term", wanted(4, "self"), present(3, "leader"), { drop: 0, create: 0, lead: 1, follow: 0 }],
-    ["a follower is promoted", wanted(4, "self"), present(3, "follower"), { drop: 0, create: 0, lead: 1, follow: 0 }],
-    ["a leader steps down", wanted(4, "other"), present(3, "leader"), { drop: 0, create: 0, lead: 0, follow: 1 }],
+    ["creates a missing replica as leader", wanted(1, "self"), undefined, { drop: 0, create: 1, lead: 1, follow: 0 }],
     [
-      "without a leader it follows nobody",
+      "creates a missing replica as follower",
+      wanted(1, "other"),
+      undefined,
+      { drop: 0, create: 1, lead: 0, follow: 1 },
+    ],
+    [
+      "leaves a leader alone if its term is unchanged",
+      wanted(3, "self"),
+      present(3, "leader"),
+      { drop: 0, create: 0, lead: 0, follow: 0 },
+    ],
+    [
+      "moves a leader to a new term",
+      wanted(4, "self"),
+      present(3, "leader"),
+      { drop: 0, create: 0, lead: 1, follow: 0 },
+    ],
+    ["promotes a follower", wanted(4, "self"), present(3, "follower"), { drop: 0, create: 0, lead: 1, follow: 0 }],
+    [
+      "demotes a leader when another node is assigned to lead",
+      wanted(4, "other"),
+      present(3, "leader"),
+      { drop: 0, create: 0, lead: 0, follow: 1 },
+    ],
+    [
+      "demotes a leader when the slot has no assigned leader",
       wanted(4, "none"),
       present(3, "leader"),
       { drop: 0, create: 0, lead: 0, follow: 1 },
     ],
-    ["no term is led twice", wanted(3, "self"), present(3, "recovering"), { drop: 0, create: 0, lead: 0, follow: 1 }],
-    ["an old term is not led", wanted(2, "self"), present(3, "follower"), { drop: 0, create: 0, lead: 0, follow: 1 }],
     [
-      "another life of the slot goes first",
+      "does not let a restarted replica lead in the same term again",
+      wanted(3, "self"),
+      present(3, "recovering"),
+      { drop: 0, create: 0, lead: 0, follow: 1 },
+    ],
+    [
+      "does not let a replica lead in an outdated term",
+      wanted(2, "self"),
+      present(3, "follower"),
+      { drop: 0, create: 0, lead: 0, follow: 1 },
+    ],
+    [
+      "drops and recreates a replica whose id has changed",
       wanted(4, "self", 8),
       present(3, "leader"),
       { drop: 1, create: 1, lead: 1, follow: 0 },
@@ -92,7 +122,7 @@ describe("the plan of roles", () => {
     expect(plan([want], has === undefined ? [] : [has])).toEqual(expected);
   });
 
-  it("drops what is placed here no more, but not by an unconfirmed topology", () => {
+  it("drops an unassigned replica only if a manager has confirmed the topology", () => {
     expect(plan([], [present(3, "follower")])).toEqual({ drop: 1, create: 0, lead: 0, follow: 0 });
     expect(plan([], [present(3, "follower")], false)).toEqual({ drop: 0, create: 0, lead: 0, follow: 0 });
     expect(plan([wanted(4, "self", 8)], [present(3, "leader")], false)).toEqual({
@@ -103,7 +133,7 @@ describe("the plan of roles", () => {
     });
   });
 
-  it("lets a replica follow by an unconfirmed topology, but not lead", () => {
+  it("lets a replica follow, but not lead, while the topology is unconfirmed", () => {
     expect(plan([wanted(4, "self")], [present(3, "recovering")], false)).toEqual({
       drop: 0,
       create: 0,
@@ -118,7 +148,7 @@ describe("the plan of roles", () => {
     });
   });
 
-  it("raises its own term where no manager has given one, and leads in it once all others have promised", () => {
+  it("lets a restarted leader choose a new term without a manager, and lead once all replicas have voted for it", () => {
     const has = [present(3, "recovering")];
     expect(planAll([wanted(3, "self")], has, { isConfirmed: false }).raise).toEqual([wanted(3, "self")]);
     expect(planAll([wanted(3, "self")], has, { isConfirmed: true }).raise).toEqual([]);
@@ -142,7 +172,7 @@ describe("the plan of roles", () => {
     ]);
   });
 
-  it("heeds a promise that is newer than the topology, and only to a replica of the slot", () => {
+  it("prefers a stored vote to the topology if the vote has a newer term and names a replica of the slot", () => {
     const [own, other] = [replicaId(7), replicaId(99)];
     expect(heedPromise(wanted(3, "self"), SELF, undefined)).toEqual(wanted(3, "self"));
     expect(heedPromise(wanted(3, "self"), SELF, { term: 4, vote: other })).toEqual(wanted(4, "other"));
@@ -151,7 +181,7 @@ describe("the plan of roles", () => {
     expect(heedPromise(wanted(3, "self"), SELF, { term: 4, vote: replicaId(55) })).toEqual(wanted(3, "self"));
   });
 
-  it("never leads in a term that was seen, nor at two places", () => {
+  it("never plans two leaders for a slot, or a leader in a term that the replica has already seen", () => {
     fc.assert(
       fc.property(topologyArbitrary(), fc.nat(), (topology, seenTerm) => {
         const ids = [...topology.assignments.values()].flat().flatMap(({ replicas }) => replicas.map(({ id }) => id));

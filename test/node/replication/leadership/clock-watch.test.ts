@@ -45,7 +45,7 @@ function setUp(offsets: readonly number[], machines: readonly string[] = []) {
   return { nodes: nodes as [(typeof nodes)[0], (typeof nodes)[0], ...typeof nodes], pass, verdicts };
 }
 
-describe("the verdict", () => {
+describe("the verdict on a node's clock", () => {
   test.each<[string, number[], string[], string[]]>([
     ["one of three is ahead", [AHEAD_MS, 0, 20], [], ["unfit", "ok", "ok"]],
     ["one of four is behind", [-6000, 0, 0, 0], [], ["unfit", "ok", "ok", "ok"]],
@@ -53,18 +53,18 @@ describe("the verdict", () => {
     ["two machines differ", [AHEAD_MS, 0], [], ["named", "named"]],
     ["three nodes run on two machines", [AHEAD_MS, 0, 0], ["a", "b", "b"], ["named", "named", "named"]],
     [
-      "most nodes share the wrong machine",
+      "most nodes run on the one machine with a wrong clock",
       [AHEAD_MS, AHEAD_MS, AHEAD_MS, 0, 0],
       ["a", "a", "a", "b", "c"],
       ["unfit", "unfit", "unfit", "ok", "ok"],
     ],
-  ])("when %s", (_, offsets, machines, expected) => {
+  ])("follows from the clocks of all machines: %s", (_, offsets, machines, expected) => {
     const { pass, verdicts } = setUp(offsets, machines);
     pass(2000);
     expect(verdicts()).toEqual(expected);
   });
 
-  test("changes once while the offset wanders around the limit, and again only well below it", () => {
+  test("does not flap while the offset hovers around the limit", () => {
     const { nodes, pass, verdicts } = setUp([0, 0, 0]);
     const seen = [4900, 5100, 4900, 5100, 4100, 3900].map((offsetMs) => {
       nodes[0].offsetMs = offsetMs;
@@ -74,7 +74,7 @@ describe("the verdict", () => {
     expect(seen).toEqual(["ok", "unfit", "unfit", "unfit", "unfit", "ok"]);
   });
 
-  test("stays when all clocks step together, and the time follows them", () => {
+  test("stays ok when all clocks jump together", () => {
     const { nodes, pass, verdicts } = setUp([0, 0, 0]);
     pass(1000);
     for (const node of nodes) node.offsetMs = AHEAD_MS;
@@ -87,32 +87,38 @@ describe("the verdict", () => {
 });
 
 describe("the node's time", () => {
-  test.each([AHEAD_MS, -AHEAD_MS])("ignores a step of %i ms at once, also after a peer has died", (stepMs) => {
-    const { nodes, pass } = setUp([0, 0, 0]);
-    pass(1000);
-    nodes[1].isSilent = true;
-    pass(60_000);
-    nodes[0].offsetMs = stepMs;
-    expect(nodes[0].errorMs()).toBe(0);
-    pass(5000);
-    expect([nodes[0].errorMs(), nodes[0].watch.report]).toEqual([0, { offsetMs: stepMs, machines: 3, isWrong: true }]);
-  });
+  test.each([AHEAD_MS, -AHEAD_MS])(
+    "ignores a jump of the local wall clock, even while a peer is down: %i ms",
+    (stepMs) => {
+      const { nodes, pass } = setUp([0, 0, 0]);
+      pass(1000);
+      nodes[1].isSilent = true;
+      pass(60_000);
+      nodes[0].offsetMs = stepMs;
+      expect(nodes[0].errorMs()).toBe(0);
+      pass(5000);
+      expect([nodes[0].errorMs(), nodes[0].watch.report]).toEqual([
+        0,
+        { offsetMs: stepMs, machines: 3, isWrong: true },
+      ]);
+    },
+  );
 
-  test("of a node that starts with a wrong clock is corrected by the first replies, and its slots do not keep it", () => {
+  test("is corrected by the first replies of peers if the node starts with a wrong clock", () => {
     const { nodes, pass } = setUp([AHEAD_MS, 0, 0]);
     expect(nodes[0].errorMs()).toBe(AHEAD_MS);
     pass(RENEW_MS);
     expect([nodes[0].errorMs(), nodes[0].loggedCount]).toEqual([0, 0]);
   });
 
-  test("is not corrected by the few nodes that were heard first", () => {
+  test("is not changed by a minority of nodes that happen to answer first", () => {
     const { nodes, pass } = setUp([0, AHEAD_MS, AHEAD_MS, 0, 0]);
     for (const node of nodes.slice(3)) node.isSilent = true;
     pass(2000);
     expect(nodes[0].errorMs()).toBe(0);
   });
 
-  test("among two machines follows the wall clock, and goes back with it once its slots have logged theirs", () => {
+  test("follows the local wall clock if there are only two machines, even backwards", () => {
     const { nodes, pass } = setUp([AHEAD_MS, 0]);
     pass(2000);
     expect(nodes.map(({ errorMs }) => errorMs())).toEqual([AHEAD_MS, 0]);
@@ -122,7 +128,7 @@ describe("the node's time", () => {
   });
 });
 
-test("delays and stalls never make an estimate worse, and a first one is off by half a second at most", () => {
+test("the first estimate of clock skew is within 500 ms, and network delays never make it worse", () => {
   const delays = fc.array(fc.tuple(fc.nat(3000), fc.nat(3000)), { minLength: 1 });
   fc.assert(
     fc.property(delays, (readings) => {

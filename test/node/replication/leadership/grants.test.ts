@@ -81,13 +81,13 @@ function setUp(count: number) {
   return { clock, world, lease, source, renewer, link, isHeldAfter };
 }
 
-test("those who grant and those who promise always share a node", () => {
+test("the quorum that grants a lease always overlaps the quorum that revokes it", () => {
   for (let others = 0; others < 256; others++)
     expect(countNeededGrants(others) + countNeededPromises(others)).toBe(others + 1);
   expect([[], [7], [7, 9], [7, 9, 8], [7, 9, 8, 6]].map(grantedByPeersUntilMs)).toEqual([Infinity, 7, 9, 8, 8]);
 });
 
-test("of five nodes two others keep the lease, or the manager, which is asked only while they do not", async () => {
+test("among five nodes, a lease needs the votes of two peers, with the manager's vote as a fallback", async () => {
   const { world, link, isHeldAfter } = setUp(5);
   link(1);
   expect(await isHeldAfter(1000)).toBe(false);
@@ -101,19 +101,19 @@ test("of five nodes two others keep the lease, or the manager, which is asked on
   expect(await isHeldAfter(600)).toBe(false);
 });
 
-test("the manager is told of a new link at once", () => {
+test("a new peer link triggers an immediate heartbeat to the manager", () => {
   const { world, link } = setUp(2);
   link(1);
   expect(world.earlyHeartbeats).toBe(1);
 });
 
-test("a grant counts from its request", async () => {
+test("a lease vote's lifetime starts when it is requested, not when it arrives", async () => {
   const { link, isHeldAfter } = setUp(2);
   link(1).delayMs = 600;
   expect([await isHeldAfter(590), await isHeldAfter(10), await isHeldAfter(1000)]).toEqual([true, false, false]);
 });
 
-test("a promise outlasts the lease, and a lifted bar helps only a node that has carried its epoch out", async () => {
+test("a revoked lease is granted again only after the node has applied the epoch that lifted the revocation", async () => {
   const { renewer, link, isHeldAfter } = setUp(2);
   const { source, granter } = link(1);
   await isHeldAfter(900);
@@ -130,7 +130,7 @@ test("a promise outlasts the lease, and a lifted bar helps only a node that has 
   expect(await isHeldAfter(600)).toBe(false);
 });
 
-test("a node that has just started counts as having granted, and one that sees its own bar stops at once", async () => {
+test("a node drops its lease as soon as it sees the revocation in the topology", async () => {
   const { clock, source, renewer, lease, link, isHeldAfter } = setUp(2);
   link(1);
   expect(await isHeldAfter(1000)).toBe(true);
@@ -142,7 +142,7 @@ test("a node that has just started counts as having granted, and one that sees i
   ).toEqual([[SELF, 607]]);
 });
 
-test("a machine that was suspended drops its grants, and those that were on their way", async () => {
+test("after the machine was suspended, a node discards its lease votes, including those in flight", async () => {
   const { world, lease, link, isHeldAfter } = setUp(2);
   link(1).delayMs = 50;
   expect(await isHeldAfter(160)).toBe(true);
@@ -150,43 +150,49 @@ test("a machine that was suspended drops its grants, and those that were on thei
   expect([lease.isHeld, await isHeldAfter(100), await isHeldAfter(100)]).toEqual([false, false, true]);
 });
 
-test.each([1000, 2000, 3000])("a node is missed after exactly %i ms of silence, until it answers", async (ms) => {
-  const { world, source, renewer, link, isHeldAfter } = setUp(2);
-  Object.assign(source.leases, { detectionMs: ms });
-  // The link's first heartbeat is answered at once, and the next is sent 150 ms later.
-  link(1).delayMs = ms + 350;
-  await isHeldAfter(800);
-  world.earlyHeartbeats = 0;
-  const observeAfter = async (durationMs: number) => {
-    await isHeldAfter(durationMs);
-    return [
-      renewer.isMissed(nodeIdOf(1)),
-      renewer.isReportedMissed(nodeIdOf(1)),
-      world.missed.length,
-      world.earlyHeartbeats,
-    ];
-  };
-  expect(await observeAfter(ms - 810)).toEqual([false, false, 0, 0]);
-  expect(await observeAfter(10)).toEqual([true, true, 1, 1]);
-  expect(await observeAfter(490)).toEqual([true, true, 1, 1]);
-  expect(await observeAfter(10)).toEqual([false, false, 1, 2]);
-});
+test.each([1000, 2000, 3000])(
+  "a peer counts as missing after exactly %i ms of silence, until it answers",
+  async (ms) => {
+    const { world, source, renewer, link, isHeldAfter } = setUp(2);
+    Object.assign(source.leases, { detectionMs: ms });
+    // The link's first heartbeat is answered at once, and the next is sent 150 ms later.
+    link(1).delayMs = ms + 350;
+    await isHeldAfter(800);
+    world.earlyHeartbeats = 0;
+    const observeAfter = async (durationMs: number) => {
+      await isHeldAfter(durationMs);
+      return [
+        renewer.isMissed(nodeIdOf(1)),
+        renewer.isReportedMissed(nodeIdOf(1)),
+        world.missed.length,
+        world.earlyHeartbeats,
+      ];
+    };
+    expect(await observeAfter(ms - 810)).toEqual([false, false, 0, 0]);
+    expect(await observeAfter(10)).toEqual([true, true, 1, 1]);
+    expect(await observeAfter(490)).toEqual([true, true, 1, 1]);
+    expect(await observeAfter(10)).toEqual([false, false, 1, 2]);
+  },
+);
 
 test.each([
   { detectionMs: 1000, reports: 1 },
   { detectionMs: 2000, reports: 0 },
-])("with a detection time of $detectionMs ms, a quiet peer causes $reports early reports", async (row) => {
-  const { world, source, link, isHeldAfter } = setUp(2);
-  Object.assign(source.leases, { detectionMs: row.detectionMs });
-  link(1).delayMs = 1e9;
-  world.earlyHeartbeats = 0;
-  await isHeldAfter(740);
-  expect(world.earlyHeartbeats).toBe(0);
-  await isHeldAfter(200);
-  expect(world.earlyHeartbeats).toBe(row.reports);
-});
+])(
+  "with a detection time of $detectionMs ms, a briefly silent peer triggers $reports early heartbeats to the manager",
+  async (row) => {
+    const { world, source, link, isHeldAfter } = setUp(2);
+    Object.assign(source.leases, { detectionMs: row.detectionMs });
+    link(1).delayMs = 1e9;
+    world.earlyHeartbeats = 0;
+    await isHeldAfter(740);
+    expect(world.earlyHeartbeats).toBe(0);
+    await isHeldAfter(200);
+    expect(world.earlyHeartbeats).toBe(row.reports);
+  },
+);
 
-test("an answer between the last round and the detection time ends the silence", async () => {
+test("a peer that answers just before the detection time is not reported as missing", async () => {
   const { world, link, isHeldAfter } = setUp(2);
   link(1).delayMs = 1830;
   await isHeldAfter(4000);
@@ -214,7 +220,7 @@ test.each([
   expect(world.managerCalls).toBe(0);
 });
 
-test("a large cluster skips no heartbeat on a link that works, is watched or owes an answer", async () => {
+test("a large cluster skips no heartbeats to a peer that has traffic, is being watched, or has not answered", async () => {
   const { renewer, peers, isHeldAfter } = await setUpIdle(13);
   present(peers[2], "a peer").delayMs = 1e9;
   await isHeldAfter(450);
@@ -239,7 +245,7 @@ test.each([0, 150, 300])("a large cluster keeps the lease when peers fall silent
   expect(await isHeldAfter(600)).toBe(false);
 });
 
-test("skipped heartbeats delay neither the notice of a hung peer, nor the report of most witnesses", async () => {
+test("skipping heartbeats in a large cluster delays neither the detection of hung peers nor most reports of them", async () => {
   const countMissed = async (count: number) => {
     const { renewer, peers, isHeldAfter } = await setUpIdle(count);
     const hung = peers.slice(0, 3);

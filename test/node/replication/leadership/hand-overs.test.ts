@@ -18,7 +18,7 @@ async function startNodePair() {
   return { cluster, manager, reported, serving };
 }
 
-test("a leader under writes steps down when its successor has them all, and only a new term lets anybody serve", async () => {
+test("in a hand-over under load, the leader steps down only once its successor has all writes", async () => {
   const { cluster, reported, serving } = await startNodePair();
   const unmarked = cluster.assignments;
   cluster.change(0, MARKED);
@@ -33,7 +33,7 @@ test("a leader under writes steps down when its successor has them all, and only
   expect(serving()).toEqual([false, true]);
 });
 
-test("a fence ends by itself when the successor does not acknowledge the last entry", async () => {
+test("a leader resumes serving if its successor does not acknowledge the last entry in time", async () => {
   const { cluster, manager, reported, serving } = await startNodePair();
   manager.askGrant = async () => {
     for (const { link } of cluster.links.values()) link.isSilent = true;
@@ -47,7 +47,7 @@ test("a fence ends by itself when the successor does not acknowledge the last en
   expect([serving(), reported]).toEqual([[true, false], []]);
 });
 
-test("no fence begins before the mark is on disk, or while no manager answers", async () => {
+test("a leader keeps serving until the hand-over request is saved on disk and a manager answers", async () => {
   const { cluster, manager, serving } = await startNodePair();
   const kept = vi.spyOn(manager, "kept", "get").mockReturnValue(cluster.topology);
   cluster.change(0, MARKED);
@@ -62,14 +62,17 @@ test("no fence begins before the mark is on disk, or while no manager answers", 
 test.each([
   [{}, true],
   [MARKED, false],
-])("after a start without managers, with the marks %o, it leads: %s", async (first, leads) => {
-  const { cluster, serving } = await startNodePair();
-  await cluster.crashNode(1, "kill");
-  cluster.change(0, first);
-  await cluster.crashNode(0, "kill");
-  cluster.areManagersUp = false;
-  for (const node of [0, 1]) await cluster.startNode(node);
-  cluster.connect();
-  await cluster.pass(3000);
-  expect(serving()).toEqual([leads, false]);
-});
+])(
+  "a leader that restarts without managers leads again unless a hand-over was pending: marks %o, leads %s",
+  async (first, leads) => {
+    const { cluster, serving } = await startNodePair();
+    await cluster.crashNode(1, "kill");
+    cluster.change(0, first);
+    await cluster.crashNode(0, "kill");
+    cluster.areManagersUp = false;
+    for (const node of [0, 1]) await cluster.startNode(node);
+    cluster.connect();
+    await cluster.pass(3000);
+    expect(serving()).toEqual([leads, false]);
+  },
+);

@@ -47,7 +47,7 @@ function endTurn(): void {
   for (const run of deferred.splice(0)) run();
 }
 
-it("asks for all slots of a turn at once, with and without a promise apart", () => {
+it("a tick's position queries are batched into one request with votes and one without", () => {
   client.ask(NODE, slotOf(0), false);
   client.onOpen(channel);
   expect(client.isLinked(NODE)).toBe(true);
@@ -61,7 +61,7 @@ it("asks for all slots of a turn at once, with and without a promise apart", () 
   ]);
 });
 
-it("takes slots that an answer does not list to stand where its own do", () => {
+it("a slot that the reply omits is assumed to be at the same position as the local replica", () => {
   client.onOpen(channel);
   client.ask(NODE, slotOf(1, 7), false);
   client.ask(NODE, slotOf(2, 8), false);
@@ -72,7 +72,7 @@ it("takes slots that an answer does not list to stand where its own do", () => {
   expect(() => client.handlers.positionsAnswer(channel, 1, { slots: [] })).toThrow("not asked");
 });
 
-it("counts no answer of a link that another has replaced", () => {
+it("a reply on a link that has been replaced is ignored", () => {
   client.onOpen(channel);
   client.ask(NODE, slotOf(1), false);
   endTurn();

@@ -87,7 +87,7 @@ async function ask(slot: AskedSlot, wantsPromise: boolean, epoch = 9): Promise<P
   return await waitFor(() => channel.answers[0]);
 }
 
-it("lists a slot only where it differs from what the candidate has", async () => {
+it("a reply lists a slot only if its position differs from the candidate's, or its term is newer", async () => {
   replica.becomeFollower(4);
   expect(await ask(asked(5), false)).toEqual({ slots: [] });
   const differs = { ...NOTHING, index: 1 };
@@ -97,14 +97,14 @@ it("lists a slot only where it differs from what the candidate has", async () =>
   expect(replica.promised).toBeUndefined();
 });
 
-it("calls a replica suspect, but not to a peer whose protocol lacks the word", async () => {
+it("a replica is reported as suspect only to peers whose protocol supports that state", async () => {
   isSuspect = true;
   expect(await ask(asked(5), false)).toMatchObject({ slots: [{ kind: "suspect" }] });
   Object.assign(channel, { version: 6 });
   expect(await ask(asked(5), false)).toEqual({ slots: [] });
 });
 
-it("counts what the turn that is being made has", async () => {
+it("the reported position includes entries appended in the current tick", async () => {
   const entries = await makeEntries(4, 1);
   replica.becomeFollower(4);
   replica.appendFromLeader(entries);
@@ -112,33 +112,36 @@ it("counts what the turn that is being made has", async () => {
   expect(await ask(asked(5), false)).toMatchObject({ slots: [{ last: { term: 4, index: 1 } }] });
 });
 
-it.each(["torn", "a learner of only some slots"])("offers its log and no snapshot while it is %s", async (state) => {
-  replica.becomeFollower(4);
-  replica.appendFromLeader(await makeEntries(4, 1));
-  await settle();
-  const old = replica.last;
-  await replica.becomeLeader(5);
-  for (let turn = 0; turn < 10; turn++) {
-    machine.write(0, 10);
+it.each(["torn", "a learner of only some slots"])(
+  "a replica offers a candidate its log but no snapshot while it is %s",
+  async (state) => {
+    replica.becomeFollower(4);
+    replica.appendFromLeader(await makeEntries(4, 1));
     await settle();
-  }
-  const recent = replica.positionAt(replica.last.index - 1) ?? NOTHING;
-  replica.becomeFollower(5);
-  await machine.dropLog();
-  const kinds = async () => {
-    const answers = [];
-    for (const last of [old, recent, NOTHING]) answers.push(await ask(asked(6, { last }), false));
-    return answers.map((answer) => answer?.slots[0]?.kind);
-  };
-  topology = { ...topology, tables: new Map([[TABLE, { leaders: "Together" } as TopologyTable]]) };
-  expect(await kinds()).toEqual(["standing", "standing", "standing"]);
-  const learned = { term: 5, leader: -1, replicas: [{ id: OWN, node: nodeIdOf(3), isLearner: true as const }] };
-  if (state === "torn") follower.gate.noteJump(replica);
-  else topology = { ...topology, assignments: new Map([[TABLE, [learned, { ...learned, replicas: [] }]]]) };
-  expect(await kinds()).toEqual(["copying", "standing", "standing"]);
-});
+    const old = replica.last;
+    await replica.becomeLeader(5);
+    for (let turn = 0; turn < 10; turn++) {
+      machine.write(0, 10);
+      await settle();
+    }
+    const recent = replica.positionAt(replica.last.index - 1) ?? NOTHING;
+    replica.becomeFollower(5);
+    await machine.dropLog();
+    const kinds = async () => {
+      const answers = [];
+      for (const last of [old, recent, NOTHING]) answers.push(await ask(asked(6, { last }), false));
+      return answers.map((answer) => answer?.slots[0]?.kind);
+    };
+    topology = { ...topology, tables: new Map([[TABLE, { leaders: "Together" } as TopologyTable]]) };
+    expect(await kinds()).toEqual(["standing", "standing", "standing"]);
+    const learned = { term: 5, leader: -1, replicas: [{ id: OWN, node: nodeIdOf(3), isLearner: true as const }] };
+    if (state === "torn") follower.gate.noteJump(replica);
+    else topology = { ...topology, assignments: new Map([[TABLE, [learned, { ...learned, replicas: [] }]]]) };
+    expect(await kinds()).toEqual(["copying", "standing", "standing"]);
+  },
+);
 
-it("says that it leads, and that it has no replica", async () => {
+it("a node that leads the slot, or has no replica of it, reports that and does not vote", async () => {
   await replica.becomeLeader(4);
   expect(await ask(asked(5), false)).toMatchObject({ slots: [{ kind: "leading", term: 4 }] });
   expect(await ask(asked(5), true)).toMatchObject({ slots: [{ kind: "leading", term: 4 }] });
@@ -146,7 +149,7 @@ it("says that it leads, and that it has no replica", async () => {
   expect(promisedCount).toBe(0);
 });
 
-it("answers a promise once it is durable, and makes it to one replica only", async () => {
+it("a vote is sent only once it is durable, and goes to only one replica per term", async () => {
   const releaseDisk = machine.holdDisk();
   const answer = ask(asked(5), true);
   for (let turn = 0; turn < 10; turn++) await settle();
@@ -164,7 +167,7 @@ it("answers a promise once it is durable, and makes it to one replica only", asy
   expect(await ask(asked(5), true)).toMatchObject({ slots: [{ kind: "refusing", term: 6 }] });
 });
 
-it("goes on following in a newer term when an older promise is kept at last", async () => {
+it("a replica keeps following a newer term when its vote for an older term finally reaches the disk", async () => {
   const releaseDisk = machine.holdDisk();
   const answer = ask(asked(5), true);
   await settle();
@@ -175,7 +178,7 @@ it("goes on following in a newer term when an older promise is kept at last", as
   expect(follower.streamOf(TABLE, 0)).toBeDefined();
 });
 
-it("promises nothing to who does not lead by what it knows, unless the candidate knows more", async () => {
+it("a candidate that the local topology does not name as leader gets a vote only if its epoch is newer", async () => {
   topology = ledBy(OTHER, 9);
   expect(await ask(asked(5), true)).toMatchObject({ slots: [{ kind: "refusing" }] });
   expect(await ask(asked(5), true, 8)).toMatchObject({ slots: [{ kind: "refusing" }] });

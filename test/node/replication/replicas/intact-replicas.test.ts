@@ -77,23 +77,32 @@ const copy = ({ intact, machine }: Followers) => intact.noteCopy(machine.replica
 const tear = ({ intact, machine }: Followers) => intact.noteTear(machine.replica(0));
 
 test.each<[string, Table, (followers: Followers) => void, number[], boolean]>([
-  ["nothing", ONE, () => {}, [1, 2], false],
+  ["no event", ONE, () => {}, [1, 2], false],
   ["a snapshot of one slot", ONE, copy, [2], false],
-  ["a snapshot of one of the slots that lead together", { ...ONE, leaders: "Together" }, copy, [], true],
-  ["a part of a transaction", { ...ONE, leaders: "Together" }, tear, [], true],
-  ["a rise of minInSyncReplicas", {}, (followers) => followers.change(ONE), [], true],
-  ["a fall of minInSyncReplicas", { minInSyncReplicas: 2 }, (followers) => followers.change(ONE), [1, 2], false],
-  ["the end of consistency", { ...ONE, consistency: "Consistent" }, (followers) => followers.change(ONE), [], true],
-])("which followers are intact after %s, until they catch up", async (_, table, happen, intact, isRemembered) => {
-  const [behind, caughtUp] = [await Followers.start(table), await Followers.start(table)];
-  for (const followers of [behind, caughtUp]) happen(followers);
-  behind.clock.advance(1000);
-  caughtUp.catchUp();
-  expect([behind.intact.list(), await behind.isSuspectAfterRestart()]).toEqual([intact, isRemembered]);
-  expect([caughtUp.intact.list(), await caughtUp.isSuspectAfterRestart()]).toEqual([[1, 2], false]);
-});
+  ["a snapshot of one slot of a Together table", { ...ONE, leaders: "Together" }, copy, [], true],
+  ["a partly received transaction", { ...ONE, leaders: "Together" }, tear, [], true],
+  ["minInSyncReplicas is raised", {}, (followers) => followers.change(ONE), [], true],
+  ["minInSyncReplicas is lowered", { minInSyncReplicas: 2 }, (followers) => followers.change(ONE), [1, 2], false],
+  [
+    "the table becomes asynchronous",
+    { ...ONE, consistency: "Consistent" },
+    (followers) => followers.change(ONE),
+    [],
+    true,
+  ],
+])(
+  "a follower that may lack acknowledged writes is not listed as intact until it catches up: %s",
+  async (_, table, happen, intact, isRemembered) => {
+    const [behind, caughtUp] = [await Followers.start(table), await Followers.start(table)];
+    for (const followers of [behind, caughtUp]) happen(followers);
+    behind.clock.advance(1000);
+    caughtUp.catchUp();
+    expect([behind.intact.list(), await behind.isSuspectAfterRestart()]).toEqual([intact, isRemembered]);
+    expect([caughtUp.intact.list(), await caughtUp.isSuspectAfterRestart()]).toEqual([[1, 2], false]);
+  },
+);
 
-test("catching up with a leader that does not know of the rise proves nothing, also after a restart", async () => {
+test("after minInSyncReplicas is raised, a follower becomes intact only by catching up with a leader that knows of the change", async () => {
   const first = await Followers.start({});
   first.leaderEpoch = 1;
   first.change(ONE);
@@ -108,7 +117,7 @@ test("catching up with a leader that does not know of the rise proves nothing, a
   expect(second.intact.list()).toEqual([1, 2]);
 });
 
-test("a table without minInSyncReplicas has no intact follower, and makes no log suspect", async () => {
+test("followers of a table without minInSyncReplicas are marked neither intact nor suspect", async () => {
   const followers = await Followers.start({ leaders: "Together" });
   copy(followers);
   expect([followers.intact.list(), await followers.isSuspectAfterRestart()]).toEqual([[], false]);

@@ -48,7 +48,7 @@ async function removedLeader(slot: Partial<SlotAssignment> = {}) {
   return { machine, log, removed, leader, assignments, passMinute };
 }
 
-test("a removed replica is kept until a leader has answered and the disk has taken its lost writes", async () => {
+test("a removed replica is kept until the leader has answered and its lost writes are saved", async () => {
   const { machine, log, removed, leader, passMinute } = await removedLeader();
   expect(removed.needsComparison(log)).toBe(true);
   removed.compare(log);
@@ -62,16 +62,16 @@ test("a removed replica is kept until a leader has answered and the disk has tak
 });
 
 test.each<[string, AskedHistory]>([
-  ["has everything", [{ term: 1, index: 5 }]],
-  ["is of an older release", "unsupported"],
-])("nothing is saved if the leader %s", async (_, answer) => {
+  ["has all its entries", [{ term: 1, index: 5 }]],
+  ["runs an older release", "unsupported"],
+])("a removed replica saves no lost writes if the leader %s", async (_, answer) => {
   const { log, removed, leader, passMinute } = await removedLeader();
   leader.answer = answer;
   removed.compare(log);
   expect(await passMinute()).toEqual({ isKept: false, lostCount: 0 });
 });
 
-test("a slot that is still in the replica's term, or a deleted table, needs no comparison", async () => {
+test("a removed replica is not checked for lost writes if its slot's term is unchanged or its table is deleted", async () => {
   const same = await removedLeader({ term: 1 });
   expect(same.removed.needsComparison(same.log)).toBe(false);
   const { log, removed, assignments, passMinute } = await removedLeader();
@@ -80,7 +80,7 @@ test("a slot that is still in the replica's term, or a deleted table, needs no c
   expect(await passMinute()).toEqual({ isKept: false, lostCount: 0 });
 });
 
-test("a replica that blocks a new voter saves all its keys when no leader answers", async () => {
+test("if no leader answers, a removed replica that blocks a new voter saves all its keys as lost writes", async () => {
   const { machine, log, removed, passMinute } = await removedLeader({ replicas: [OTHER, NEW_HERE] });
   removed.compare(log);
   expect(await passMinute()).toEqual({ isKept: false, lostCount: 1 });

@@ -18,7 +18,7 @@ async function startDropping() {
   return { cluster, release };
 }
 
-test("a slot gets its new leader without waiting for the removal of another", async () => {
+test("a slot's leader change does not wait for a slow drop of another slot's replica", async () => {
   const { cluster, release } = await startDropping();
   cluster.elect(1, 2);
   await cluster.passUntil(() => cluster.replica(1, 2).shard.isServing);
@@ -28,7 +28,7 @@ test("a slot gets its new leader without waiting for the removal of another", as
   expect(cluster.machine(2).host.find(TABLE, 0)).toBeUndefined();
 });
 
-test("a slot that comes back gets its new replica once the old one is gone", async () => {
+test("a slot that is reassigned to a node gets its new replica once the old replica is dropped", async () => {
   const { cluster, release } = await startDropping();
   const slot = cluster.assignments[0] as SlotAssignment;
   const again = { id: replicaId(100), node: nodeIdOf(3) };
@@ -40,7 +40,7 @@ test("a slot that comes back gets its new replica once the old one is gone", asy
   await cluster.expectAgreement();
 });
 
-test("a topology is carried out however shortly after the one before it comes", async () => {
+test("a topology is applied however soon it follows the previous one", async () => {
   const cluster = await ScriptedReplicas.start();
   for (let microtasks = 0; microtasks < 60; microtasks++) {
     cluster.publish();

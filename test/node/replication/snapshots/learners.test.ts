@@ -25,7 +25,7 @@ async function addBegunLearner(cluster: ScriptedReplicas, slot: number): Promise
   await cluster.passUntil(() => isInSync(cluster, slot) && cluster.replica(slot, TARGET).last.index > 0);
 }
 
-describe.each(["snapshot", "log"])("a copy by %s", (way) => {
+describe.each(["snapshot", "log"])("copying a slot to a learner by %s", (way) => {
   async function startFilled(...sizesMib: number[]): Promise<ScriptedReplicas> {
     const cluster = await startPair();
     if (way === "log") for (const slot of sizesMib.keys()) await addBegunLearner(cluster, slot);
@@ -40,7 +40,7 @@ describe.each(["snapshot", "log"])("a copy by %s", (way) => {
     return cluster;
   }
 
-  test("shares the bandwidth with others, and follows a change of it", async () => {
+  test("shares the bandwidth limit with other copies, and speeds up when the limit is raised", async () => {
     const cluster = await startFilled(3, 3);
     // The report of the new roles is over by then.
     await cluster.pass(500);
@@ -62,7 +62,7 @@ describe.each(["snapshot", "log"])("a copy by %s", (way) => {
     expect(cluster.machine(TARGET).watch.copiedSlots).toHaveLength(way === "log" ? 0 : 2);
   });
 
-  test("catches up with writes that are faster than the limit, and then counts as in sync on both sides", async () => {
+  test("catches up even if clients write faster than the bandwidth limit", async () => {
     const cluster = await startFilled(1);
     for (let ms = 0; ms < 5000; ms += 5) {
       await fill(cluster, 0, 8192);
@@ -72,7 +72,7 @@ describe.each(["snapshot", "log"])("a copy by %s", (way) => {
     }
   });
 
-  test("ends before the target refuses its clients, says why, and goes on when there is room", async () => {
+  test("stops before it fills the target's disk, and resumes when space is free", async () => {
     const cluster = await startFilled(2);
     const { disk, plane } = cluster.machine(TARGET);
     await cluster.passUntil(() => copiedBytes(cluster) > 0);
@@ -87,9 +87,9 @@ describe.each(["snapshot", "log"])("a copy by %s", (way) => {
 });
 
 test.each([
-  ["begins if its data compress", () => "x".repeat(8192), true],
-  ["is refused at once if they do not", () => randomBytes(6144).toString("base64"), false],
-])("a copy that is larger than the target's room %s", async (_, makeValue, fits) => {
+  ["starts if its data is compressible", () => "x".repeat(8192), true],
+  ["is refused immediately if its data is incompressible", () => randomBytes(6144).toString("base64"), false],
+])("a copy whose raw size exceeds the target's free space %s", async (_, makeValue, fits) => {
   const cluster = await startPair();
   await cluster.crashNode(TARGET, "kill");
   for (let i = 0; i < 768; i++) await cluster.run(0, "SET", `key-${i}`, makeValue());
@@ -109,20 +109,23 @@ test.each([
   ["a few small entries", 10, 10, "log"],
   ["many entries", 1100, 10, "snapshot"],
   ["many bytes", 40, 8192, "snapshot"],
-])("an empty learner whose leader's log has all of %s", async (_, count, valueBytes, way) => {
-  const cluster = await startPair();
-  await cluster.crashNode(TARGET, "kill");
-  addReplica(cluster, 0);
-  for (let i = 0; i < count; i++) await cluster.run(0, "SET", `key-${i % 40}`, "x".repeat(valueBytes));
-  await cluster.pass(500);
-  expect(cluster.replica(0, 0).firstIndex).toBe(1);
-  await cluster.startNode(TARGET);
-  cluster.connect();
-  expect(await agrees(cluster, 0)).toBe(true);
-  expect(cluster.machine(TARGET).watch.copiedSlots).toHaveLength(way === "log" ? 0 : 1);
-});
+])(
+  "an empty learner is filled from a complete log only if that log is small: %s",
+  async (_, count, valueBytes, way) => {
+    const cluster = await startPair();
+    await cluster.crashNode(TARGET, "kill");
+    addReplica(cluster, 0);
+    for (let i = 0; i < count; i++) await cluster.run(0, "SET", `key-${i % 40}`, "x".repeat(valueBytes));
+    await cluster.pass(500);
+    expect(cluster.replica(0, 0).firstIndex).toBe(1);
+    await cluster.startNode(TARGET);
+    cluster.connect();
+    expect(await agrees(cluster, 0)).toBe(true);
+    expect(cluster.machine(TARGET).watch.copiedSlots).toHaveLength(way === "log" ? 0 : 1);
+  },
+);
 
-test("large copies wait for maxConcurrentMoves, and a follower's copy waits for nothing", async () => {
+test("maxConcurrentMoves limits large copies to learners, but not copies to followers", async () => {
   const cluster = await startPair();
   for (const slot of [0, 1, 2]) {
     await fill(cluster, slot, 3 * MIB);
@@ -144,7 +147,7 @@ test("large copies wait for maxConcurrentMoves, and a follower's copy waits for 
   expect(states()).toEqual(["copying", "copying", "streaming"]);
 });
 
-test("a learner that is made a follower gets the rest of the log at full speed", async () => {
+test("the bandwidth limit stops applying when a learner becomes a follower", async () => {
   const cluster = await startPair();
   await addBegunLearner(cluster, 0);
   await cluster.crashNode(TARGET, "kill");
@@ -161,7 +164,7 @@ test("a learner that is made a follower gets the rest of the log at full speed",
   expect(isInSync(cluster, 0)).toBe(true);
 });
 
-test("the source's failures are reported by the target", async () => {
+test("the target of a copy reports a failure that occurred on the source", async () => {
   const cluster = await startPair();
   await fill(cluster, 0, 8192);
   await dropLogs(cluster);
@@ -171,7 +174,7 @@ test("the source's failures are reported by the target", async () => {
   expect(target(cluster).copies()[0]?.failure?.reason).toBe("unreadable");
 });
 
-test("failures count up while only their numbers differ", () => {
+test("failures whose messages differ only in numbers are counted as repeats of one failure", () => {
   const progress = new CopyProgress(new CopyTotals());
   const counts = ["7 MiB left", "12 MiB left", "unreadable"].map((reason) => {
     progress.fail(reason);
@@ -180,7 +183,7 @@ test("failures count up while only their numbers differ", () => {
   expect(counts).toEqual([1, 2, 1]);
 });
 
-test("the nodes that lead slots with learners share the bandwidth", async () => {
+test("the bandwidth limit is divided among the nodes that send to learners", async () => {
   const cluster = await startPair();
   cluster.elect(2, 1);
   addReplica(cluster, 0);

@@ -35,24 +35,27 @@ async function outrunCopy(cluster: ScriptedReplicas): Promise<void> {
   await cluster.passUntil(() => totals.failureCount > failureCount);
 }
 
-test.each([false, true])("a third copy waits until copyLogBytes is raised (learner: %s)", async (isLearner) => {
-  const cluster = await start(MIB, isLearner);
-  await outrunCopy(cluster);
-  expect(target(cluster).failingCopies()).toEqual([]);
-  await outrunCopy(cluster);
-  await cluster.pass(4000);
-  expect(stateOf(cluster)).toBe("opening");
-  const report = { table: TABLE, reason: expect.stringContaining("copyLogBytes") };
-  expect(target(cluster).failingCopies()).toEqual(isLearner ? [] : [report]);
-  const { logTrimmer } = cluster.machine(0).plane;
-  logTrimmer.limits = { ...logTrimmer.limits, copyBytes: 2 * logTrimmer.limits.copyBytes };
-  await cluster.pass(800);
-  expect(stateOf(cluster)).not.toBe("opening");
-  expect(await agrees(cluster, 0)).toBe(true);
-  expect([target(cluster).failingCopies(), target(cluster).totals.failureCount]).toEqual([[], 2]);
-});
+test.each([false, true])(
+  "after writes outrun two snapshots, the third is delayed until copyLogBytes is raised (learner: %s)",
+  async (isLearner) => {
+    const cluster = await start(MIB, isLearner);
+    await outrunCopy(cluster);
+    expect(target(cluster).failingCopies()).toEqual([]);
+    await outrunCopy(cluster);
+    await cluster.pass(4000);
+    expect(stateOf(cluster)).toBe("opening");
+    const report = { table: TABLE, reason: expect.stringContaining("copyLogBytes") };
+    expect(target(cluster).failingCopies()).toEqual(isLearner ? [] : [report]);
+    const { logTrimmer } = cluster.machine(0).plane;
+    logTrimmer.limits = { ...logTrimmer.limits, copyBytes: 2 * logTrimmer.limits.copyBytes };
+    await cluster.pass(800);
+    expect(stateOf(cluster)).not.toBe("opening");
+    expect(await agrees(cluster, 0)).toBe(true);
+    expect([target(cluster).failingCopies(), target(cluster).totals.failureCount]).toEqual([[], 2]);
+  },
+);
 
-test("a copy waits until the data that the last one replaced are deleted", async () => {
+test("a new snapshot waits until the data that the previous snapshot replaced is deleted", async () => {
   const cluster = await start(9 * MIB);
   const deletion = Promise.withResolvers<void>();
   cluster.machine(TARGET).disk.store.compact = () => deletion.promise;

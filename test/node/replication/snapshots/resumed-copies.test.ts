@@ -25,7 +25,7 @@ const FAULTS = Object.entries<(cluster: ScriptedReplicas) => unknown>({
   "a kill of the target": (cluster) => restart(cluster, TARGET, "kill"),
   "a power cut at the target": (cluster) => restart(cluster, TARGET, { powerCutSeed: cluster.prng.nextUint32() }),
   "a kill of the source": (cluster) => restart(cluster, leaderOf(cluster), "kill"),
-  "a change of the source": (cluster) => cluster.elect(0, 1 - leaderOf(cluster)),
+  "a leader change": (cluster) => cluster.elect(0, 1 - leaderOf(cluster)),
 });
 
 async function restart(cluster: ScriptedReplicas, node: number, crash: Crash): Promise<void> {
@@ -60,7 +60,7 @@ async function countIncoming(cluster: ScriptedReplicas): Promise<number> {
   return (await cluster.machine(TARGET).disk.store.iterate(incomingGenerationRange()).next(10)).length;
 }
 
-test.each(FAULTS)("a copy goes on after %s", async (_, strike) => {
+test.each(FAULTS)("a snapshot transfer resumes where it stopped after %s", async (_, strike) => {
   const cluster = await startCopy();
   await change(cluster, 20);
   await cluster.pass(5);
@@ -74,7 +74,7 @@ test.each(FAULTS)("a copy goes on after %s", async (_, strike) => {
 });
 
 test.each(seeds({ first: 1, count: 6 }))(
-  "replicas agree after writes and faults at any stage, seed %i",
+  "replicas converge despite writes and faults at any stage of a snapshot transfer: seed %i",
   async (seed) => {
     const cluster = await startPair(seed);
     const { prng } = cluster;
@@ -96,22 +96,25 @@ test.each(seeds({ first: 1, count: 6 }))(
   },
 );
 
-test.each([false, true])("what a copy has left goes with the replica (after a restart: %s)", async (isRestarted) => {
-  const cluster = await startCopy();
-  if (isRestarted) await restart(cluster, TARGET, "kill");
-  expect(await countIncoming(cluster)).toBe(1);
-  const { disk, plane } = cluster.machine(TARGET);
-  const readData = () => disk.store.iterate({ gte: generationRange(1).gte, lt: Buffer.of(0xff) }).next(10_000);
-  const leftCount = (await readData()).length;
-  expect(leftCount).toBeGreaterThan(200);
-  removeReplica(cluster, 0);
-  await cluster.passUntil(() => plane.engine.garbage.deletedCount >= leftCount);
-  await cluster.pass(1000);
-  expect(await readData()).toEqual([]);
-  expect(await countIncoming(cluster)).toBe(0);
-});
+test.each([false, true])(
+  "removing a replica deletes its partly received snapshot (after a restart: %s)",
+  async (isRestarted) => {
+    const cluster = await startCopy();
+    if (isRestarted) await restart(cluster, TARGET, "kill");
+    expect(await countIncoming(cluster)).toBe(1);
+    const { disk, plane } = cluster.machine(TARGET);
+    const readData = () => disk.store.iterate({ gte: generationRange(1).gte, lt: Buffer.of(0xff) }).next(10_000);
+    const leftCount = (await readData()).length;
+    expect(leftCount).toBeGreaterThan(200);
+    removeReplica(cluster, 0);
+    await cluster.passUntil(() => plane.engine.garbage.deletedCount >= leftCount);
+    await cluster.pass(1000);
+    expect(await readData()).toEqual([]);
+    expect(await countIncoming(cluster)).toBe(0);
+  },
+);
 
-test("a copy that outlasts the source's log says so, and is resumed", async () => {
+test("a snapshot transfer that outlasts the source's log reports copyLogBytes as the cause, and resumes", async () => {
   const cluster = await startCopy();
   await fill(cluster, 0, 16_384);
   await cluster.finish(cluster.machine(0).dropLog());
@@ -121,7 +124,7 @@ test("a copy that outlasts the source's log says so, and is resumed", async () =
   expect(target(cluster).totals.receivedBytes).toBeLessThan(3.1 * MIB);
 });
 
-test("the log that a learner catches up from is kept while it restarts", async () => {
+test("the leader retains the log that a learner needs while the learner restarts", async () => {
   const cluster = await startCopy();
   const { logTrimmer } = cluster.machine(0).plane;
   logTrimmer.limits = { ...logTrimmer.limits, followerBytes: 0 };

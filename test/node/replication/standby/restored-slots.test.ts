@@ -33,7 +33,7 @@ async function openCopy() {
   return { nodes, slots, copy, term, replicaOf };
 }
 
-test("the slot switches to the copy with its counts, and its follower takes it", async () => {
+test("applying a restored copy gives the leader and its follower the copy's keys and size", async () => {
   const { nodes, slots, copy, term, replicaOf } = await openCopy();
   await copy.apply(new AbortController().signal);
   expect(await slots.confirm(TABLE, { slot: 0, term }, 20_000)).toBe(0);
@@ -51,7 +51,7 @@ test.each([
   ["was given up", {}, AbortSignal.abort()],
   ["is not being restored", { isRestoring: undefined }, new AbortController().signal],
   ["has ordered keys", { orderedKeys: true }, new AbortController().signal],
-] as const)("a copy is not applied if it or its table %s by then", async (text, settings, signal) => {
+] as const)("a restored copy is not applied if the copy or its table %s", async (text, settings, signal) => {
   const { nodes, copy, replicaOf } = await openCopy();
   nodes.publish(settings);
   await expect(copy.apply(signal)).rejects.toThrow(text);

@@ -93,7 +93,7 @@ async function cutting(): Promise<void> {
   expect(stream.state).toBe("cutting");
 }
 
-it("opens no stream while the log is being cut, but right after", async () => {
+it("a follower delays opening its stream until a log truncation has finished", async () => {
   await cutting();
   channel.sent.length = 0;
   stream.disconnected();
@@ -107,7 +107,7 @@ it("opens no stream while the log is being cut, but right after", async () => {
   expect(machine.watch.violations).toEqual([]);
 });
 
-it("opens no stream while a copy that was broken off is being forgotten", async () => {
+it("a follower delays opening its stream until an interrupted snapshot is cleaned up", async () => {
   const begin = {
     term: TERM,
     position: { term: 1, index: 9, crc: 1 },
@@ -130,7 +130,7 @@ it("opens no stream while a copy that was broken off is being forgotten", async 
   expect(machine.watch.violations).toEqual([]);
 });
 
-it("ends only when nothing of it works on the log any more", async () => {
+it("stop() waits for a log truncation in progress", async () => {
   await cutting();
   let isStopped = false;
   const stopping = stream.stop().then(() => {
@@ -143,7 +143,7 @@ it("ends only when nothing of it works on the log any more", async () => {
   expect(replica.last.index).toBe(0);
 });
 
-it("takes nothing of another term than its own", async () => {
+it("a stream ignores entries, probes and snapshots from another term", async () => {
   sync(await makeEntries(1, 3), TERM - 1);
   sync(await makeEntries(1, 3), TERM + 1);
   machine.plane.executors.endTurn();
@@ -155,7 +155,7 @@ it("takes nothing of another term than its own", async () => {
   expect(stream.state).toBe("opening");
 });
 
-it("acknowledges no more than the present stream has sent", async () => {
+it("after reconnecting, a follower acknowledges only the entries that the new stream has sent", async () => {
   const entries = await makeEntries(1, 3);
   sync(entries);
   // They are still on their way to the file when the link breaks; the new stream begins before them.
@@ -185,7 +185,7 @@ function largeAndSmall() {
   return { large: bodies.slice(0, 1), small: bodies.slice(1), crc };
 }
 
-it("takes a large entry over several turns, and acknowledges it once it is written", async () => {
+it("a large entry is appended over several ticks, and acknowledged only once it is written", async () => {
   const { large, crc } = largeAndSmall();
   sync(large);
   await nextTurn();
@@ -194,7 +194,7 @@ it("takes a large entry over several turns, and acknowledges it once it is writt
   expect(replica.last.crc).toBe(crc);
 });
 
-it("keeps the order where more comes while a large entry is being prepared", () => {
+it("entries that arrive while a large entry is being prepared are appended after it", () => {
   const { large, small } = largeAndSmall();
   sync(large);
   sync(small);
@@ -202,7 +202,7 @@ it("keeps the order where more comes while a large entry is being prepared", () 
   expect(acknowledged).toEqual([2]);
 });
 
-it("forgets a large entry whose stream has ended", async () => {
+it("a partly prepared large entry is discarded when its stream is reopened", async () => {
   sync(largeAndSmall().large);
   stream.connected(channel);
   sync([]);
@@ -210,7 +210,7 @@ it("forgets a large entry whose stream has ended", async () => {
   expect(replica.shard.log.index).toBe(0);
 });
 
-it("keeps a large entry that had arrived when its link broke", () => {
+it("a fully received large entry is still appended if the link then breaks", () => {
   const { large, crc } = largeAndSmall();
   sync(large);
   channel.isOpen = false;

@@ -48,7 +48,7 @@ function scene() {
   return { clock, source, leaving, wait };
 }
 
-test("what is there already is answered at once: the smallest number of the slots", async () => {
+test("a WAIT that is already satisfied immediately returns the lowest follower count among its slots", async () => {
   const { wait, source } = scene();
   expect(await wait(0, 0)).toBe(1);
   expect(await wait(1, 0)).toBe(1);
@@ -58,7 +58,7 @@ test("what is there already is answered at once: the smallest number of the slot
   expect(source.listeners.size).toBe(0);
 });
 
-test("it waits for acknowledgements, for its time, or for the caller", async () => {
+test("a WAIT ends when enough followers acknowledge, at its timeout, or when it is aborted", async () => {
   const { clock, source, leaving, wait } = scene();
   const first = wait(2, 0);
   source.set(0, [5, 4]);
@@ -73,7 +73,7 @@ test("it waits for acknowledgements, for its time, or for the caller", async () 
   expect([source.listeners.size, clock.pendingCount]).toEqual([0, 0]);
 });
 
-test("it ends with the leadership of a slot", async () => {
+test("a WAIT returns 0 when the node stops leading one of its slots", async () => {
   const { source, wait } = scene();
   expect(await wait(1, 0, [[7, 0]])).toBe(0);
   const waiting = wait(2, 0);

@@ -77,7 +77,7 @@ async function send(slot: number, withEntries = true) {
   await nextTurn();
 }
 
-it("holds an entry, and those behind it, for as long as the other stream runs without its part", async () => {
+it("a follower holds back a multi-slot transaction's entry until the other slot's entry arrives", async () => {
   await follow([0, 1]);
   await send(1, false);
   await send(0);
@@ -91,7 +91,7 @@ it("holds an entry, and those behind it, for as long as the other stream runs wi
   ]);
 });
 
-it("follows each link a few times, however many slots a transaction has", async () => {
+it("the work to check a multi-slot transaction grows only linearly with its number of slots", async () => {
   const slots = Array.from({ length: 128 }, (_, slot) => slot);
   const groupCount = 5;
   await start(slots.length);
@@ -106,7 +106,7 @@ it("follows each link a few times, however many slots a transaction has", async 
   expect(lookups.mock.calls.length).toBeLessThan(5 * groupCount * slots.length);
 });
 
-it("drops what it holds with the link", async () => {
+it("held-back entries are discarded when the link closes", async () => {
   await follow([0, 1]);
   await send(0);
   follower.onClose(channel);
@@ -118,7 +118,7 @@ it("drops what it holds with the link", async () => {
   ]);
 });
 
-it("goes on without a slot whose stream does not open, which is torn until it has its part", async () => {
+it("if one slot's stream does not open, the others proceed, and that slot is marked torn until it catches up", async () => {
   await follow([0, 1]);
   await send(0);
   await clock.advanceAsync(1200);
@@ -135,7 +135,7 @@ it("goes on without a slot whose stream does not open, which is torn until it ha
   ]);
 });
 
-it("stays whole where the leader falls silent before the other stream has opened", async () => {
+it("no part of a transaction is appended if the leader goes silent before the other slot's stream opens", async () => {
   await follow([0, 1]);
   await send(0);
   silentSinceMs = clock.monotonicMs();
@@ -147,7 +147,7 @@ it("stays whole where the leader falls silent before the other stream has opened
   ]);
 });
 
-it("takes every slot for torn when one is cut back to a new leader's log", async () => {
+it("truncating one slot's log marks all slots of the table as torn", async () => {
   await follow([0, 1]);
   for (const slot of [0, 1]) await send(slot);
   streamOf(0).reopen();
@@ -156,7 +156,7 @@ it("takes every slot for torn when one is cut back to a new leader's log", async
   expect([indexes()[1], torn()]).toEqual([1, [true, true]]);
 });
 
-it("takes every slot for torn after a snapshot, until it has caught up on a later stream", async () => {
+it("a snapshot of one slot marks every slot as torn until that slot catches up again", async () => {
   await follow([0, 1]);
   for (const slot of [0, 1]) await send(slot);
   follower.gate.noteJump(own.replica(0));
@@ -167,7 +167,7 @@ it("takes every slot for torn after a snapshot, until it has caught up on a late
   expect(torn()).toEqual([true, false]);
 });
 
-it("never lets a candidate fetch a part, and tells when the rest cannot come", async () => {
+it("a candidate never appends part of a transaction, and detects when the rest cannot arrive", async () => {
   await follow([0], true);
   await send(0);
   await clock.advanceAsync(60_000);

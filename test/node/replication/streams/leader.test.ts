@@ -49,7 +49,7 @@ async function asked(slotCount: number) {
   return { leader, channel, sent, fetch, isServed };
 }
 
-it("a peer that fetches a slot again and again has one stream for it, the last", async () => {
+it("a repeated fetch of a slot replaces the peer's earlier stream for that slot", async () => {
   const { sent, fetch, isServed } = await asked(2);
   for (let id = 1; id <= 1000; id++) fetch(id, 0);
   fetch(1001, 1);
@@ -57,7 +57,7 @@ it("a peer that fetches a slot again and again has one stream for it, the last",
   expect(Array.from({ length: 1001 }, (_, i) => i + 1).filter(isServed)).toEqual([1000, 1001]);
 });
 
-it("a peer may fetch 16,384 slots at once, and its link's end lets all go", async () => {
+it("a peer can fetch 16,384 slots at once, and closing its link ends all those streams", async () => {
   const { leader, channel, sent, fetch, isServed } = await asked(16_384);
   for (let slot = 0; slot < 16_384; slot++) fetch(slot + 1, slot);
   expect(sent.filter(({ name }) => name === "binlogSync").length).toBe(16_384);
@@ -67,7 +67,7 @@ it("a peer may fetch 16,384 slots at once, and its link's end lets all go", asyn
 });
 
 // A newer one would need a flush. In a consistent table that waits for a commit, which may need this very follower.
-it("offers a follower whose last entry differs a snapshot at the index of that entry", async () => {
+it("a diverged follower is offered a snapshot that need not be newer than its own last index", async () => {
   const { host } = await ReplicaMachine.withReplicas(1);
   const [log] = host.all();
   if (log === undefined) throw new Error("the machine has no replica");

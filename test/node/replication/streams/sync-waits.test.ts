@@ -20,7 +20,7 @@ async function start() {
   return { cluster, wait, sync };
 }
 
-test("a replica counts when it has synced, not when it has the entries", async () => {
+test("WAITAOF counts a replica only after it has synced the entries to disk", async () => {
   const { wait, sync } = await start();
   expect(await wait(0, 1, 50)).toEqual([0, 0]);
   expect(await wait(1, 0)).toEqual([1, 0]);
@@ -31,7 +31,7 @@ test("a replica counts when it has synced, not when it has the entries", async (
   expect(await wait(0, 2)).toEqual([1, 2]);
 });
 
-test("followers count again after their links broke, although the slot gets no more writes", async () => {
+test("WAITAOF counts followers again after they reconnect, even without new writes", async () => {
   const { cluster, wait, sync } = await start();
   for (const node of [1, 2]) await sync(node);
   expect(await wait(0, 2)).toEqual([0, 2]);
@@ -41,7 +41,7 @@ test("followers count again after their links broke, although the slot gets no m
   expect(await wait(1, 2, 3000)).toEqual([1, 2]);
 });
 
-test("a wait ends with nothing when the slot gets another leader", async () => {
+test("WAITAOF returns zero counts when the slot gets another leader", async () => {
   const { cluster, wait } = await start();
   const waiting = wait(0, 2);
   cluster.elect(0, 1);

@@ -6,7 +6,7 @@ const keyOf = (name: string, database = 0) => ({ database, key: Buffer.from(name
 const KEY = keyOf("k");
 const never = () => ({ endMs: 0 });
 
-test("is active only while someone watches", () => {
+test("KeyWatchers is active only while a key is watched", () => {
   const watchers = new KeyWatchers();
   expect(watchers.isActive).toBe(false);
   const forget = watchers.onTouched(KEY, () => undefined);
@@ -20,7 +20,7 @@ test("is active only while someone watches", () => {
   expect(watchers.isActive).toBe(false);
 });
 
-test("a version that nobody asks for is forgotten, and never given again", () => {
+test("a key's watch version expires if it is unused, and its number is never reused", () => {
   const watchers = new KeyWatchers();
   const first = watchers.versionOf(KEY, 1000, never);
   watchers.sweep(100_000);
@@ -30,7 +30,7 @@ test("a version that nobody asks for is forgotten, and never given again", () =>
   expect(watchers.versionOf(KEY, 100_000_000, never)).not.toBe(first);
 });
 
-test("a key that is expired when first asked for counts as absent, one that expires later has changed", () => {
+test("a key's watch version changes when the key expires, unless it had expired before the WATCH", () => {
   const watchers = new KeyWatchers();
   const first = watchers.versionOf(KEY, 1000, () => ({ endMs: 500 }));
   expect(watchers.versionOf(KEY, 9999, never)).toBe(first);
@@ -42,7 +42,7 @@ test("a key that is expired when first asked for counts as absent, one that expi
   expect(watchers.versionOf(other, 3000, never)).toBe(after);
 });
 
-test("a flush changes what is there, not what was absent or expired", () => {
+test("FLUSHDB changes the watch versions of live keys, but not of missing or expired keys", () => {
   const watchers = new KeyWatchers();
   const ask = (name: string, expireAtMs: number | undefined) =>
     watchers.versionOf(keyOf(name), 1000, () => (expireAtMs === undefined ? undefined : { endMs: expireAtMs }));
@@ -58,7 +58,7 @@ test("a flush changes what is there, not what was absent or expired", () => {
   expect(after.map((version, i) => version !== before[i])).toEqual(cases.map(([, , isChanged]) => isChanged));
 });
 
-test("a version is kept beside any number of others, until all who asked for it have released it", () => {
+test("a watch version is kept until all its watchers release it, even among 70,000 other watches", () => {
   const watchers = new KeyWatchers();
   const first = watchers.versionOf(KEY, 0, never);
   const others = Array.from({ length: 70_000 }, (_, i) => watchers.versionOf(keyOf(`${i}`), 0, never));
@@ -70,7 +70,7 @@ test("a version is kept beside any number of others, until all who asked for it 
   expect(watchers.isActive).toBe(false);
 });
 
-test("releasing a version from before a change leaves the new one alone", () => {
+test("releasing an outdated watch version does not affect the current version", () => {
   const watchers = new KeyWatchers();
   const before = watchers.versionOf(KEY, 0, never);
   watchers.touch(nameOf(KEY));
@@ -79,7 +79,7 @@ test("releasing a version from before a change leaves the new one alone", () => 
   expect(watchers.versionOf(KEY, 0, never)).toBe(after);
 });
 
-test("hooks fall due by touch and are called by notify, once", () => {
+test("the callback of a touched key runs once, at the next notify()", () => {
   const watchers = new KeyWatchers();
   let calls = 0;
   watchers.onTouched(KEY, () => calls++);
@@ -93,7 +93,7 @@ test("hooks fall due by touch and are called by notify, once", () => {
   expect(calls).toBe(2);
 });
 
-test("a swap changes the keys of its two databases that are there before or after it", () => {
+test("SWAPDB changes the watch versions of keys that exist in either swapped database", () => {
   const watchers = new KeyWatchers();
   const keys = [keyOf("there", 1), keyOf("comes", 2), keyOf("never", 2), keyOf("there", 3)];
   const ask = () =>
@@ -109,7 +109,7 @@ test("a swap changes the keys of its two databases that are there before or afte
   ]);
 });
 
-test("a key that had expired when it was watched does not change by being removed", () => {
+test("removing a key that had expired before the WATCH does not change its watch version", () => {
   const watchers = new KeyWatchers();
   watchers.versionOf(KEY, 0, () => ({ endMs: 10 }));
   const expired = watchers.versionOf(KEY, 20, never);

@@ -49,7 +49,7 @@ test.each([
   ["DEL other k", false],
   ["FLUSHDB", false],
   ["SET other 1; LMPOP 0 other LEFT", false],
-])("after %s the keys are unchanged: %s", async (line, isUnchanged) => {
+])("a new leader checks a WATCH against the log: after %s, unchanged is %s", async (line, isUnchanged) => {
   const leader = await lead("SET k 1");
   const watched = watch(leader, "k", "absent");
   write(leader, line);
@@ -62,16 +62,19 @@ test.each([
   ["MOVE k 3", false],
   ["COPY other k DB 3", false],
   ["SWAPDB 0 3", false],
-])("after %s in database 0 a key of database 3 is unchanged: %s", async (line, isUnchanged) => {
-  const leader = await lead("MSET k 1 other 1");
-  const keys = [{ database: 3, key: Buffer.from("k") }];
-  const mark = leader.shard(0).markWatch(keys) as WatchMark;
-  // With this every line makes an entry, whatever the feature level lets it do.
-  write(leader, `SET more 1; ${line}`);
-  expect((await successorOf(leader)).shard(0).areUnchanged([{ keys, mark }])).toBe(isUnchanged);
-});
+])(
+  "a new leader checks a WATCH in database 3 against writes from database 0: after %s, unchanged is %s",
+  async (line, isUnchanged) => {
+    const leader = await lead("MSET k 1 other 1");
+    const keys = [{ database: 3, key: Buffer.from("k") }];
+    const mark = leader.shard(0).markWatch(keys) as WatchMark;
+    // With this every line makes an entry, whatever the feature level lets it do.
+    write(leader, `SET more 1; ${line}`);
+    expect((await successorOf(leader)).shard(0).areUnchanged([{ keys, mark }])).toBe(isUnchanged);
+  },
+);
 
-test("the keys of each WATCH count from its own mark on", async () => {
+test("each WATCH is affected only by writes that follow it", async () => {
   const leader = await lead();
   const first = watch(leader, "a");
   write(leader, "SET b 1");
@@ -83,7 +86,7 @@ test("the keys of each WATCH count from its own mark on", async () => {
 });
 
 test.each([0, 1, 2])(
-  "a successor that lacks an entry from before a WATCH is in doubt after %i writes",
+  "a WATCH fails on a new leader that lacks an entry from before the WATCH: %i later writes",
   async (count) => {
     const leader = await lead("SET a 1");
     const first = watch(leader, "k");
@@ -96,7 +99,7 @@ test.each([0, 1, 2])(
   },
 );
 
-test("a log that begins with a snapshot tells only of marks from that snapshot on", async () => {
+test("a WATCH fails if it is older than the snapshot that the log starts with", async () => {
   const node = await lead("SET a 1");
   const before = watch(node, "k");
   write(node, "SET a 2");
@@ -119,7 +122,7 @@ test("a key counts as changed when the former leader's clock may have passed its
   expect(next.shard(0).areUnchanged([watched])).toBe(false);
 });
 
-test("a key that had expired counts as changed while the successor's clock would bring it back", async () => {
+test("a key that had expired at the WATCH counts as changed while it is still live by the new leader's clock", async () => {
   const leader = await lead("SET k 1 PX 5000");
   leader.clock.advance(5000);
   await leader.endTurn();
@@ -134,7 +137,7 @@ test("a key that had expired counts as changed while the successor's clock would
 test.each([
   [600, 1],
   [8, MAX_SCAN_BYTES / 10],
-])("%i writes of %i bytes are read, and twice as many are not", async (count, sizeBytes) => {
+])("a WATCH is checked against %i writes of %i bytes, but fails after twice as many", async (count, sizeBytes) => {
   const node = await lead();
   const watched = watch(node, "k");
   for (const isRead of [true, false]) {
@@ -144,7 +147,7 @@ test.each([
   }
 });
 
-test("a large entry that is not in its file yet leaves the keys in doubt", async () => {
+test("a WATCH check fails while a later large entry is not yet written to the log file", async () => {
   const node = await lead();
   const watched = watch(node, "k");
   const { writer } = node.plane.log;

@@ -40,7 +40,7 @@ const anyRun = fc.record({
   sizeBytes: fc.constantFrom(0, 1, 300, 1025, 4096),
 });
 
-test("whatever was left and however much of it is compared, the generation ends as the snapshot", async () => {
+test("a resumed copy ends up identical to the snapshot, whatever the earlier attempt left behind", async () => {
   const property = fc.asyncProperty(fc.array(anyRun), fc.nat(300), async (runs, offeredCount) => {
     const left: SnapshotEntry[] = [];
     const snapshot: SnapshotEntry[] = [];
@@ -70,7 +70,7 @@ test("whatever was left and however much of it is compared, the generation ends 
   await fc.assert(property, { numRuns: budget(50) });
 });
 
-test("a resumed copy of long and short records ends as the snapshot, whichever halves were left", async () => {
+test("a resumed copy ends up identical to the snapshot, even if long records were left half written", async () => {
   const size = fc.constantFrom(0, 30, 2047, 2048, 9000);
   const row = fc.record({
     oldBytes: size,
@@ -108,7 +108,7 @@ test("a resumed copy of long and short records ends as the snapshot, whichever h
   await fc.assert(property, { numRuns: budget(60) });
 });
 
-test("where one small entry in a hundred has changed, most are kept", async () => {
+test("a resumed copy reuses most of its data if one entry in a hundred has changed", async () => {
   const left = Array.from({ length: 1600 }, (_, i) => pageOf(i + 1, Buffer.alloc(100)));
   const snapshot = left.map((entry, i) => (i % 100 === 0 ? { ...entry, value: Buffer.alloc(100, 1) } : entry));
   const { copy } = await resume(left);
@@ -118,12 +118,12 @@ test("where one small entry in a hundred has changed, most are kept", async () =
   });
 });
 
-test("a copy that is cancelled does not go on deleting", async () => {
+test("a cancelled copy stops deleting leftover data", async () => {
   const { copy } = await resume([pageOf(1, Buffer.alloc(1))], AbortSignal.abort());
   await expect(copy.finish()).rejects.toMatchObject({ name: "AbortError" });
 });
 
-test("a batch that fails after its call has returned fails the copy, and nothing follows it", async () => {
+test("a failed background write fails the copy, and no further batch is written", async () => {
   const { store } = await resume([]);
   let writeCount = 0;
   const write = () => Promise.reject(new Error(`write ${++writeCount} failed`));
@@ -150,7 +150,7 @@ async function idleTurns(): Promise<void> {
   for (let i = 0; i < 20; i++) await nextTurn();
 }
 
-test("two batches are in flight at most, and the first one's failure is not hidden by the second", async () => {
+test("at most two batches are in flight, and the second batch's success does not hide the first one's failure", async () => {
   const { copy, writes } = await copyWithHeldWrites([]);
   await copy.write([pageOf(1, Buffer.alloc(1))]);
   await copy.write([pageOf(2, Buffer.alloc(1))]);
@@ -163,7 +163,7 @@ test("two batches are in flight at most, and the first one's failure is not hidd
   expect([await copy.close(), writes.length]).toEqual([false, 2]);
 });
 
-test("a batch with deletions is in flight alone", async () => {
+test("a batch with deletions is never written concurrently with another batch", async () => {
   const { copy, writes } = await copyWithHeldWrites([pageOf(2, Buffer.alloc(1))]);
   await copy.write([pageOf(1, Buffer.alloc(1))]);
   for (const tree of [2, 3]) {

@@ -65,7 +65,7 @@ async function expiringCount(node: TestDataPlane): Promise<number> {
   return source.expiringCount;
 }
 
-test("the same log gives the same digest, whatever was flushed, cached or restarted", async () => {
+test("replicas with the same log have the same digest, even after a restart", async () => {
   const leader = await new TestDataPlane(new TestDisk()).lead(1);
   await fill(leader);
   let follower = await follow();
@@ -80,7 +80,7 @@ test("the same log gives the same digest, whatever was flushed, cached or restar
   expect(await leader.replica(0).digest()).not.toBe(digest);
 });
 
-test("a snapshot gives the state at its position, and the log goes on from there", async () => {
+test("a follower that installs a snapshot continues the log from the snapshot's position", async () => {
   const leader = await new TestDataPlane(new TestDisk()).lead(1);
   await fill(leader);
   let follower = await follow();
@@ -106,7 +106,7 @@ test("a snapshot gives the state at its position, and the log goes on from there
   expect(await follower.run(0, "LLEN", "list")).toBe(await leader.run(0, "LLEN", "list"));
 });
 
-test("a snapshot that is not committed leaves nothing, also after a crash", async () => {
+test("a snapshot that is aborted, or interrupted by a crash, leaves the replica unchanged", async () => {
   const { leader, follower: first } = await makePair();
   let follower = first;
   const digest = await follower.replica(0).digest();
@@ -123,7 +123,7 @@ test("a snapshot that is not committed leaves nothing, also after a crash", asyn
   expect(await follower.replica(0).digest()).toBe(await leader.replica(0).digest());
 });
 
-test("a turn of others that fails before the switch has no part in it", async () => {
+test("a snapshot's commit succeeds even if a pending log write of another slot fails", async () => {
   const { leader, follower } = await makePair();
   follower.replica(0).becomeFollower(1);
   const { sink, position } = await install(leader.replica(0), follower.replica(0));
@@ -139,7 +139,7 @@ test("a turn of others that fails before the switch has no part in it", async ()
   expect(follower.fatals).toEqual([]);
 });
 
-test("a crash between the log and the database leaves the state before the snapshot", async () => {
+test("a crash between a snapshot's log record and its database write leaves the state from before the snapshot", async () => {
   const { leader, follower: first } = await makePair();
   let follower = first;
   const { last } = follower.replica(0);
@@ -156,7 +156,7 @@ test("a crash between the log and the database leaves the state before the snaps
   expect(await follower.run(0, "GET", "own")).toBe("$1\r\n1\r\n");
 });
 
-test("nor does such a crash harm where the snapshot leads back behind what the database has", async () => {
+test("a crash during the commit of a snapshot that is older than the replica leaves the replica unchanged", async () => {
   const { leader: first, follower: leader } = await makePair();
   let follower = first;
   await follower.plane.engine.flusher.flushAll();
@@ -177,7 +177,7 @@ test("nor does such a crash harm where the snapshot leads back behind what the d
   expect(await follower.replica(0).digest()).toBe(await leader.replica(0).digest());
 });
 
-test("a commit that the log refuses has not happened, leaves nothing behind, and can be tried again", async () => {
+test("a snapshot commit whose log write fails changes nothing, and can be retried", async () => {
   const { leader, follower } = await makePair();
   const { last } = follower.replica(0);
   const digest = await follower.replica(0).digest();
@@ -193,7 +193,7 @@ test("a commit that the log refuses has not happened, leaves nothing behind, and
   expect(await follower.replica(0).digest()).toBe(await leader.replica(0).digest());
 });
 
-test("a commit while the database takes nothing has not happened, and what it brought goes with the next one", async () => {
+test("a snapshot commit on a full database changes nothing, and the next snapshot cleans up its data", async () => {
   const { leader, follower } = await makePair();
   const { last } = follower.replica(0);
   follower.replica(0).becomeFollower(1);
@@ -210,7 +210,7 @@ test("a commit while the database takes nothing has not happened, and what it br
   expect(await incomingCount(follower)).toBe(0);
 });
 
-test("a snapshot brings no pages that nobody collects", async () => {
+test("the pages of deleted keys in a snapshot are garbage-collected on the follower too", async () => {
   const leader = await new TestDataPlane(new TestDisk()).lead(1);
   await fill(leader);
   await leader.plane.engine.flusher.flushAll();
@@ -238,7 +238,7 @@ async function pageCount(node: TestDataPlane): Promise<number> {
   return entries.filter(({ key }) => key[8] === KIND_PAGE).length;
 }
 
-test("a log is not cut behind what a full disk's refused batch may bring back: a snapshot replaces it", async () => {
+test("a replica needs a snapshot instead of a truncation if a failed batch may have stored the diverged entries", async () => {
   const leader = await new TestDataPlane(new TestDisk()).lead(1);
   await fill(leader);
   let follower = await new TestDataPlane(new TestDisk()).lead(1);
@@ -270,7 +270,7 @@ async function incomingCount(node: TestDataPlane): Promise<number> {
   return found.length;
 }
 
-test("an empty slot has an empty snapshot and the digest of nothing", async () => {
+test("an empty slot has an empty snapshot, and its digest is the hash of the empty string", async () => {
   const leader = await new TestDataPlane(new TestDisk()).lead(1);
   const source = await leader.replica(0).openSnapshot();
   expect(source.position.index).toBe(0);

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
 
-test("a snapshot waits for no commit where the database has more than its receiver", async () => {
+test("a snapshot uses the flushed state without waiting for a commit, if that state is ahead of the receiver", async () => {
   const machine = await ReplicaMachine.withReplicas(1);
   const replica = machine.replica(0);
   await replica.becomeLeader(1);

@@ -26,7 +26,7 @@ function startDisk() {
   return { files, room, lines, hold };
 }
 
-test("warns at 80 % of the usable space, reports a full disk at once, and recovers when the volume has room", () => {
+test("the disk state becomes Low at 80 % of the usable space, Full at the watermark, and Ok once space is free", () => {
   const { hold, lines, room } = startDisk();
   expect([hold(7.9), hold(8.1), hold(10.1)]).toEqual(["Ok", "Low", "Full"]);
   expect(room.health.report).toEqual({ state: "Full", sizeBytes: 11 * GB, availableBytes: 0.9 * GB });
@@ -36,7 +36,7 @@ test("warns at 80 % of the usable space, reports a full disk at once, and recove
   expect(lines).toEqual(["warn disk space is low", "error the disk is full", "info the disk accepts writes again"]);
 });
 
-test("a lower watermark ends a state at once, as when a node has started and gets the option from the cluster", () => {
+test("lowering the watermark ends the Full state immediately", () => {
   const { hold, room } = startDisk();
   expect(hold(10.1)).toBe("Full");
   room.watermarkBytes = GB / 2;
@@ -44,14 +44,14 @@ test("a lower watermark ends a state at once, as when a node has started and get
   expect([hold(10.6), hold(1)]).toEqual(["Full", "Full"]);
 });
 
-test("a new watermark does not end a state that a failed write caused", () => {
+test("changing the watermark does not clear the WriteFailed state", () => {
   const { room } = startDisk();
   room.noteFailedWrite("EIO");
   room.watermarkBytes = GB / 2;
   expect(room.health.state).toBe("WriteFailed");
 });
 
-test("does not flap while the use moves around a threshold", () => {
+test("the disk state does not flap while usage hovers around a threshold", () => {
   const { hold, lines } = startDisk();
   for (let round = 0; round < 10; round++) expect([hold(8.1), hold(7.5, 100)]).toEqual(["Low", "Low"]);
   for (let round = 0; round < 10; round++) expect([hold(10.1), hold(9.5, 50)]).toEqual(["Full", "Full"]);
@@ -62,7 +62,7 @@ test("does not flap while the use moves around a threshold", () => {
 test.each([
   ["EROFS", "WriteFailed"],
   ["EDQUOT", "Full"],
-])("%s with free space lasts until the disk takes a write again, also on an idle node", (errorCode, state) => {
+])("a write error despite free space is reported until a test write succeeds: %s", (errorCode, state) => {
   const { files, room, hold } = startDisk();
   files.failWriteWith = errorCode;
   room.noteFailedWrite(errorCode);
@@ -74,7 +74,7 @@ test.each([
   expect(files.list("/data")).toEqual([]);
 });
 
-test("a database that keeps finding the disk full although space is free is reported", () => {
+test("the disk is reported as Full if the database repeatedly gets disk-full errors despite free space", () => {
   const { room, hold } = startDisk();
   room.makeRoom();
   expect(hold(1)).toBe("Ok");

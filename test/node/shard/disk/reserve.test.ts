@@ -11,7 +11,7 @@ function directory(): MemoryFileSystem {
   return files;
 }
 
-test("is found again by the next process and goes on from there", () => {
+test("the next process finds the reserve file and continues to grow it", () => {
   const files = directory();
   const first = new DiskReserve(files, "/data");
   first.grow(3 * MIB);
@@ -23,7 +23,7 @@ test("is found again by the next process and goes on from there", () => {
   expect(files.list("/data")).toEqual([]);
 });
 
-test("a slice that finds the disk full, or the file gone, leaves none behind", () => {
+test("the reserve is reset to zero if growing it hits a full disk or finds its file deleted", () => {
   const files = directory();
   const reserve = new DiskReserve(files, "/data");
   reserve.grow(3 * MIB);
@@ -39,7 +39,7 @@ test("a slice that finds the disk full, or the file gone, leaves none behind", (
   expect(reserve.heldBytes).toBe(MIB);
 });
 
-test("what cannot be opened on a full disk is tried again without the reserve, once", () => {
+test("openWithReserve deletes the reserve file and retries once after ENOSPC", () => {
   const files = directory();
   new DiskReserve(files, "/data").grow(MIB);
   const full = Object.assign(new Error("no space"), { code: "ENOSPC" });

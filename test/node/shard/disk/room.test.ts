@@ -4,7 +4,7 @@ import { DiskRoom } from "../../../../node/shard/disk/room.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { MemoryFileSystem } from "../../../support/storage/memory-file-system.ts";
 
-test("refuses below the watermark, and takes writes again above it", () => {
+test("writes are refused while free space is below the watermark", () => {
   const files = new MemoryFileSystem();
   const clock = new VirtualClock();
   const room = new DiskRoom({ directory: "/", watermarkBytes: 1000, reserveLimitBytes: 0 }, { files, clock, logger });
@@ -25,7 +25,7 @@ test("refuses below the watermark, and takes writes again above it", () => {
   expect(clock.pendingCount).toBe(0);
 });
 
-test("the default watermark is 512 MiB or a twentieth of a volume that the node has filled", () => {
+test("the default watermark is the larger of 512 MiB and 5 percent of a volume that the node has filled", () => {
   for (const [sizeBytes, watermarkBytes] of [
     [1e9, 512 * 1024 * 1024],
     [1e12, 5e10],
@@ -82,7 +82,7 @@ describe("on a disk of 1 TB", () => {
   });
 });
 
-test("a copy leaves room for a compaction, also under a low watermark", () => {
+test("an incoming copy must leave space for a compaction, even with a low watermark", () => {
   const files = new MemoryFileSystem();
   files.room = () => ({ availableBytes: 1000, sizeBytes: 1600 });
   const options = { directory: "/", watermarkBytes: 50, reserveLimitBytes: 0 };
@@ -95,7 +95,7 @@ test("a copy leaves room for a compaction, also under a low watermark", () => {
   room.stop();
 });
 
-describe("with a reserve", () => {
+describe("the disk reserve file", () => {
   const MIB = 1024 * 1024;
   const LIMIT = 2 * MIB;
 
@@ -120,7 +120,7 @@ describe("with a reserve", () => {
     return sizeBytes;
   }
 
-  test("is made in slices, and only of what is above the watermark", () => {
+  test("grows in steps, and uses only space above the watermark", () => {
     const { files, clock } = started(3 * MIB);
     expect(heldBytes(files)).toBe(MIB);
     clock.advance(1000);
@@ -134,7 +134,7 @@ describe("with a reserve", () => {
     [16, 4],
     [64, 8],
     [256, 16],
-  ])("of a disk of %i MiB has %i MiB", (diskMib, reserveMib) => {
+  ])("scales with the disk: a disk of %i MiB gets %i MiB", (diskMib, reserveMib) => {
     const [files, clock] = [new MemoryFileSystem(), new VirtualClock()];
     files.makeDirectory("/data");
     files.room = () => ({ availableBytes: diskMib * MIB, sizeBytes: diskMib * MIB });
@@ -146,7 +146,7 @@ describe("with a reserve", () => {
     expect(heldBytes(files)).toBe(reserveMib * MIB);
   });
 
-  test("given up when the disk is full, it is no room for clients, and is made again once there is some", () => {
+  test("is released on a full disk, and client writes resume only once it fits again", () => {
     const { files, clock, room } = started(3 * MIB);
     clock.advance(1000);
     files.freeBytes = 0;
@@ -162,7 +162,7 @@ describe("with a reserve", () => {
     expect(heldBytes(files)).toBe(LIMIT);
   });
 
-  test("the database that found the disk full is opened anew below the watermark, with what the reserve gave", () => {
+  test("is released so that the database can reopen while free space is still below the watermark", () => {
     const { files, clock, room } = started(3 * MIB);
     clock.advance(1000);
     files.freeBytes = 47 * MIB;
@@ -180,7 +180,7 @@ describe("with a reserve", () => {
     strict.stop();
   });
 
-  test("a start with little room gives it up, one with enough keeps it", () => {
+  test("is released at startup only if disk space is short", () => {
     const { files, clock, room, again } = started(100 * MIB);
     clock.advance(1000);
     room.stop();
@@ -191,7 +191,7 @@ describe("with a reserve", () => {
     expect(heldBytes(files)).toBe(0);
   });
 
-  test("one that does not fit is not there", () => {
+  test("is not kept if the disk has no space to write it", () => {
     const { files, clock, room } = started(0);
     files.room = () => ({ availableBytes: 100 * MIB, sizeBytes: 1e9 });
     clock.advance(1000);

@@ -41,18 +41,21 @@ test.each([
   [10_000, 300, 250],
   [200, 110, 90],
   [-100, -150, -170],
-])("with %i MiB of room, a copy goes on at %i MiB, and is stopped at %i MiB", async (start, enough, short) => {
-  const { setRoom, open } = await startSource(start);
-  const [first, second] = [await open(), await open()];
-  setRoom(enough);
-  expect(await countRest(first)).toBeGreaterThanOrEqual(100);
-  await second.next(1);
-  setRoom(short);
-  await expect(countRest(second)).rejects.toMatchObject(stopped);
-  await Promise.all([first.close(), second.close()]);
-});
+])(
+  "a source that starts with %i MiB of free space keeps sending a snapshot at %i MiB, and stops at %i MiB",
+  async (start, enough, short) => {
+    const { setRoom, open } = await startSource(start);
+    const [first, second] = [await open(), await open()];
+    setRoom(enough);
+    expect(await countRest(first)).toBeGreaterThanOrEqual(100);
+    await second.next(1);
+    setRoom(short);
+    await expect(countRest(second)).rejects.toMatchObject(stopped);
+    await Promise.all([first.close(), second.close()]);
+  },
+);
 
-test("the snapshot of a receiver that reads nothing is closed too, and the copy fails although the room is back", async () => {
+test("low disk space on the source permanently closes a snapshot, even if its receiver is not reading", async () => {
   const { disk, wait, open } = await startSource(10_000);
   const iterate = vi.spyOn(disk.store, "iterate");
   const source = await open();
@@ -64,7 +67,7 @@ test("the snapshot of a receiver that reads nothing is closed too, and the copy 
   await source.close();
 });
 
-test("no copy starts on a disk that is short and filling, and one does once it is steady", async () => {
+test("a snapshot cannot start while the source's disk is low and still filling", async () => {
   const { wait, open } = await startSource(400);
   await wait(200, 1);
   await expect(open()).rejects.toMatchObject({ message: expect.stringMatching(/200 MiB left.*cannot start/) });
@@ -72,7 +75,7 @@ test("no copy starts on a disk that is short and filling, and one does once it i
   expect(await countRest(await open())).toBeGreaterThanOrEqual(100);
 });
 
-test("a copy starts at once on a disk that has just fallen below the watermark", async () => {
+test("a snapshot starts immediately if the source's disk is already below the watermark", async () => {
   const { wait, open } = await startSource(400);
   await wait(-50, 1);
   expect(await countRest(await open())).toBeGreaterThanOrEqual(100);

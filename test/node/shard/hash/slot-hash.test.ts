@@ -99,7 +99,7 @@ const CHANGES: readonly Words[] = [
 describe.each(seeds({ first: 1, count: 6 }))("seed %i", (seed) => {
   const { direct, winding } = drawHistories(new Prng(seed));
 
-  test("equal data in different layouts hash equal", async () => {
+  test("the same data has the same hash, however it was written and stored", async () => {
     expect(await hashOf(winding)).toBe(await hashOf(direct));
   });
 
@@ -110,7 +110,7 @@ describe.each(seeds({ first: 1, count: 6 }))("seed %i", (seed) => {
   });
 });
 
-test("a key that has expired by the slot's time does not count, removed or not", async () => {
+test("the slot's hash ignores an expired key that is still stored", async () => {
   const node = await build([["SET", "brief", 1, "PX", 10]]);
   node.plane.setActiveExpiry(false);
   node.clock.stall(20);
@@ -122,7 +122,7 @@ test("a key that has expired by the slot's time does not count, removed or not",
   await node.plane.stop();
 });
 
-test("a large key is read in small steps, and a page that is missing or garbled is damage", async () => {
+test("hashing reads a large key in small steps, and reports a missing or corrupt page as damage", async () => {
   const node = await build([["RPUSH", "list", ...Array.from({ length: 300 }, () => LARGE)]]);
   let pauseCount = 0;
   await hashSlot(await node.replica(0).openStored(), { pause: () => void pauseCount++ });

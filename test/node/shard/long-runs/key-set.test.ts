@@ -16,13 +16,13 @@ test.each([
   ["a value that looks like a key", "mget a b", "mset c a", false],
   ["a pattern and a key", "sort l by w:*", "mset a 1 b 1 w:1 1", true],
   ["a pattern and a shorter key", "sort l by w:*", "set w 1", false],
-  ["two patterns", "sort l by w:*", "sort m by w:a*", true],
-  ["two other patterns", "sort l by w:*", "sort m by x:*", false],
+  ["two overlapping patterns", "sort l by w:*", "sort m by w:a*", true],
+  ["two disjoint patterns", "sort l by w:*", "sort m by x:*", false],
   ["one of many patterns", `sort l ${many((i) => `get w:${i}:*`)}`, "set w:7:a 1", true],
   ["none of many patterns", `sort l ${many((i) => `get w:${i}:*`)}`, "set x 1", false],
   ["a command without keys", "mget a", "flushdb", true],
   ["two commands without keys", "flushall", "flushdb", true],
-])("overlap: %s", (_name, first, second, isOverlap) => {
+])("overlaps() detects whether two commands may use the same key: %s", (_name, first, second, isOverlap) => {
   const [a, b] = [keysOf(first), keysOf(second)];
   expect([a.overlaps(b), b.overlaps(a)]).toEqual([isOverlap, isOverlap]);
 });

@@ -62,7 +62,7 @@ test.each(
     seeds({ first: 1, count: 5 }).map((seed) => ({ type, kind, at, seed })),
   ),
 )(
-  "replies in steps are those of their first step, whatever happens to the $type meanwhile (seed $seed)",
+  "a long read returns the value as of its first step, despite concurrent writes: $type, seed $seed",
   { timeout: hangLimitMs() },
   async ({ kind, at, seed }) => {
     const random = new Prng(5 * seed + at);
@@ -92,7 +92,7 @@ test.each(
   },
 );
 
-test("a list of twelve times the cache is read once, in small parts, and not on this thread", async () => {
+test("a list twelve times the size of the cache is read once, in small parts, off the main thread", async () => {
   const { node, shard, engine } = await startCold(MIB / 4, [
     "RPUSH",
     "k",
@@ -107,7 +107,7 @@ test("a list of twelve times the cache is read once, in small parts, and not on 
   expect((await run.finish()) === (await runWhole(shard, ["LRANGE", "k", 0, -1]))).toBe(true);
 });
 
-test("readers of a cold string share each read of the database", async () => {
+test("concurrent readers of an uncached string load each page only once", async () => {
   const { node, shard } = await startCold(32 * MIB, ["SET", "k", longText(2 * MIB)]);
   const getMany = vi.spyOn(node.disk.store, "getMany");
   await Promise.all([1, 2, 3, 4].map(() => new TestRun(shard, ["GET", "k"]).finish()));
@@ -118,7 +118,7 @@ test("readers of a cold string share each read of the database", async () => {
   expect(node.plane.executors.keyspace.hits).toBe(5);
 });
 
-test("a few large elements among many small ones make a long reply, too", async () => {
+test("an LRANGE of a few large elements runs in steps, even if the list's other elements are small", async () => {
   const { node, shard } = await start(32 * MIB);
   await node.run(0, "RPUSH", "k", ...elements(2000, (i) => [i < 20 ? longText(100_000) : i]));
   expect(outcomeOf(shard, ["LRANGE", "k", 0, 19])).toBe("long");
@@ -127,7 +127,7 @@ test("a few large elements among many small ones make a long reply, too", async 
   expect(Math.max(...run.parts.map((part) => part.length))).toBeLessThan(MIB);
 });
 
-test("a run answers whatever the key holds when it begins", async () => {
+test("a long read replies correctly if the key turns out to be missing, small or of the wrong type", async () => {
   const { node, shard } = await start(MIB);
   expect(await new TestRun(shard, ["GET", "k"]).finish()).toBe("$-1\r\n");
   await node.run(0, "SADD", "k", "a");
@@ -135,7 +135,7 @@ test("a run answers whatever the key holds when it begins", async () => {
   expect(await new TestRun(shard, ["SMEMBERS", "k"]).finish()).toBe("*1\r\n$1\r\na\r\n");
 });
 
-test("GETEX and GETDEL answer in one go, MGET and SPOP in steps", async () => {
+test("for large values, MGET and SPOP run in steps, but GETEX and GETDEL do not", async () => {
   const { node, shard } = await start(32 * MIB);
   await node.run(0, "SET", "k", longText(MIB));
   await node.run(0, "SADD", "s", ...elements(COUNT, (i) => [i]));
@@ -145,28 +145,28 @@ test("GETEX and GETDEL answer in one go, MGET and SPOP in steps", async () => {
 
 test.each<[string, (node: TestDataPlane) => Promise<unknown>]>([
   [
-    "the replica has followed in between",
+    "the replica was briefly a follower",
     async (node) => {
       node.replica(0).becomeFollower(7);
       await node.replica(0).becomeLeader(8);
     },
   ],
   [
-    "the turn that it read was undone",
+    "a write that it has read was undone",
     async (node) => {
       node.disk.files.failWriteWith = "ENOSPC";
       expect(await node.endTurn()).toMatch(/^MISCONF/);
     },
   ],
   [
-    "its value has changed and the database was opened anew",
+    "its value has changed and the database was reopened",
     async (node) => {
       await node.run(0, "SETRANGE", "k", MIB - 1, "x");
       await node.disk.store.close();
       await node.disk.store.open();
     },
   ],
-])("a run is refused for now where %s", async (what, happen) => {
+])("a long read is refused with a temporary error if %s", async (what, happen) => {
   const { node, shard, engine } = await startCold(MIB, ["SET", "k", longText(MIB)]);
   if (what.includes("undone")) await node.run(0, "APPEND", "k", "never logged");
   const run = new TestRun(shard, ["GET", "k"]);
@@ -176,7 +176,7 @@ test.each<[string, (node: TestDataPlane) => Promise<unknown>]>([
   expect([engine.stats.openValues, node.fatals]).toEqual([0, []]);
 });
 
-test("pages that a cancelled run was loading do not enter the cache", async () => {
+test("pages that a cancelled long read was loading are not cached", async () => {
   const { node, shard, engine } = await startCold(MIB, ["SET", "k", longText(MIB)]);
   const { run } = new TestRun(shard, ["GET", "k"]);
   expect(run.step(new ReplyWriter(testMemory))).toBe("miss");

@@ -30,7 +30,7 @@ describe.each<[string, Parts]>([
   ["a long write", ["SET", "new", longText(3 * MIB)]],
   ["a STORE command", ["ZUNIONSTORE", "new", 1, "scores"]],
 ])("%s whose leader's lease expires", (_name, parts) => {
-  test("keeps its work if the lease is renewed", async () => {
+  test("continues if the lease is renewed in time", async () => {
     const { shard, lease, run, stepAfter } = await expireLeaseDuring(parts);
     expect(await stepAfter(1900)).toBe("miss");
     lease.set(Number.POSITIVE_INFINITY);

@@ -77,7 +77,7 @@ test.each(
     seeds({ first: 1, count: 3 }).map((seed) => ({ type, make, at, seed })),
   ),
 )(
-  "writes of a $type in steps do what they do in one go at their last step, and so does their replay (seed $seed)",
+  "a long write acts as if it ran atomically at its last step, in a replay too: $type, seed $seed",
   { timeout: hangLimitMs() },
   async ({ make, at, seed }) => {
     const random = new Prng(5 * seed + at);
@@ -107,7 +107,7 @@ test.each(
 );
 
 test.each(Object.entries(FAMILIES))(
-  "a %s has the same content and size as one that was written in one go",
+  "a value written in steps has the same content and size as one written at once: %s",
   async (_, make) => {
     const [stepped, whole] = [await start(), await start()];
     for (const write of [...make(700), ...make(0)]) {
@@ -118,7 +118,7 @@ test.each(Object.entries(FAMILIES))(
   },
 );
 
-test("long writes of one list wait for each other, and their last steps read none of its pages", async () => {
+test("long pushes to the same list run one after the other, and commit without rereading its pages", async () => {
   const { node, shard, engine } = await start();
   await node.run(0, "RPUSH", "k", ...members(0));
   const runs = [1, 2, 3].map((n) => new TestRun(shard, ["RPUSH", "k", ...members(n)]));
@@ -133,7 +133,7 @@ test("long writes of one list wait for each other, and their last steps read non
   expect(await node.run(0, "LLEN", "k")).toBe(":6300\r\n");
 });
 
-test("a list that expires under a long push is begun anew", async () => {
+test("a long push creates a new list if the old list expires while it runs", async () => {
   const { node, shard } = await start();
   await runWhole(shard, ["RPUSH", "k", ...members(0)]);
   await node.run(0, "PEXPIRE", "k", 5);
@@ -144,13 +144,13 @@ test("a list that expires under a long push is begun anew", async () => {
   expect([await run.finish(), await node.run(0, "TTL", "k")]).toEqual([":2100\r\n", ":-1\r\n"]);
 });
 
-test("words of options among the scores of ZADD are an error, also at the start of a slice", async () => {
+test("a long ZADD rejects an option in place of a score, even at a step boundary", async () => {
   const { node } = await start();
   const reply = await node.run(0, "ZADD", "k", ...pairs(0).slice(0, 128), "NX", "CH", ...pairs(64));
   expect([reply, await node.run(0, "EXISTS", "k")]).toEqual(["-ERR value is not a valid float\r\n", ":0\r\n"]);
 });
 
-test.each(["cancelled", "refused"])("a write that is %s leaves nothing behind", async (how) => {
+test.each(["cancelled", "refused"])("a long write that is %s leaves no data behind", async (how) => {
   const machine = await start();
   const before = await stateOf(machine);
   const run = new TestRun(machine.shard, ["SET", "k", TEXT]);
@@ -165,7 +165,7 @@ test.each(["cancelled", "refused"])("a write that is %s leaves nothing behind", 
   expect(await stateOf(machine)).toEqual(before);
 });
 
-test("a follower executes a large entry over several turns", async () => {
+test("a follower applies a large entry over several ticks", async () => {
   const [leader, follower] = [await start(), await start()];
   await leader.node.run(0, "RPUSH", "k", ...elements(10_000, (i) => [i]));
   await leader.node.endTurn();
@@ -177,7 +177,7 @@ test("a follower executes a large entry over several turns", async () => {
   expect(await stateOf(follower)).toEqual(await stateOf(leader));
 });
 
-test("a draft over a slow disk waits for the pages that it lacks", async () => {
+test("on a slow disk, a long write waits for uncached pages and then completes", async () => {
   const first = await start();
   await first.node.run(0, "SADD", "k", ...members(0));
   await first.node.plane.stop();
@@ -199,21 +199,26 @@ const AT_ONCE: Record<string, readonly Parts[]> = {
   "a change of its end": [["SETRANGE", "k", 5_999_990, "changed"]],
   "its deletion": [["DEL", "k"]],
   "a copy": [["COPY", "k", "other"]],
-  "a new generation": [["FLUSHDB"], ["SET", "k", longText(20_000)]],
+  "FLUSHDB and a new SET": [["FLUSHDB"], ["SET", "k", longText(20_000)]],
   "other trees": OTHERS,
 };
 
-test.each(Object.entries(AT_ONCE))("pages that arrive behind the commit are all there for %s", async (_, commands) => {
-  const [stepped, whole] = [await start(), await start()];
-  const set = ["SET", "k", SIX_STEPS];
-  expect(await new TestRun(stepped.shard, set).finish()).toEqual(await runWhole(whole.shard, set));
-  expect(stepped.engine.slot(TABLE, 0)?.arriving).toBeDefined();
-  const [got, expected] = [stepped, whole].map(({ shard }) => Promise.all(commands.map((one) => runWhole(shard, one))));
-  expect(await got).toEqual(await expected);
-  expect(await stateOf(stepped)).toEqual(await stateOf(whole));
-});
+test.each(Object.entries(AT_ONCE))(
+  "a large value is complete right after its commit, while its pages are still entering the cache: %s",
+  async (_, commands) => {
+    const [stepped, whole] = [await start(), await start()];
+    const set = ["SET", "k", SIX_STEPS];
+    expect(await new TestRun(stepped.shard, set).finish()).toEqual(await runWhole(whole.shard, set));
+    expect(stepped.engine.slot(TABLE, 0)?.arriving).toBeDefined();
+    const [got, expected] = [stepped, whole].map(({ shard }) =>
+      Promise.all(commands.map((one) => runWhole(shard, one))),
+    );
+    expect(await got).toEqual(await expected);
+    expect(await stateOf(stepped)).toEqual(await stateOf(whole));
+  },
+);
 
-test("arriving pages take several turns by themselves, and a long read does not wait for that", async () => {
+test("a large value's pages enter the cache over several ticks, and a long read works meanwhile", async () => {
   const { shard, engine } = await start();
   const space = engine.slot(TABLE, 0);
   await new TestRun(shard, ["SET", "k", SIX_STEPS]).finish();
@@ -224,7 +229,7 @@ test("arriving pages take several turns by themselves, and a long read does not 
   expect(await new TestRun(shard, ["GET", "other"]).finish()).toEqual(await runWhole(shard, ["GET", "k"]));
 });
 
-test("a slot that goes back to what was flushed keeps none of its arriving pages", async () => {
+test("rolling a slot back to its last flush discards pages that were still entering the cache", async () => {
   const { shard, engine } = await start();
   const space = present(engine.slot(TABLE, 0), "the slot");
   await new TestRun(shard, ["SET", "k", SIX_STEPS]).finish();

@@ -107,21 +107,24 @@ async function storedBytesOf({ machine: { plane } }: Site): Promise<number> {
   return present(plane.engine.slot(TABLE, 1), "slot 1").sizeBytes;
 }
 
-test.each(Object.entries(VALUES))("%s arrives whole, on the leader and on its follower", async (_name, lines) => {
-  const site = await (await create()).lead(1);
-  await site.exec(...lines, ["PEXPIREAT", A, FAR_MS], ["SADD", B, ...elements(600, (i) => [`old${i}`])]);
-  const read = (key: string, database = 0) => site.exec([database, "DUMP", key], [database, "PEXPIRETIME", key]);
-  const value = await read(A);
-  expect(await finish(site, begin(site, ["COPY", A, B, "DB", 3]))).toBe(":1\r\n");
-  expect(await finish(site, begin(site, ["RENAME", A, B]))).toBe(OK);
-  expect(site.entriesAfter(0, 1).filter((body) => body.includes("SETPAGES"))).toHaveLength(2);
-  expect([(await read(B, 3)) === value, (await read(B)) === value]).toEqual([true, true]);
-  expect(await site.exec(["EXISTS", A])).toBe(":0\r\n");
-  await expectSame(await followerOf(site), site);
-  expect((await site.contents(1)).internalCount).toBe(0);
-});
+test.each(Object.entries(VALUES))(
+  "a cross-slot COPY or RENAME transfers a large value intact, on the leader and its follower: %s",
+  async (_name, lines) => {
+    const site = await (await create()).lead(1);
+    await site.exec(...lines, ["PEXPIREAT", A, FAR_MS], ["SADD", B, ...elements(600, (i) => [`old${i}`])]);
+    const read = (key: string, database = 0) => site.exec([database, "DUMP", key], [database, "PEXPIRETIME", key]);
+    const value = await read(A);
+    expect(await finish(site, begin(site, ["COPY", A, B, "DB", 3]))).toBe(":1\r\n");
+    expect(await finish(site, begin(site, ["RENAME", A, B]))).toBe(OK);
+    expect(site.entriesAfter(0, 1).filter((body) => body.includes("SETPAGES"))).toHaveLength(2);
+    expect([(await read(B, 3)) === value, (await read(B)) === value]).toEqual([true, true]);
+    expect(await site.exec(["EXISTS", A])).toBe(":0\r\n");
+    await expectSame(await followerOf(site), site);
+    expect((await site.contents(1)).internalCount).toBe(0);
+  },
+);
 
-test("a value needs memory for one piece, and no entry is larger", async () => {
+test("a cross-slot RENAME logs a large value in pieces, and needs memory for only one piece", async () => {
   const site = await (await create()).lead(1);
   await site.exec(["SET", A, longText(5 * MIB)]);
   const tryMakeRoom = vi.spyOn(testMemory, "tryMakeRoom").mockImplementation((sizeBytes) => sizeBytes <= 4 * MIB);
@@ -131,7 +134,7 @@ test("a value needs memory for one piece, and no entry is larger", async () => {
   expect(await site.exec(["STRLEN", B])).toBe(`:${5 * MIB}\r\n`);
 });
 
-test("a COPY within a slot asks for the size of its value, without the holes", async () => {
+test("a COPY within a slot needs memory for the value's stored bytes, but not for its sparse zeros", async () => {
   const site = await (await create()).lead(1);
   await site.exec(["SETRANGE", `${A}hole`, 50 * MIB, "x"], ["SET", A, longText(5 * MIB)]);
   const tryMakeRoom = vi.spyOn(testMemory, "tryMakeRoom").mockImplementation((sizeBytes) => sizeBytes <= 4 * MIB);
@@ -150,7 +153,7 @@ test("the result of a STORE command is logged in pieces", async () => {
   await expectSame(await followerOf(site), site);
 });
 
-test("below its feature level the log gets a RESTORE", async () => {
+test("below STAGED_PAGES_LEVEL, a cross-slot RENAME is logged as one RESTORE", async () => {
   const { site, dump } = await start(STAGED_PAGES_LEVEL - 1);
   const { index } = site.replica(1).last;
   expect(await finish(site, begin(site, ["RENAME", A, B]))).toBe(OK);
@@ -158,7 +161,7 @@ test("below its feature level the log gets a RESTORE", async () => {
   await expectValues(site, "$-1\r\n", dump);
 });
 
-test("a transaction may change the value that it has just moved, and its log still replays alike", async () => {
+test("a transaction that renames a large value and then edits it replays to the same state", async () => {
   const { site } = await start();
   const changes = Array.from({ length: 20 }, (_, i) => ["HDEL", B, `f${i}`]);
   await site.exec(["HSET", A, "n", 1], ["RENAME", A, B], ["HINCRBY", B, "n", 1], ...changes, ["COPY", B, A]);
@@ -167,8 +170,8 @@ test("a transaction may change the value that it has just moved, and its log sti
   await expectSame(await followerOf(site), site);
 });
 
-describe("between two pieces", () => {
-  test("clients see the old values, and the quota and the hash of the slot are as before", async () => {
+describe("while a cross-slot RENAME is logging a large value in pieces", () => {
+  test("clients, the quota and the slot's digest still see the old state", async () => {
     const { site, dump } = await start();
     const { data } = site.replica(1).shard;
     const [usedBytes = 0, before] = [data.usedBytes, await site.contents(1)];
@@ -182,21 +185,24 @@ describe("between two pieces", () => {
     expect(data.usedBytes).toBe(data.sizeBytes);
   });
 
-  test.each([true, false])("the node is killed (flushed: %s), so the pieces are deleted", async (isFlushed) => {
-    const { site, dump } = await start();
-    const sizeBytes = await storedBytesOf(site);
-    await beginPieces(site);
-    if (isFlushed) await site.machine.plane.save();
-    await site.restart();
-    await site.lead(2);
-    expect(site.replica(1).shard.data.sizeBytes).toBeGreaterThan(2 * PIECE_BYTES);
-    expect(site.replica(1).shard.data.usedBytes).toBeLessThanOrEqual(sizeBytes);
-    await sweep(site);
-    await expectValues(site, dump, OLD);
-    expect(await storedBytesOf(site)).toBe(sizeBytes);
-  });
+  test.each([true, false])(
+    "killing the node leaves the old values, and the pieces are deleted after the restart (flushed: %s)",
+    async (isFlushed) => {
+      const { site, dump } = await start();
+      const sizeBytes = await storedBytesOf(site);
+      await beginPieces(site);
+      if (isFlushed) await site.machine.plane.save();
+      await site.restart();
+      await site.lead(2);
+      expect(site.replica(1).shard.data.sizeBytes).toBeGreaterThan(2 * PIECE_BYTES);
+      expect(site.replica(1).shard.data.usedBytes).toBeLessThanOrEqual(sizeBytes);
+      await sweep(site);
+      await expectValues(site, dump, OLD);
+      expect(await storedBytesOf(site)).toBe(sizeBytes);
+    },
+  );
 
-  test("the database is flushed, and a recovery continues from there", async () => {
+  test("a flush stores a state from which recovery completes the RENAME", async () => {
     const { site, dump } = await start();
     const run = await beginPieces(site);
     await site.machine.plane.save();
@@ -205,7 +211,7 @@ describe("between two pieces", () => {
     await expectValues(await site.lead(2), "$-1\r\n", dump);
   });
 
-  test("a follower takes over, and the command sent again replaces the leftover", async () => {
+  test("a failover leaves the old values, and repeating the command leaks no pieces", async () => {
     const { site, dump } = await start();
     await beginPieces(site);
     const next = await (await followerOf(site)).lead(2);
@@ -217,7 +223,7 @@ describe("between two pieces", () => {
     expect(await storedBytesOf(next)).toBe(await storedBytesOf(undisturbed));
   });
 
-  test("a new replica takes a snapshot, and the rest by entries", async () => {
+  test("a new replica can take a snapshot and get the remaining pieces from the log", async () => {
     const { site } = await start();
     const run = await beginPieces(site);
     const follower = await create();
@@ -228,7 +234,7 @@ describe("between two pieces", () => {
     await expectSame(follower, site);
   });
 
-  test("the keys that a replica saves as lost writes do not include the stage", async () => {
+  test("saving the slot's keys as lost writes omits the unfinished value", async () => {
     const { site } = await start();
     await beginPieces(site);
     const { plane, disk } = site.machine;
@@ -239,7 +245,7 @@ describe("between two pieces", () => {
     expect(entries.map((body) => body.toString("latin1", body.length - 3))).toEqual(["old"]);
   });
 
-  test("a standby takes its copy, and the rest by entries", async () => {
+  test("a standby can take a base copy and get the remaining pieces from the log", async () => {
     const { site, dump } = await start();
     const run = await beginPieces(site);
     const standby = await (await (await create({ isStandby: true })).lead(1)).fillFrom(site);
@@ -259,7 +265,7 @@ describe("between two pieces", () => {
     await expectValues(standby, "$-1\r\n", dump);
   });
 
-  test("a standby is promoted, and deletes the pieces once it is writable", async () => {
+  test("a standby that is promoted deletes the pieces once it is writable", async () => {
     const { site, dump } = await start();
     await beginPieces(site);
     const standby = await (await (await create({ isStandby: true })).lead(1)).fillFrom(site);
@@ -275,7 +281,7 @@ describe("between two pieces", () => {
     await expectValues(standby, dump, OLD);
   });
 
-  test("FLUSHALL ends the command, and its pieces are deleted on every replica", async () => {
+  test("FLUSHALL aborts the command, and the pieces are deleted on every replica", async () => {
     const { site } = await start();
     const run = await beginPieces(site);
     await site.exec(["FLUSHALL"]);
@@ -285,7 +291,7 @@ describe("between two pieces", () => {
     expect(await site.exec(["EXISTS", A, B])).toBe(":0\r\n");
   });
 
-  test("another command waits for the slot's stage, and a transaction does not", async () => {
+  test("a second large RENAME into the slot waits, unless it is in a transaction", async () => {
     const { site, dump } = await start();
     await site.exec(["COPY", A, `${A}2`], ["COPY", A, `${A}3`]);
     const first = await beginPieces(site);
@@ -297,7 +303,7 @@ describe("between two pieces", () => {
     await expectSame(await followerOf(site), site);
   });
 
-  test("the source changes every time, so the third run logs all pieces in one step", async () => {
+  test("a change of the source restarts the command, and the third attempt runs in one step", async () => {
     const { site } = await start();
     const argv = Argv.of("RENAME", A, B);
     for (const field of ["first", "second"]) {

@@ -180,7 +180,7 @@ describe.each([
   'JSON.MERGE A:document $ {"m":{},"n":null}',
   "JSON.ARRPOP A:document $.long 1",
 ])("%s", (line) => {
-  test("has the reply and the effect of one go", async () => {
+  test("has the same reply and effect in steps as when it runs at once", async () => {
     const [stepped, whole] = [await start(line.length % 2 === 0 ? MIB / 4 : 32 * MIB), await start()];
     for (const node of [stepped, whole]) await fill(node, line);
     await stepped.plane.save();
@@ -202,7 +202,7 @@ test.each([
   ["SUNIONSTORE A:old A:set A:none", ["keymiss A:none", "sunionstore A:old"]],
   ["JSON.MSET A:new $ DOCUMENT B:new $ 1", ["new A:new", "json.mset A:new", "new B:new", "json.mset B:new"]],
   ["JSON.SET A:new $ DOCUMENT", ["new A:new", "json.set A:new"]],
-])("%s announces its keyspace events, and only at its commit", async (line, wanted) => {
+])("a long command publishes its keyspace events only when it commits: %s", async (line, wanted) => {
   const node = await start();
   await fill(node, line);
   const events: string[] = [];
@@ -217,7 +217,7 @@ test.each([
   expect(events.toSorted()).toEqual(wanted.map((one) => parse(one).join(" ")).sort());
 });
 
-describe("a replay", () => {
+describe("the replay of a long command", () => {
   test.each([
     "RENAME A:zset B:old",
     "RENAME A:text B:new",
@@ -228,7 +228,7 @@ describe("a replay", () => {
     "SPOP A:set 9000",
     "BF.MADD A:bloom MANY",
     "JSON.SET A:new $ DOCUMENT",
-  ])("of %s runs in steps, and ends in the leader's state", async (line) => {
+  ])("runs in steps and reaches the leader's state: %s", async (line) => {
     // From that level on a large value changes its slot in small entries (stages.test.ts).
     const level = line.startsWith("RENAME") ? STAGED_PAGES_LEVEL - 1 : MAX_FEATURE_LEVEL;
     const leader = await start(256 * MIB, level);
@@ -252,7 +252,7 @@ describe("a replay", () => {
   });
 });
 
-describe("between the steps", () => {
+describe("between the steps of a long command", () => {
   let payload: Buffer;
   beforeAll(async () => {
     const node = await start();
@@ -261,7 +261,7 @@ describe("between the steps", () => {
     payload = Buffer.from(dumped.slice(dumped.indexOf("\n") + 1, -2), "latin1");
   });
 
-  test("the time goes on, and the expiry of a RESTORE counts from its commit", async () => {
+  test("elapsed time does not shorten the TTL of a RESTORE", async () => {
     const node = await start();
     const run = await beginLong(node, Argv.of("RESTORE", "k", 60_000, payload));
     await run.step();
@@ -276,7 +276,7 @@ describe("between the steps", () => {
     ["the destination changes", "SET A:new x", `:${COUNT}\r\n`],
     ["the database is flushed", "FLUSHDB", ":0\r\n"],
     ["a source expires", undefined, ":0\r\n"],
-  ])("%s, so the command leaves no trace and begins again", async (_name, other, reply) => {
+  ])("a conflict aborts the attempt without any effect: %s", async (_name, other, reply) => {
     const node = await start();
     await fill(node, "A:set");
     await node.run(0, ...parse("PEXPIRE A:set 1000"));
@@ -291,7 +291,7 @@ describe("between the steps", () => {
     expect(await node.run(0, ...line)).toBe(reply);
   });
 
-  test("a script that declares no keys begins to wait, so no other command gets ahead of it", async () => {
+  test("a waiting script that declares no keys is not overtaken by the next long command", async () => {
     const node = await start();
     await fill(node, "A:set A:zset");
     const { locks } = node.plane.executors.changes;
@@ -306,7 +306,7 @@ describe("between the steps", () => {
     expect(await second.finish()).toBe(`:${COUNT}\r\n`);
   });
 
-  test("a script writes a key that it has not declared, so all scripts wait for the next run", async () => {
+  test("a script's write to an undeclared key aborts the attempt, and the retry blocks all scripts", async () => {
     const node = await start();
     await fill(node, "A:set");
     const { locks } = node.plane.executors.changes;
@@ -325,7 +325,7 @@ describe("between the steps", () => {
     second.cancel();
   });
 
-  test("a key changes every time, so the third run does all in one step", async () => {
+  test("repeated conflicts make the third attempt run in one step", async () => {
     const node = await start();
     await fill(node, "A:set");
     const { shard } = node.replica(0);
@@ -340,7 +340,7 @@ describe("between the steps", () => {
     expect(outcomes).toEqual(["refused", "refused", `:${COUNT + 2}\r\n`]);
   });
 
-  test("another command sees an expired key between two steps, which a consistent table must still log", async () => {
+  test("an expiry that another command observed stays recorded, so a consistent table can log it", async () => {
     const node = await start();
     await fill(node, "A:set A:zset");
     const run = await beginLong(node, parse("ZUNIONSTORE A:new 2 A:set A:zset"));
@@ -354,7 +354,7 @@ describe("between the steps", () => {
     await run.finish();
   });
 
-  test("another slot of the command changes its leader, so nothing is kept", async () => {
+  test("a leader change in the destination slot aborts the command without any effect", async () => {
     const node = await start();
     await fill(node, "A:set");
     const run = await beginLong(node, parse("RENAME A:set B:new"));

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { openSlots } from "../../../support/storage/test-data-plane.ts";
 
-test("an entry that this program cannot execute is refused with its place", async () => {
+test("replay fails and names the entry if it has an unknown command or feature level", async () => {
   for (const [argv, level, what] of [
     [Argv.of("FUTURE", "a"), 1, "the command 'FUTURE'"],
     [Argv.of("SET", "a", "1"), 9, "feature level 9"],
@@ -17,7 +17,7 @@ test("an entry that this program cannot execute is refused with its place", asyn
   }
 });
 
-test("a noop moves the position and the time, and nothing else", async () => {
+test("replaying a no-op changes only the slot's log position and time", async () => {
   const node = await openSlots();
   const { log } = node.shard(0);
   log.leadTerm = 3;

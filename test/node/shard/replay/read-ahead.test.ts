@@ -31,7 +31,7 @@ async function crash(write: Write, hasPeers: boolean): Promise<TestDisk> {
 }
 
 test.each(Object.keys(WRITES).flatMap((name) => [false, true].map((hasPeers) => ({ name, hasPeers }))))(
-  "$name are read many at a time, with peers: $hasPeers",
+  "log replay loads uncached data in batches: $name, with peers $hasPeers",
   async ({ name, hasPeers }) => {
     const disk = await crash(WRITES[name] as Write, hasPeers);
     const node = new TestDataPlane(disk, { ...OPTIONS, hasPeers: () => hasPeers });

@@ -11,7 +11,7 @@ async function filled(): Promise<TestDataPlane> {
   return node;
 }
 
-test("executes what the database lacks of the slots without peers, and leaves the others alone", async () => {
+test("startup replays unflushed entries only for slots that have no other replicas", async () => {
   const twin = await filled();
   const after = await new TestDataPlane(await (await filled()).die(), { hasPeers: (_, slot) => slot === 1 }).open();
   expect(after.plane.report.replayedCount).toBe(2000);
@@ -22,7 +22,7 @@ test("executes what the database lacks of the slots without peers, and leaves th
   expect((await after.restart()).plane.report.replayedCount).toBe(0);
 });
 
-test("waits while the flusher is behind", async () => {
+test("startup replay pauses while the flusher is behind", async () => {
   const { plane, clock } = new TestDataPlane(await (await filled()).die());
   const asked = vi.spyOn(plane, "writeDelayMs").mockReturnValueOnce(50);
   const starting = plane.start();

@@ -3,7 +3,7 @@ import { DurableIndex } from "../../../../node/shard/replica/durable-index.ts";
 
 const at = (offset: number) => ({ segment: 1, offset });
 
-test("an index is durable once the log is up to the place it was written at", () => {
+test("an entry is durable once the log is synced up to its offset", () => {
   const durable = new DurableIndex(5);
   durable.written(at(100), 8);
   durable.written(at(200), 9);
@@ -13,7 +13,7 @@ test("an index is durable once the log is up to the place it was written at", ()
   expect(durable.at(at(500))).toBe(9);
 });
 
-test("many turns without a sync are taken together", () => {
+test("after many writes without a sync, the later writes are tracked as one group", () => {
   const durable = new DurableIndex(0);
   for (let i = 1; i <= 1000; i++) durable.written(at(i), i);
   expect(durable.at(at(63))).toBe(63);
@@ -21,7 +21,7 @@ test("many turns without a sync are taken together", () => {
   expect(durable.at(at(1000))).toBe(1000);
 });
 
-test("what was cut is not durable", () => {
+test("reset() after a truncation lowers the durable index", () => {
   const durable = new DurableIndex(5);
   durable.written(at(100), 8);
   durable.reset(3);

@@ -3,7 +3,7 @@ import type { Binlog } from "../../../../node/binlog/binlog.ts";
 import { LogHistory } from "../../../../node/shard/replica/log-history.ts";
 import { MemoryFileSystem } from "../../../support/storage/memory-file-system.ts";
 
-test("the file `restored` outlives a power cut once a node has seen it, even if its maker did not sync", () => {
+test("a node syncs the `restored` marker file when it finds it, so the file survives a power cut", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const files = new MemoryFileSystem();
     const start = () => new LogHistory({} as Binlog, files, "/data");

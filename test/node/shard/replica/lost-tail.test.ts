@@ -59,7 +59,7 @@ async function restartedVoter(): Promise<TestDataPlane> {
   return node;
 }
 
-test("a voter saves its tail after an accepted loss, although it does not know that the tail was committed", async () => {
+test("after a failover that accepts data loss, a voter saves its truncated entries even if they seem uncommitted", async () => {
   const node = await restartedVoter();
   node.replica(0).becomeFollower(1 + TERM_LEAP);
   expect(node.replica(0).commitIndex).toBe(1);
@@ -68,14 +68,14 @@ test("a voter saves its tail after an accepted loss, although it does not know t
   expect(node.plane.lostEntryCount).toBe(2);
 });
 
-test("a voter saves nothing that an ordinary election has discarded", async () => {
+test("entries that an ordinary election discards are not saved as lost writes", async () => {
   const node = await restartedVoter();
   node.replica(0).becomeFollower(3);
   expect(await node.replica(0).cutBehind({ index: 1 })).toEqual({ kind: "cut", lostCount: 2, path: undefined });
   expect(node.plane.lostEntryCount).toBe(0);
 });
 
-test("a snapshot saves only the uncommitted entries that its source lacks", async () => {
+test("installing a snapshot saves as lost writes only the entries that the snapshot's source lacks", async () => {
   const node = await restartedVoter();
   const survivor = await start(undefined, replicaId(2));
   survivor.replica(0).appendFromLeader(
@@ -112,7 +112,7 @@ async function trimmedTail(): Promise<[TestDataPlane, TestDataPlane]> {
   return [old, next];
 }
 
-test("lost writes that have left the log are saved as keys, from which the replica can be rebuilt", async () => {
+test("if lost writes are no longer in the log, all keys are saved in a form that can rebuild the replica", async () => {
   const [old, next] = await trimmedTail();
   const digest = await old.replica(0).digest();
   await copy(next, old);
@@ -129,7 +129,7 @@ test("lost writes that have left the log are saved as keys, from which the repli
   expect(old.plane.lostEntryCount).toBe(EVERY_TYPE.length - 1);
 });
 
-test("a replica whose lost writes cannot be saved keeps its data, and no torn file is left", async () => {
+test("a replica that cannot save its lost writes keeps its data and leaves no partial file", async () => {
   const [old, next] = await trimmedTail();
   const digest = await old.replica(0).digest();
   old.disk.files.freeBytes = 1000;
@@ -144,7 +144,7 @@ test("a replica whose lost writes cannot be saved keeps its data, and no torn fi
 test.each([
   ["is empty", 0],
   ["has had more terms than it remembers", 20],
-])("a snapshot of a slot that %s saves what it replaces", async (_, termCount) => {
+])("the data that a snapshot replaces is saved as lost writes if the source %s", async (_, termCount) => {
   const [old, next] = [await start(undefined, replicaId(1)), await start(undefined, replicaId(2))];
   await lead(old, 1, ["SET only here"]);
   for (let term = 2; term < 2 + termCount; term++) await lead(next, term, [`SET term ${term}`]);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { writeLostWrites } from "../../../../node/shard/replica/lost-writes.ts";
 import { MemoryFileSystem } from "../../../support/storage/memory-file-system.ts";
 
-test("bodies are framed, durable, and never overwritten", () => {
+test("a lost-writes file is durable, and never overwrites an existing file", () => {
   const files = new MemoryFileSystem();
   const lost = { table: 1, slot: 2, term: 3, firstIndex: 4, bodies: [Buffer.from("one"), Buffer.from("three")] };
   const first = writeLostWrites(files, "/lost", lost);
@@ -17,7 +17,7 @@ test("bodies are framed, durable, and never overwritten", () => {
   expect(bytes.readUInt32BE(0)).toBe(3);
 });
 
-test("the same tail that is set aside again after a crash keeps its file", () => {
+test("saving the same lost writes again reuses a complete file, but not a truncated one", () => {
   const files = new MemoryFileSystem();
   const lost = { table: 1, slot: 2, term: 3, firstIndex: 4, bodies: [Buffer.from("one")] };
   const torn = files.open(writeLostWrites(files, "/lost", lost), "write");

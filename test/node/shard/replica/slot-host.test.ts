@@ -7,7 +7,7 @@ import { REPLICA, TABLE } from "../../../support/storage/test-log.ts";
 const placement = { table: TABLE, slot: 0, replica: 5 as ReplicaId };
 const noRoom = () => Promise.reject(new OperatingError("StoreFull", "no room"));
 
-test("a new replica follows, is empty, and is durable", async () => {
+test("a new replica starts as an empty follower, and survives a power cut", async () => {
   const node = new TestDataPlane(new TestDisk());
   await node.plane.start();
   await node.plane.replicas.create([placement]);
@@ -17,7 +17,7 @@ test("a new replica follows, is empty, and is durable", async () => {
   expect(again.replica(0)).toMatchObject({ role: "recovering", replica: 5 });
 });
 
-test("a replica that the log cannot name is not made", async () => {
+test("a replica is not created if its log record cannot be written", async () => {
   const node = new TestDataPlane(new TestDisk());
   await node.plane.start();
   node.disk.files.failWriteWith = "ENOSPC";
@@ -30,13 +30,13 @@ test("a replica that the log cannot name is not made", async () => {
   expect(node.replica(0).replica).toBe(5);
 });
 
-test("only the replica that is named is dropped", async () => {
+test("drop() leaves a slot's replica alone if the replica id does not match", async () => {
   const node = await new TestDataPlane(new TestDisk()).lead(1);
   await node.plane.replicas.drop([{ ...placement, replica: 99 as ReplicaId }]);
   expect(node.replica(0).role).toBe("leader");
 });
 
-test("what a dropped replica had promised does not bind the next one, also after a crash", async () => {
+test("a new replica does not inherit the term and vote of a dropped replica, even after a crash", async () => {
   let node = await new TestDataPlane(new TestDisk()).lead(1);
   await node.replica(0).promise(7, 12 as ReplicaId);
   await node.plane.replicas.drop([{ ...placement, replica: 1 as ReplicaId }]);
@@ -46,7 +46,7 @@ test("what a dropped replica had promised does not bind the next one, also after
   expect([node.replica(0).term, node.replica(0).promised]).toEqual([0, undefined]);
 });
 
-test("a drop that the log could not take is done when it is tried again", async () => {
+test("a drop whose log write failed succeeds when it is retried", async () => {
   let node = await new TestDataPlane(new TestDisk()).lead(1);
   const dropped = { ...placement, replica: 1 as ReplicaId };
   node.disk.files.failWriteWith = "ENOSPC";
@@ -59,7 +59,7 @@ test("a drop that the log could not take is done when it is tried again", async 
   expect(node.plane.replicas.find(TABLE, 0)).toBeUndefined();
 });
 
-test("a drop for which the database has no room is done when it is tried again, and leaves nothing of the replica", async () => {
+test("a drop that failed on a full database succeeds when it is retried, and leaves no data", async () => {
   const first = await new TestDataPlane(new TestDisk()).lead(2);
   for (let i = 0; i < 20; i++) await first.run(0, "SET", `k${i}`, i);
   await first.endTurn();
@@ -85,7 +85,7 @@ test("a drop for which the database has no room is done when it is tried again, 
   expect([engine.garbage.deletedCount, node.fatals]).toEqual([20, []]);
 });
 
-test("slots of a table that is not known wait, with their log, until it is", async () => {
+test("replicas of an unknown table stay closed and keep their log across restarts", async () => {
   let node = await new TestDataPlane(new TestDisk()).lead(1);
   await node.run(0, "SET", "a", 1);
   await node.endTurn();
@@ -103,27 +103,30 @@ test("slots of a table that is not known wait, with their log, until it is", asy
   expect(await node.run(0, "GET", "a")).toBe("$1\r\n1\r\n");
 });
 
-test.each([false, true])("they are opened once the table is known, with their data, flushed: %s", async (isFlushed) => {
-  let node = await new TestDataPlane(new TestDisk()).lead(1);
-  await node.run(0, "SET", "a", 1);
-  await node.endTurn();
-  for (let ms = 0; isFlushed && ms < 10_000; ms += 250) await node.clock.advanceAsync(250);
-  const known = new Set<TableId>();
-  node = new TestDataPlane(await node.die(1), {
-    hashKeyOf: (table) => (known.has(table) ? { k0: 1, k1: 2 } : undefined),
-  });
-  await node.plane.start();
-  const { replicas } = node.plane;
-  known.add(TABLE);
-  await expect(replicas.create([{ table: TABLE, slot: 0, replica: REPLICA }])).rejects.toThrow("at most one replica");
-  replicas.openKnown();
-  expect(replicas.closedCount).toBe(0);
-  await node.replica(0).becomeLeader(9);
-  expect(await node.run(0, "GET", "a")).toBe("$1\r\n1\r\n");
-  expect(node.fatals).toEqual([]);
-});
+test.each([false, true])(
+  "closed replicas are opened with their data once their table is known (flushed: %s)",
+  async (isFlushed) => {
+    let node = await new TestDataPlane(new TestDisk()).lead(1);
+    await node.run(0, "SET", "a", 1);
+    await node.endTurn();
+    for (let ms = 0; isFlushed && ms < 10_000; ms += 250) await node.clock.advanceAsync(250);
+    const known = new Set<TableId>();
+    node = new TestDataPlane(await node.die(1), {
+      hashKeyOf: (table) => (known.has(table) ? { k0: 1, k1: 2 } : undefined),
+    });
+    await node.plane.start();
+    const { replicas } = node.plane;
+    known.add(TABLE);
+    await expect(replicas.create([{ table: TABLE, slot: 0, replica: REPLICA }])).rejects.toThrow("at most one replica");
+    replicas.openKnown();
+    expect(replicas.closedCount).toBe(0);
+    await node.replica(0).becomeLeader(9);
+    expect(await node.run(0, "GET", "a")).toBe("$1\r\n1\r\n");
+    expect(node.fatals).toEqual([]);
+  },
+);
 
-test("they are dropped, with their log, when there is no such table any more", async () => {
+test("closed replicas are dropped with their log once their table is known to be deleted", async () => {
   let node = await new TestDataPlane(new TestDisk()).lead(1);
   await node.run(0, "SET", "a", 1);
   await node.endTurn();
@@ -145,7 +148,7 @@ test("they are dropped, with their log, when there is no such table any more", a
   expect(node.plane.engine.storedSlots()).toEqual([]);
 });
 
-test("a leader's log is kept for its followers up to the bound", async () => {
+test("a leader retains its log for followers up to followerLogBytes", async () => {
   const node = await new TestDataPlane(new TestDisk(), { followerLogBytes: 25_000 }).lead(1);
   node.replica(0).setFollowerProgress({
     needFrom: 1,

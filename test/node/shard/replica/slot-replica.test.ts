@@ -26,7 +26,7 @@ async function pair() {
   return { leader, follower, from, to, set, copy, settle };
 }
 
-test("a follower that takes the leader's entries has the leader's state and position", async () => {
+test("a follower that appends the leader's entries reaches the leader's state and position", async () => {
   const { follower, from, to, set, copy, settle } = await pair();
   set(1, 2, 3);
   expect(copy(1)).toEqual({ kind: "appended", last: from.last });
@@ -38,7 +38,7 @@ test("a follower that takes the leader's entries has the leader's state and posi
   expect(follower.execute(0, "GET", "key1").outcome).toBe("refused");
 });
 
-test("a follower executes entries however shortly after the ones before they come", async () => {
+test("a follower applies entries however soon they follow the previous ones", async () => {
   const { follower, from, to, set, copy } = await pair();
   for (let microtasks = 0; microtasks < 20; microtasks++) {
     for (const value of [1, 2]) {
@@ -52,7 +52,7 @@ test("a follower executes entries however shortly after the ones before they com
   }
 });
 
-test("a follower that was away executes what it had once that is known to be the leader's", async () => {
+test("a restarted follower applies its logged entries only once the leader confirms them", async () => {
   const { follower, from, set, copy, settle } = await pair();
   set(1, 2, 3);
   copy(1);
@@ -64,7 +64,7 @@ test("a follower that was away executes what it had once that is known to be the
   expect(again.applied).toEqual(from.last);
 });
 
-test("entries that are there already are passed over, a gap is named", async () => {
+test("appendFromLeader skips duplicate entries and reports a gap", async () => {
   const { from, to, set, copy, settle } = await pair();
   set(1, 2);
   copy(1);
@@ -79,7 +79,7 @@ test("entries that are there already are passed over, a gap is named", async () 
   expect(to.last).toEqual(from.last);
 });
 
-test("what is no entry of this slot is refused", async () => {
+test("appendFromLeader rejects garbage and entries of another slot", async () => {
   const { leader, to, set } = await pair();
   set(1);
   leader.execute(1, "SET", "a", "1");
@@ -89,7 +89,7 @@ test("what is no entry of this slot is refused", async () => {
   expect(to.appendFromLeader([Buffer.from("garbage")])).toEqual({ kind: "malformed" });
 });
 
-test("a returning leader finds its divergent tail, sets it aside and follows", async () => {
+test("a former leader saves its diverged entries as lost writes, and then follows the new leader", async () => {
   const { leader, follower, from, to, set, copy, settle } = await pair();
   set(1, 2);
   copy(1);
@@ -123,7 +123,7 @@ test("a returning leader finds its divergent tail, sets it aside and follows", a
   expect(await again.replica(0).digest()).toBe(await to.digest());
 });
 
-test("a log is cut when the replay under way has ended", async () => {
+test("a log truncation waits for a running replay to finish", async () => {
   const { follower, to, set, copy, settle } = await pair();
   set(...Array.from({ length: 300 }, (_, i) => i));
   copy(1);
@@ -138,7 +138,7 @@ test("a log is cut when the replay under way has ended", async () => {
   expect([again.last, again.applied]).toEqual([at, at]);
 });
 
-test("a tail that the database holds already needs a snapshot", async () => {
+test("a replica needs a snapshot if the entries to truncate are already in the database", async () => {
   const { leader, from, set } = await pair();
   set(1, 2, 3);
   await leader.plane.save();
@@ -147,7 +147,7 @@ test("a tail that the database holds already needs a snapshot", async () => {
   expect(await from.cutBehind(at as NonNullable<typeof at>)).toEqual({ kind: "needsSnapshot" });
 });
 
-test("a term is led in once, also across a restart", async () => {
+test("a replica cannot become leader twice in the same term, even after a restart", async () => {
   const { leader, from, set } = await pair();
   set(1);
   await expect(from.becomeLeader(1)).rejects.toThrow("not seen");
@@ -158,7 +158,7 @@ test("a term is led in once, also across a restart", async () => {
   expect(again.role).toBe("leader");
 });
 
-test("a promise outlives a loss of power", async () => {
+test("a vote survives a power cut", async () => {
   const { follower, to } = await pair();
   await to.promise(7, 12 as ReplicaId);
   const again = (await follower.restart(1)).replica(0);
@@ -166,7 +166,7 @@ test("a promise outlives a loss of power", async () => {
   await expect(again.becomeLeader(7)).rejects.toThrow("not seen");
 });
 
-test("a term that it has promised to itself is led in, once, and not after a restart", async () => {
+test("a replica that voted for itself can become leader in that term only once", async () => {
   const { leader, from } = await pair();
   await from.promise(7, from.replica);
   expect(from.promised).toEqual({ term: 7, vote: from.replica });
@@ -178,7 +178,7 @@ test("a term that it has promised to itself is led in, once, and not after a res
   await expect(again.becomeLeader(7)).rejects.toThrow("not seen");
 });
 
-test("a promise that another one has overtaken is not led in", async () => {
+test("a replica cannot use its vote for itself after it has voted for another replica in a later term", async () => {
   const { from } = await pair();
   await from.promise(7, from.replica);
   await from.promise(8, 12 as ReplicaId);
@@ -186,7 +186,7 @@ test("a promise that another one has overtaken is not led in", async () => {
   await expect(from.becomeLeader(8)).rejects.toThrow("not seen");
 });
 
-test("what is durable is known by index", async () => {
+test("durableIndex advances only when the log is synced", async () => {
   const { from, set, to, copy, settle } = await pair();
   set(1, 2);
   copy(1);
@@ -197,7 +197,7 @@ test("what is durable is known by index", async () => {
   expect(from.durableIndex).toBe(0);
 });
 
-test("a turn of a follower that could not be written is as if it had not come", async () => {
+test("a follower whose log write fails discards the entries, and accepts them when they are resent", async () => {
   const { follower, to, set, copy, settle } = await pair();
   set(1, 2);
   follower.disk.files.failWriteWith = "ENOSPC";

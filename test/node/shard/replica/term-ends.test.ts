@@ -26,7 +26,7 @@ async function copy(from: ReplicaMachine, to: ReplicaMachine, end: "commit" | "a
 }
 
 test.each([0, 3])(
-  "a copy sets %i lost writes aside, once, after later terms, a copy and a restart",
+  "a snapshot from several terms later saves the old leader's lost writes exactly once: %i writes",
   async (lostCount) => {
     const [old, second, third] = [await start(1), await start(2), await start(3)];
     await lead(old, 1, 5);
@@ -46,7 +46,7 @@ test.each([0, 3])(
   },
 );
 
-test("no term ends are kept at feature level 1, whose programs could not read them", async () => {
+test("the end of each term is not recorded at feature level 1, because old releases cannot read it", async () => {
   const machine = await start(1, 1);
   await lead(machine, 1, 1);
   await lead(machine, 2, 1);

@@ -11,7 +11,7 @@ function historyOf(terms: readonly number[], appliedCount: number) {
   return readHistory(ends, { applied: positionAt(appliedCount), last: positionAt(terms.length), positionAt });
 }
 
-test("two histories give the first entry that differs, however much of each log is applied", () => {
+test("findFirstLost finds the first diverging entry from two term histories, however much of each log is applied", () => {
   const termsIn = (...terms: number[]) => fc.array(fc.constantFrom(...terms)).map((some) => some.toSorted());
   const logs = fc.tuple(termsIn(1, 2, 3), termsIn(4, 6), termsIn(5, 7), fc.nat(), fc.nat());
   fc.assert(
@@ -23,7 +23,7 @@ test("two histories give the first entry that differs, however much of each log 
   );
 });
 
-test("a short history that began after ours, as after feature level 1, shows no loss", () => {
+test("findFirstLost assumes no loss if the other replica's short history starts after the local last term", () => {
   expect(findFirstLost([{ term: 2, index: 9 }], [{ term: 3, index: 20 }])).toBe(10);
   expect(findFirstLost([{ term: 4, index: 9 }], [{ term: 3, index: 20 }])).toBe("unknown");
 });

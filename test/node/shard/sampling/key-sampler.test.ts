@@ -22,7 +22,7 @@ function play(what: { perSecond: number; seconds: number; commandOf: (i: number)
 }
 
 test.each([200, 200_000])(
-  "at %i commands a second, a few hundred samples find a key that has every tenth",
+  "under 300 samples per second find a key that gets a tenth of the traffic: %i commands per second",
   (perSecond) => {
     const commandOf = (i: number) => Argv.of("get", i % 10 === 0 ? "hot" : `k${i}`);
     const { hot, sampleCount } = play({ perSecond, seconds: 20, commandOf });
@@ -34,13 +34,13 @@ test.each([200, 200_000])(
   },
 );
 
-test("every key of a command with many keys has the same chance", () => {
+test("each key of a multi-key command is equally likely to be sampled", () => {
   const argv = Argv.of("mget", ...Array.from({ length: 30 }, (_, i) => `k${i}`));
   const { hot } = play({ perSecond: 1000, seconds: 20, commandOf: () => argv });
   expect(hot.filter(({ perSecond }) => Math.abs(perSecond - 1000) < 200)).toHaveLength(30);
 });
 
-test("long keys that begin alike are cut and stay apart", () => {
+test("long keys with the same prefix are shown truncated, but counted separately", () => {
   const commandOf = (i: number) => Argv.of("get", `${"k".repeat(5000)}${i % 2}`);
   const { hot } = play({ perSecond: 100, seconds: 2, commandOf });
   expect(hot.map(({ head, keyBytes }) => [head.length, keyBytes])).toEqual([
@@ -49,7 +49,7 @@ test("long keys that begin alike are cut and stay apart", () => {
   ]);
 });
 
-test("a thousand tables share one budget, and idle ones are dropped", () => {
+test("the hot-key lists of 1,000 tables share one size limit, and are dropped when idle", () => {
   const { sampler } = play({ perSecond: 1000, seconds: 200, tables: 1000, commandOf: (i) => Argv.of("get", `k${i}`) });
   const count = () =>
     Array.from({ length: 1000 }, (_, i) => sampler.hotOf(tableId(i + 1))?.size ?? 0).reduce((a, b) => a + b);

@@ -34,8 +34,8 @@ async function countIncoming({ disk }: TestDataPlane): Promise<number> {
   return (await iterator.next(100).finally(() => iterator.close())).length;
 }
 
-describe("a copy at a leader", () => {
-  test("is invisible until it is applied, and then replaces data, time and record at the next local index", async () => {
+describe("a base copy installed on a leader", () => {
+  test("is invisible until it is applied, and then replaces the slot's state at the next log index", async () => {
     const [node, source] = [await startLeader(), await makeSource()];
     const replica = node.replica(0);
     await replica.becomeLeader(7);
@@ -63,7 +63,7 @@ describe("a copy at a leader", () => {
     expect(node.fatals).toEqual([]);
   });
 
-  test("gives the slot its source position and cut, also after a power cut", async () => {
+  test("sets the standby's position in the source's log, which survives a power cut", async () => {
     const [node, { state, entries }] = [await startLeader(), await makeSource()];
     node.plane.executors.setStandby(TABLE, "following");
     const { standby } = node.replica(0);
@@ -80,7 +80,7 @@ describe("a copy at a leader", () => {
     expect(await restarted.read(0, ["before", "copied"])).toEqual(NEW.slice(0, 2));
   });
 
-  test("a standby's replica reports no lost writes when its log is truncated", async () => {
+  test("on a standby, truncating the log saves no lost writes", async () => {
     const node = await startLeader();
     node.plane.executors.setStandby(TABLE, "following");
     node.replica(0).becomeFollower(2);
@@ -88,7 +88,7 @@ describe("a copy at a leader", () => {
     expect([node.replica(0).last.index, node.plane.lostEntryCount]).toEqual([0, 0]);
   });
 
-  test("keeps the source's numbered databases, and its records outlast FLUSHALL", async () => {
+  test("keeps the source's numbered databases, and its internal records survive FLUSHALL", async () => {
     const node = await startLeader();
     await (await fillCopy(node.replica(0), await makeSource({ database: 3 }))).apply(STRINGS);
     node.database = 3;
@@ -97,7 +97,7 @@ describe("a copy at a leader", () => {
     expect(await readState(node)).toEqual(["$-1\r\n", "$-1\r\n", NEW[2]]);
   });
 
-  test("leaves the old slot or the new one, wherever the power fails during the switch", async () => {
+  test("is applied either completely or not at all if the power fails", async () => {
     const source = await makeSource();
     const seen = new Set<string>();
     for (let writeCount = 0; writeCount <= 2; writeCount++) {
@@ -134,7 +134,7 @@ describe("a copy at a leader", () => {
     expect(seen.size).toBe(2);
   });
 
-  test("waits out a fence, also one that begins during the switch", async () => {
+  test("is refused while the slot is fenced, and can be applied afterwards", async () => {
     const node = await startLeader();
     const replica = node.replica(0);
     const copy = await fillCopy(replica, await makeSource());
@@ -154,7 +154,7 @@ describe("a copy at a leader", () => {
     expect(node.plane.engine.slot(TABLE, 0)?.databases?.keyCounts[INTERNAL_DATABASE]).toBe(STRINGS.length);
   });
 
-  test("is not applied in another term, and its abort frees the generation", async () => {
+  test("is refused after the term changes, and abort() then discards its data", async () => {
     const node = await startLeader();
     const copy = await fillCopy(node.replica(0), await makeSource());
     await node.replica(0).becomeLeader(2);
@@ -167,7 +167,7 @@ describe("a copy at a leader", () => {
   test.each([
     ["with", true],
     ["without", false],
-  ])("gets its own ordered index from a source %s one", async (_, hasIndex) => {
+  ])("gets a newly built ordered index: source %s an index", async (_, hasIndex) => {
     const node = await startLeader({ hasOrderedKeys: () => true });
     await (await fillCopy(node.replica(0), await makeSource({ hasIndex }))).apply(STRINGS);
     const space = present(node.plane.engine.slot(TABLE, 0), "the slot");
@@ -176,7 +176,7 @@ describe("a copy at a leader", () => {
     expect(space.index?.runs.list.reduce((sum, { entryCount }) => sum + entryCount, 0)).toBe(3);
   });
 
-  test("is refused if the disk lacks room for it", async () => {
+  test("is refused if the disk lacks space for it", async () => {
     const [node, { state, entries }] = [await startLeader(), await makeSource()];
     const copy = await node.replica(0).openCopy({ ...state, sizeBytes: 2 ** 52 });
     await copy.write(entries);
@@ -187,9 +187,9 @@ describe("a copy at a leader", () => {
   const buffer = makeBuffer({ firstPage: 2, limitBytes: 1, hasFilter: false });
   test.each([
     ["a write buffer", 5, { key: pageKey(1, 1, 1).subarray(8), value: buffer }],
-    ["a long inline hash without a mark", 6, { key: Buffer.of(1, 0, 0, 0, 0), value: Buffer.alloc(2050, 3) }],
-    ["the mark", 6, LEVEL_MARK],
-  ])("takes %s only from feature level %i on", async (_, needed, entry) => {
+    ["a long inline hash", 6, { key: Buffer.of(1, 0, 0, 0, 0), value: Buffer.alloc(2050, 3) }],
+    ["a feature-level marker", 6, LEVEL_MARK],
+  ])("may contain %s only at feature level %i or higher", async (_, needed, entry) => {
     const write = async (level: number) => {
       const [node, { state }] = [await startLeader({ level: () => level }), await makeSource()];
       await (await node.replica(0).openCopy(state)).write([entry]);
@@ -201,7 +201,7 @@ describe("a copy at a leader", () => {
     await write(needed);
   });
 
-  test.each([[[]], [[9, 0, 0, 0, 0, 0]], [[2, 0]]])("refuses the key %j", async (key) => {
+  test.each([[[]], [[9, 0, 0, 0, 0, 0]], [[2, 0]]])("is refused if it contains a malformed key: %j", async (key) => {
     const [node, { state }] = [await startLeader(), await makeSource()];
     const copy = await node.replica(0).openCopy(state);
     const entry = { key: Buffer.from(key), value: Buffer.of(1) };

@@ -106,7 +106,7 @@ function largeTransactions(round: number): Line[][] {
 }
 
 describe("a standby's slot", () => {
-  it("does not count the pieces that it has applied, so a quota after the promotion finds the true size", async () => {
+  it("does not count staged log entries in its size once they are applied", async () => {
     const { source, site, standby, part } = await setUp(TWO_BATCHES);
     await stageAll(site, piecesOf(part));
     await standby.apply(1, 2);
@@ -114,67 +114,70 @@ describe("a standby's slot", () => {
     expect(sizeOf(site)).toBeLessThan(1.1 * sizeOf(source));
   });
 
-  it.each(seeds({ first: 1, count: 2 }))("ends with the data of its source on each replica, seed %i", async (seed) => {
-    const random = new Prng(seed);
-    const source = await (await Site.create({ slots: 2 })).lead(9);
-    for (let i = 0; i < 20; i++) await source.exec(...drawTransaction(random));
-    let [leader, follower] = [
-      await (await (await Site.create({ slots: 2, isStandby: true })).lead(1)).fillFrom(source),
-      await Site.create({ slots: 2, isStandby: true }),
-    ];
-    await follower.copyFrom(leader);
-    let term = 1;
-    let halfAppliedCount = 0;
-    const disturb = async (isRestart: boolean) => {
-      leader.follow(++term);
-      await follower.catchUpWith(leader);
-      if (isRestart) await leader.restart();
-      else [leader, follower] = [follower, leader];
-      follower.follow(term);
-      await leader.lead(++term);
-    };
+  it.each(seeds({ first: 1, count: 2 }))(
+    "ends up with the source's data on every replica, despite restarts and failovers: seed %i",
+    async (seed) => {
+      const random = new Prng(seed);
+      const source = await (await Site.create({ slots: 2 })).lead(9);
+      for (let i = 0; i < 20; i++) await source.exec(...drawTransaction(random));
+      let [leader, follower] = [
+        await (await (await Site.create({ slots: 2, isStandby: true })).lead(1)).fillFrom(source),
+        await Site.create({ slots: 2, isStandby: true }),
+      ];
+      await follower.copyFrom(leader);
+      let term = 1;
+      let halfAppliedCount = 0;
+      const disturb = async (isRestart: boolean) => {
+        leader.follow(++term);
+        await follower.catchUpWith(leader);
+        if (isRestart) await leader.restart();
+        else [leader, follower] = [follower, leader];
+        follower.follow(term);
+        await leader.lead(++term);
+      };
 
-    for (let round = 0; round < 5; round++) {
-      const cut = 2 + round;
-      const starts = source.slots.map((slot) => source.replica(slot).last);
-      for (let i = 0; i < 40; i++) {
-        if (i === 20 && round % 2 === 1) for (const lines of largeTransactions(round)) await source.exec(...lines);
-        source.clock.jumpWall(random.nextBelow(40));
-        if (random.nextBelow(10) === 0) source.replica(i % 2).shard.advanceTime();
-        await source.exec(...drawTransaction(random));
+      for (let round = 0; round < 5; round++) {
+        const cut = 2 + round;
+        const starts = source.slots.map((slot) => source.replica(slot).last);
+        for (let i = 0; i < 40; i++) {
+          if (i === 20 && round % 2 === 1) for (const lines of largeTransactions(round)) await source.exec(...lines);
+          source.clock.jumpWall(random.nextBelow(40));
+          if (random.nextBelow(10) === 0) source.replica(i % 2).shard.advanceTime();
+          await source.exec(...drawTransaction(random));
+        }
+        for (const [slot, after] of starts.entries()) {
+          const { last } = source.replica(slot);
+          const bytes = streamOf(source.entriesAfter(after.index, slot));
+          const pieceBytes = Math.min(MAX_PIECE_BYTES, 1 + random.nextBelow(bytes.length) + (bytes.length >> 3));
+          const pieces = piecesOf({ cut, after, last, bytes }, pieceBytes);
+          await stageAll(leader, pieces.slice(0, random.nextBelow(pieces.length + 1)), slot);
+          if (random.nextBelow(4) === 0) await disturb(false);
+          await stageAll(leader, pieces, slot);
+          if (random.nextBelow(2) === 0) await leader.machine.plane.save();
+          const interrupted = refusalOf(leader.replica(slot).standby.apply(1, cut));
+          await nextWrite(leader, slot);
+          await disturb((round + seed) % 3 === 0 || (round === 3 && seed % 2 === 0));
+          expect(await interrupted).toBe("NotLeading");
+          const { standby } = leader.replica(slot);
+          const { applied } = await standby.status();
+          if (applied !== undefined && applied.index > after.index && applied.index < last.index) halfAppliedCount++;
+          const done = { claim: 1, applied: last, cut: cutOf(cut), staged: undefined, sealed: undefined };
+          expect(await Promise.all([standby.apply(1, cut), standby.apply(1, cut)])).toEqual([done, done]);
+          expect(await refusalOf(stageAll(leader, pieces, slot))).toBe("OutOfStep");
+        }
+        await follower.catchUpWith(leader);
+        for (const slot of source.slots) {
+          const { visible } = await source.contents(slot);
+          expect(await leader.contents(slot)).toEqual({ visible, internalCount: OWN_KEY_COUNT });
+          expect(await follower.replica(slot).digest()).toBe(await leader.replica(slot).digest());
+        }
       }
-      for (const [slot, after] of starts.entries()) {
-        const { last } = source.replica(slot);
-        const bytes = streamOf(source.entriesAfter(after.index, slot));
-        const pieceBytes = Math.min(MAX_PIECE_BYTES, 1 + random.nextBelow(bytes.length) + (bytes.length >> 3));
-        const pieces = piecesOf({ cut, after, last, bytes }, pieceBytes);
-        await stageAll(leader, pieces.slice(0, random.nextBelow(pieces.length + 1)), slot);
-        if (random.nextBelow(4) === 0) await disturb(false);
-        await stageAll(leader, pieces, slot);
-        if (random.nextBelow(2) === 0) await leader.machine.plane.save();
-        const interrupted = refusalOf(leader.replica(slot).standby.apply(1, cut));
-        await nextWrite(leader, slot);
-        await disturb((round + seed) % 3 === 0 || (round === 3 && seed % 2 === 0));
-        expect(await interrupted).toBe("NotLeading");
-        const { standby } = leader.replica(slot);
-        const { applied } = await standby.status();
-        if (applied !== undefined && applied.index > after.index && applied.index < last.index) halfAppliedCount++;
-        const done = { claim: 1, applied: last, cut: cutOf(cut), staged: undefined, sealed: undefined };
-        expect(await Promise.all([standby.apply(1, cut), standby.apply(1, cut)])).toEqual([done, done]);
-        expect(await refusalOf(stageAll(leader, pieces, slot))).toBe("OutOfStep");
-      }
-      await follower.catchUpWith(leader);
-      for (const slot of source.slots) {
-        const { visible } = await source.contents(slot);
-        expect(await leader.contents(slot)).toEqual({ visible, internalCount: OWN_KEY_COUNT });
-        expect(await follower.replica(slot).digest()).toBe(await leader.replica(slot).digest());
-      }
-    }
-    expect(halfAppliedCount).toBeGreaterThan(1);
-    expect([...leader.machine.watch.violations, ...follower.machine.watch.violations]).toEqual([]);
-  });
+      expect(halfAppliedCount).toBeGreaterThan(1);
+      expect([...leader.machine.watch.violations, ...follower.machine.watch.violations]).toEqual([]);
+    },
+  );
 
-  it("stores the position of a large entry with that entry", async () => {
+  it("records the source position of a large entry when it applies the entry", async () => {
     const { site, source, standby } = await setUp([]);
     for (const [i, lines] of [...largeTransactions(0), [["SET", "huge", Buffer.alloc(9_000_000, 2)]]].entries()) {
       const after = source.replica().last;
@@ -186,23 +189,26 @@ describe("a standby's slot", () => {
     expect(await site.contents()).toEqual({ ...(await source.contents()), internalCount: OWN_KEY_COUNT });
   });
 
-  it.each([1, 3])("applies entries of level %i between its own, and recovers them", async (level) => {
-    const { site, source, part } = await setUp(TWO_BATCHES, level);
-    await stageAll(site, piecesOf(part));
-    await site.machine.plane.save();
-    await site.restart();
-    await (await site.lead(2)).replica().standby.apply(1, 2);
-    expect(site.entriesAfter(site.replica().last.index - 4).map((body) => body.readUInt16BE(40))).toEqual([
-      level,
-      level,
-      level,
-      4,
-    ]);
-    await site.restart();
-    expect((await (await site.lead(3)).contents()).visible).toEqual((await source.contents()).visible);
-  });
+  it.each([1, 3])(
+    "keeps the feature level of the source's entries, and recovers them after a restart: level %i",
+    async (level) => {
+      const { site, source, part } = await setUp(TWO_BATCHES, level);
+      await stageAll(site, piecesOf(part));
+      await site.machine.plane.save();
+      await site.restart();
+      await (await site.lead(2)).replica().standby.apply(1, 2);
+      expect(site.entriesAfter(site.replica().last.index - 4).map((body) => body.readUInt16BE(40))).toEqual([
+        level,
+        level,
+        level,
+        4,
+      ]);
+      await site.restart();
+      expect((await (await site.lead(3)).contents()).visible).toEqual((await source.contents()).visible);
+    },
+  );
 
-  it("shows nothing that is staged, keeps its time, and needs two entries of its own for a cut", async () => {
+  it("hides staged entries from clients until they are applied", async () => {
     const { site, standby, part } = await setUp();
     const before = await site.contents();
     const { index } = site.replica().last;
@@ -213,24 +219,27 @@ describe("a standby's slot", () => {
     expect(site.replica().last.index).toBe(index + 3);
   });
 
-  it("applies a part without entries", async () => {
+  it("advances to the next cut even if the source has no new entries for the slot", async () => {
     const { site, standby, part } = await setUp([]);
     await stageAll(site, piecesOf(part));
     expect(await standby.apply(1, 2)).toMatchObject({ applied: part.after, cut: cutOf(2) });
   });
 
-  it.each([7, 1000])("drops the entries after the last one, in pieces of %i bytes", async (pieceBytes) => {
-    const { site, standby, part, bodies } = await setUp(Array.from({ length: 5 }, () => ["INCR", "n"]));
-    const last = positionOf(present(bodies[1], "an entry"));
-    const wrong = piecesOf({ ...part, last: { ...last, crc: 1 } }, pieceBytes);
-    expect(await refusalOf(stageAll(site, wrong))).toBe("BadEntries");
-    await stageAll(site, piecesOf({ ...part, last, bytes: part.bytes.subarray(0, -3) }, pieceBytes));
-    expect((await standby.apply(1, 2)).applied).toEqual(last);
-    expect(await site.exec(["GET", "n"])).toBe("$1\r\n2\r\n");
-    expect((await site.contents()).internalCount).toBe(OWN_KEY_COUNT);
-  });
+  it.each([7, 1000])(
+    "ignores staged entries beyond the stated last position: pieces of %i bytes",
+    async (pieceBytes) => {
+      const { site, standby, part, bodies } = await setUp(Array.from({ length: 5 }, () => ["INCR", "n"]));
+      const last = positionOf(present(bodies[1], "an entry"));
+      const wrong = piecesOf({ ...part, last: { ...last, crc: 1 } }, pieceBytes);
+      expect(await refusalOf(stageAll(site, wrong))).toBe("BadEntries");
+      await stageAll(site, piecesOf({ ...part, last, bytes: part.bytes.subarray(0, -3) }, pieceBytes));
+      expect((await standby.apply(1, 2)).applied).toEqual(last);
+      expect(await site.exec(["GET", "n"])).toBe("$1\r\n2\r\n");
+      expect((await site.contents()).internalCount).toBe(OWN_KEY_COUNT);
+    },
+  );
 
-  it("refuses entries that it could not execute, or that do not follow its position", async () => {
+  it("rejects entries that it cannot execute, or that do not continue from its position", async () => {
     const { site, standby, part, bodies } = await setUp([["SET", "abc", "de"]]);
     const stageChanged = (change: (body: Buffer) => unknown) => {
       const body = Buffer.from(present(bodies[0], "an entry"));
@@ -261,7 +270,7 @@ describe("a standby's slot", () => {
     expect(site.replica().last).toEqual(last);
   });
 
-  it("obeys only the highest claim, which ends an incomplete part and keeps a complete one", async () => {
+  it("accepts calls only from the replicator with the highest claim", async () => {
     const { site, standby, part } = await setUp();
     await stageAll(site, piecesOf(part, 30).slice(0, 1));
     expect(await refusalOf(standby.claim(1))).toBe("Unclaimed");
@@ -276,7 +285,7 @@ describe("a standby's slot", () => {
     expect((await standby.apply(3, 2)).applied).toEqual(part.last);
   });
 
-  it("stops at a fence, serves again after it, and keeps a half-applied part until it is discarded", async () => {
+  it("stops applying when it is fenced, and stages nothing new until the half-applied entries are discarded", async () => {
     const { site, standby, part } = await setUp(TWO_BATCHES);
     const replica = site.replica();
     await stageAll(site, piecesOf(part));
@@ -298,7 +307,7 @@ describe("a standby's slot", () => {
     expect(await standby.status()).toMatchObject({ applied, staged: undefined, cut: cutOf(1) });
   });
 
-  it("marks a WATCH at its data, and takes writes after a promotion only when they are at the log's end", async () => {
+  it("accepts writes after a promotion only once it has applied its whole log", async () => {
     const { site, standby, part } = await setUp();
     const { shard } = site.replica();
     await stageAll(site, piecesOf(part));
@@ -313,7 +322,7 @@ describe("a standby's slot", () => {
     expect(await site.exec(["INCR", "a"])).toBe(":2\r\n");
   });
 
-  it("refuses to stage on a low disk, but applies and seals", async () => {
+  it("refuses new entries when disk space is low, but still applies staged entries and can be sealed", async () => {
     const { site, standby, part } = await setUp();
     await stageAll(site, piecesOf(part));
     site.machine.plane.room.watermarkBytes = Number.MAX_SAFE_INTEGER;
@@ -323,7 +332,7 @@ describe("a standby's slot", () => {
     expect(await standby.status()).toMatchObject({ applied: part.last, sealed: cutOf(2) });
   });
 
-  it("goes on after a turn that the log has refused", async () => {
+  it("can retry an apply whose log write failed", async () => {
     const { site, source, standby, part } = await setUp(TWO_BATCHES);
     await stageAll(site, piecesOf(part));
     site.machine.disk.files.failWriteWith = "ENOSPC";
@@ -333,7 +342,7 @@ describe("a standby's slot", () => {
     expect((await site.contents()).visible).toEqual((await source.contents()).visible);
   });
 
-  it("only answers once it is sealed, and not at all as a follower or after the promotion", async () => {
+  it("accepts no more changes once it is sealed for promotion", async () => {
     const { site, standby, part } = await setUp();
     await stageAll(site, piecesOf(part));
     await standby.seal(1, cutOf(1));
@@ -349,7 +358,7 @@ describe("a standby's slot", () => {
     expect(await refusalOf(standby.status())).toBe("NotStandby");
   });
 
-  it("follows a table with its own id that was a standby in another cluster", async () => {
+  it("can follow a promoted standby of another cluster that has the same table id", async () => {
     const { site: middle, standby, part } = await setUp();
     const next = await (await (await Site.create({ isStandby: true, cluster: "e" })).lead(1)).fillFrom(middle);
     const after = middle.replica().last;
@@ -364,7 +373,7 @@ describe("a standby's slot", () => {
     expect((await next.contents()).visible).toEqual((await middle.contents()).visible);
   });
 
-  it("encodes its record as docs/formats/standby.md shows", () => {
+  it("encodes its state record as docs/formats/standby.md shows", () => {
     const record = encodeRecord({ claim: 3, pieceCount: 0, cut: cutOf(0) });
     const hex = `01 01 0000000000000003 00000000 0000000000000000 0000018bcfe56800 ${"00".repeat(16)}`;
     expect(record.toString("hex")).toBe(hex.replaceAll(" ", ""));

@@ -58,14 +58,17 @@ const RESULTS = {
 const expected = (mode: ExpiryMode) =>
   [...NUMBERS, ...HASHES.large, ...HASHES.small].map((number) => RESULTS[mode][number % EXPIRIES.length]);
 
-test.each(["keep", "shift", "drop"] as const)("%s treats each key and field once", async (mode) => {
-  const site = await setUp();
-  const counts = mode === "keep" ? { keyCount: 400, fieldCount: 402 } : { keyCount: 0, fieldCount: 0 };
-  expect(await finish(site, mode)).toEqual({ wasDone: true, ...counts });
-  expect(await readExpiries(site)).toEqual(expected(mode));
-});
+test.each(["keep", "shift", "drop"] as const)(
+  "a promotion handles the TTL of each key and field exactly once: mode %s",
+  async (mode) => {
+    const site = await setUp();
+    const counts = mode === "keep" ? { keyCount: 400, fieldCount: 402 } : { keyCount: 0, fieldCount: 0 };
+    expect(await finish(site, mode)).toEqual({ wasDone: true, ...counts });
+    expect(await readExpiries(site)).toEqual(expected(mode));
+  },
+);
 
-test("leaders that change after each entry shift nothing twice, whatever mode the later calls name", async () => {
+test("TTLs are shifted exactly once despite repeated leader changes, even if later calls request another mode", async () => {
   const site = await setUp();
   let term = 1;
   for (let mode: ExpiryMode = "shift"; ; mode = "drop") {
@@ -82,13 +85,13 @@ test("leaders that change after each entry shift nothing twice, whatever mode th
   expect(await readExpiries(site)).toEqual(expected("shift"));
 });
 
-test("it is refused below level 5, and before the seal", async () => {
+test("adjusting TTLs is refused below feature level 5, and before the standby is sealed", async () => {
   await expect((await setUp(4)).replica().standby.retime("shift")).rejects.toMatchObject({ code: "EntryTooNew" });
   const unsealed = await (await Site.create({ isStandby: true, level: 5 })).lead(1);
   await expect(unsealed.replica().standby.retime("keep")).rejects.toMatchObject({ code: "OutOfStep" });
 });
 
-test("the record has the bytes of its format", () => {
+test("the progress record of a TTL adjustment is encoded as documented", () => {
   const position = { database: 2, hash: 3, fieldHash: 4, key: Buffer.from("k") };
   const record = { mode: "shift", opensMs: 1_700_000_000_000, keyCount: 0, fieldCount: 0, position } as const;
   const hex = `01 0000018bcfe56800 ${"00".repeat(16)} 02 00000003 00000004 6b`.replaceAll(" ", "");

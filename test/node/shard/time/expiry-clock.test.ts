@@ -20,7 +20,7 @@ function indexes(node: TestDataPlane): readonly number[] {
   return [0, 1, 2].map((slot) => node.replica(slot).last.index);
 }
 
-test("a slot gets one entry once something is due, and no other before that is removed", async () => {
+test("a slot with an expired key logs exactly one no-op to advance its time", async () => {
   const { node, clock, expiry } = await withDue(1000, 5000);
   expiry.start();
   await clock.advanceAsync(600);
@@ -35,7 +35,7 @@ test("a slot gets one entry once something is due, and no other before that is r
   expect(clock.pendingCount).toBe(pendingCount - 1);
 });
 
-test("followers, fenced leaders and a full disk get none; a replay moves the time as the entry did", async () => {
+test("no expiry no-op is logged on a follower, on a fenced leader or on a full disk", async () => {
   const { node, clock, expiry } = await withDue(1000, 1000, 1000);
   clock.advance(2000);
   node.shard(0).setRole("follower");
@@ -53,7 +53,7 @@ test("followers, fenced leaders and a full disk get none; a replay moves the tim
   expect(again.shard(2).state).toEqual(node.shard(2).state);
 });
 
-test("nothing is made while it is switched off", async () => {
+test("no expiry no-op is logged while active expiry is disabled", async () => {
   const { node, clock, expiry } = await withDue(1000);
   clock.advance(2000);
   expiry.isEnabled = false;

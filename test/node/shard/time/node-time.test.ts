@@ -5,7 +5,7 @@ import { openNode } from "../../../support/nodes/open-nodes.ts";
 
 const DAY_SECONDS = 86_400;
 
-test("TIME and expiries both use the majority's time when the clock is far from it", async () => {
+test("TIME and TTLs use the time of the majority of nodes if the local clock is far off", async () => {
   const node = await openNode();
   const clock = new SystemClock();
   const ownSeconds = Math.floor(clock.wallMs() / 1000);

@@ -5,7 +5,7 @@ import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
 
-test("a slot keeps the time of a clock that was set back, and is named until the clock has caught up", async () => {
+test("after the clock is set back, a slot is reported as ahead until the clock catches up", async () => {
   const world = new VirtualClock();
   let offsetMs = 1e9 + 60_000;
   const clock = {

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { SteadyTime } from "../../../../node/shard/time/steady-time.ts";
 
-test("is the clock's time, goes on at half speed behind a clock that was set back, until it has caught up", () => {
+test("after the wall clock is set back, SteadyTime runs at half speed until the clock catches up", () => {
   const time = new SteadyTime();
   expect(time.advance(1_000_000, 50)).toBe(1_000_000);
   expect(time.advance(1_000_100, 150)).toBe(1_000_100);
@@ -13,7 +13,7 @@ test("is the clock's time, goes on at half speed behind a clock that was set bac
   expect(time.advance(9_000_000, 551)).toBe(9_000_000);
 });
 
-test("never goes back and never falls behind the clock, whatever the clock does", () => {
+test("SteadyTime never goes back and never lags the wall clock", () => {
   const step = fc.record({
     jumpMs: fc.integer({ min: -10_000, max: 10_000 }),
     passedMs: fc.double({ min: 0, max: 5000, noNaN: true }),

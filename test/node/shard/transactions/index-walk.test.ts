@@ -32,34 +32,37 @@ async function exec(client: RespClient, ...lines: string[]): Promise<unknown> {
 }
 
 test.each([
-  { name: "slots that lead together", options: { slots: 4 }, isReady: true },
-  { name: "ranges that lead together", options: { firstKeys: ["k3", "", "k2"] }, isReady: true },
+  { name: "hashed slots on one leader", options: { slots: 4 }, isReady: true },
+  { name: "ranges on one leader", options: { firstKeys: ["k3", "", "k2"] }, isReady: true },
   { name: "a slot without its index", options: { slots: 4 }, isReady: false },
-])("$name: a transaction reads in order, and sees its own writes", async ({ options, isReady }) => {
-  const { nodes, clients, setIndex } = await openOrdered(options);
-  await setKeys(clients[0], ["j", "k1", "k2", "k4", "k5", "l"]);
-  await nodes.flush();
-  if (!isReady) await setIndex({ missingIn: 2 });
-  const writes = ["SET k3 new", "DEL k4", "SADD k0 m", "PEXPIREAT k5 1"];
-  const reads = [
-    "KEYS k*",
-    "PKRSCANRANGE string_with_value k9 a LIMIT 2",
-    "SCANX set k",
-    "SCANX stream k",
-    "SCAN 0 MATCH k* COUNT 99",
-  ];
-  const replies = ((await exec(clients[2], ...writes, ...reads)) as unknown[]).slice(writes.length);
-  const [cursor, scanned] = replies.pop() as ScanPage;
-  expect([cursor, isReady ? scanned : scanned.sort()]).toEqual(["0", ["k0", "k1", "k2", "k3"]]);
-  expect(replies).toEqual([
-    ["k0", "k1", "k2", "k3"],
-    ["k1", ["k3", "new", "k2", "of k2"]],
-    ["", ["k0"]],
-    { error: "ERR invalid DB for ''" },
-  ]);
-});
+])(
+  "scans in a transaction return sorted keys and include the transaction's own writes: $name",
+  async ({ options, isReady }) => {
+    const { nodes, clients, setIndex } = await openOrdered(options);
+    await setKeys(clients[0], ["j", "k1", "k2", "k4", "k5", "l"]);
+    await nodes.flush();
+    if (!isReady) await setIndex({ missingIn: 2 });
+    const writes = ["SET k3 new", "DEL k4", "SADD k0 m", "PEXPIREAT k5 1"];
+    const reads = [
+      "KEYS k*",
+      "PKRSCANRANGE string_with_value k9 a LIMIT 2",
+      "SCANX set k",
+      "SCANX stream k",
+      "SCAN 0 MATCH k* COUNT 99",
+    ];
+    const replies = ((await exec(clients[2], ...writes, ...reads)) as unknown[]).slice(writes.length);
+    const [cursor, scanned] = replies.pop() as ScanPage;
+    expect([cursor, isReady ? scanned : scanned.sort()]).toEqual(["0", ["k0", "k1", "k2", "k3"]]);
+    expect(replies).toEqual([
+      ["k0", "k1", "k2", "k3"],
+      ["k1", ["k3", "new", "k2", "of k2"]],
+      ["", ["k0"]],
+      { error: "ERR invalid DB for ''" },
+    ]);
+  },
+);
 
-test("a script that scans and deletes a prefix looks at each key a few times, and its follower deletes the same", async () => {
+test("a script that scans and deletes a prefix visits each key only a few times", async () => {
   const { nodes, clients } = await openOrdered({ slots: 4 });
   const keys = numberedKeys("k", 1000);
   await setKeys(clients[0], [...keys, "j", "l"]);
@@ -84,7 +87,7 @@ test("a script that scans and deletes a prefix looks at each key a few times, an
   expect(counts.reduce((sum, count) => sum + count)).toBe(2);
 });
 
-test("a walk goes on from one script or transaction to the next, and outside of them", async () => {
+test("a SCAN cursor can be passed between scripts, transactions and plain commands", async () => {
   const { clients } = await openOrdered({ slots: 4 });
   const keys = numberedKeys("k", 35);
   await setKeys(clients[0], keys);
@@ -100,21 +103,24 @@ test.each([
   { name: "a range", options: { firstKeys: ["", "k", "l"] }, prefix: "k", slot: 1, isReady: true },
   { name: "a hash tag", options: { slots: 8 }, prefix: "{a}", slot: 7, isReady: true },
   { name: "a hash tag whose slot has no index", options: { slots: 8 }, prefix: "{a}", slot: 7, isReady: false },
-])("in a spread table, a transaction scans $name, and nothing beyond", async ({ options, prefix, slot, isReady }) => {
-  const { clients, setIndex } = await openOrdered({ ...options, isSpread: true });
-  const [client] = clients;
-  const keys = numberedKeys(prefix, 50);
-  await setKeys(client, [...keys, "b", "z"]);
-  if (!isReady) await setIndex({ missingIn: slot });
-  expect(await exec(client, `KEYS ${prefix}*`, `PKSCANRANGE string ${prefix}00048 ${prefix}9`)).toEqual([
-    keys,
-    ["", keys.slice(48)],
-  ]);
-  const refusals = await client.pipeline("MULTI", "GET b", `KEYS ${prefix}*`, "KEYS *", "DISCARD");
-  expect(refusals.slice(2, 4)).toEqual(Array(2).fill({ error: expect.stringMatching(/^CROSSSLOT/) }));
-  const remove = (key: string) => client.call(["EVAL", DELETE_PREFIX, "1", key, `${prefix}*`]);
-  expect(await remove("b")).toMatchObject({ error: expect.stringMatching(/non local key/) });
-  const deleted = (await remove(prefix)) as string[];
-  expect(isReady ? deleted : deleted.sort()).toEqual(keys);
-  expect(await client.call("KEYS *")).toEqual(["b", "z"]);
-});
+])(
+  "in a Spread table, a transaction may scan only within one slot: $name",
+  async ({ options, prefix, slot, isReady }) => {
+    const { clients, setIndex } = await openOrdered({ ...options, isSpread: true });
+    const [client] = clients;
+    const keys = numberedKeys(prefix, 50);
+    await setKeys(client, [...keys, "b", "z"]);
+    if (!isReady) await setIndex({ missingIn: slot });
+    expect(await exec(client, `KEYS ${prefix}*`, `PKSCANRANGE string ${prefix}00048 ${prefix}9`)).toEqual([
+      keys,
+      ["", keys.slice(48)],
+    ]);
+    const refusals = await client.pipeline("MULTI", "GET b", `KEYS ${prefix}*`, "KEYS *", "DISCARD");
+    expect(refusals.slice(2, 4)).toEqual(Array(2).fill({ error: expect.stringMatching(/^CROSSSLOT/) }));
+    const remove = (key: string) => client.call(["EVAL", DELETE_PREFIX, "1", key, `${prefix}*`]);
+    expect(await remove("b")).toMatchObject({ error: expect.stringMatching(/non local key/) });
+    const deleted = (await remove(prefix)) as string[];
+    expect(isReady ? deleted : deleted.sort()).toEqual(keys);
+    expect(await client.call("KEYS *")).toEqual(["b", "z"]);
+  },
+);

@@ -110,7 +110,7 @@ function randomCommand(random: Prng): Parts {
 }
 
 test.each(seeds({ first: 1, count: 1 }))(
-  "eight slots that lead together answer as one slot does, also after their logs were replayed (seed %i)",
+  "transactions over eight slots on one leader behave like those on a single slot, even after recovery: seed %i",
   async (seed) => {
     const random = new Prng(seed);
     const one = await lead(1);
@@ -134,7 +134,7 @@ test.each(seeds({ first: 1, count: 1 }))(
 );
 
 test.each(seeds({ first: 1, count: 2 }))(
-  "a lasting run has the replies and effects of a short one, while the cache evicts, flushes and serves readers (seed %i)",
+  "a transaction that runs over many ticks has the same result as one that runs at once: seed %i",
   async (seed) => {
     const random = new Prng(seed);
     const options = { level: () => MAX_FEATURE_LEVEL, segmentBytes: 1_000_000, cacheBytes: 24 * 1024 };
@@ -173,7 +173,7 @@ test.each(seeds({ first: 1, count: 2 }))(
   hangLimitMs(),
 );
 
-test("no expired key is collected under a lasting run that has written it, and all others are afterwards", async () => {
+test("the expirer does not remove an expired key that an open transaction has rewritten", async () => {
   const node = await lead(1);
   await exec(node, 1, [
     ["SET", "rewritten", 1, "PX", 1],
@@ -191,7 +191,7 @@ test("no expired key is collected under a lasting run that has written it, and a
   expect(await exec(node, 1, [["DBSIZE"], ["GET", "rewritten"]])).toBe(":2\r\n$1\r\n2\r\n");
 });
 
-test("a log that ends within a transaction loses all of it", async () => {
+test("if the log ends in the middle of a multi-slot transaction, recovery discards the whole transaction", async () => {
   const keys = ["a", "b", "c"];
   expect(new Set(keys.map(slotOfName)).size).toBe(3);
   const seen = new Set<string>();
@@ -208,7 +208,7 @@ test("a log that ends within a transaction loses all of it", async () => {
   expect([...seen]).toEqual(["new,new,new", "old,old,old"]);
 });
 
-test("KEYS in a transaction reads the slots that are not cached, whichever of them come last", async () => {
+test("KEYS in a transaction loads the uncached slots even if the last slot is cached", async () => {
   const writer = await lead(SLOTS);
   await exec(writer, SLOTS, [["MSET", "a", 1, "b", 2]]);
   expect([slotOfName("b"), slotOfName("c")].every((slot) => slot < SLOTS - 1)).toBe(true);
@@ -219,7 +219,7 @@ test("KEYS in a transaction reads the slots that are not cached, whichever of th
   expect(await exec(node, SLOTS, [["KEYS", "*"]])).toBe("*2\r\n$1\r\nb\r\n$1\r\nc\r\n");
 });
 
-test("a transaction has one time, which is not before that of any of its slots", async () => {
+test("a transaction uses one timestamp, which is not earlier than the time of any of its slots", async () => {
   const ahead = await lead(SLOTS, new TestDisk(), WALL_MS + 60_000);
   await ahead.run(slotOfName("b"), "SET", "b", 1);
   await ahead.endTurn();
@@ -231,7 +231,7 @@ test("a transaction has one time, which is not before that of any of its slots",
   expect(await exec(node, SLOTS, commands)).toBe(`+OK\r\n:${WALL_MS + 60_005}\r\n`.repeat(2));
 });
 
-test("a read on a former leader waits for its own records, not for those of its last transaction", async () => {
+test("a read on a former leader waits for its own records to load, not for those of an earlier transaction", async () => {
   const replica = (await lead(SLOTS)).replica(0);
   const argv = Argv.of("MGET", "a", "b");
   const step = { argv, command: registry.resolve(argv) as DataCommand };
@@ -244,7 +244,7 @@ test("a read on a former leader waits for its own records, not for those of its 
   expect(replica.shard.loaded()).toBe(replica.shard.data.loaded());
 });
 
-test("MSET and DEL over several slots are logged as one command in each slot, and not one for each key", async () => {
+test("a multi-slot MSET or DEL is logged as one command per slot, not one per key", async () => {
   const node = await lead(SLOTS);
   const keys = Array.from({ length: 400 }, (_, i) => `k${1000 + i}`);
   const logged = async (command: Parts) => {

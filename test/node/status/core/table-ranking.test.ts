@@ -14,18 +14,18 @@ function setUp(count: number, limit: number) {
   };
 }
 
-test("the busiest and the largest tables are chosen, whatever the units of the measures", () => {
+test("both the busiest and the largest table get their own metric series", () => {
   const round = setUp(50, 2);
   expect(round((i) => [i === 17 ? 9000 : 100, i === 33 ? 5e12 : 1e9])).toEqual([17, 33]);
 });
 
-test("a table that becomes busy is chosen in the next round", () => {
+test("a table that becomes busy gets its own series at the next update", () => {
   const round = setUp(1000, 100);
   expect(round(() => [1000, 1e6])).not.toContain(999);
   expect(round((i) => [i === 999 ? 20_000 : 1000, 1e6])).toContain(999);
 });
 
-test("tables whose loads vary around the same mean do not take turns", () => {
+test("the chosen tables do not change because of noise in similar loads", () => {
   const random = new Prng(inject("seed"));
   const round = setUp(200, 20);
   const noisy = () => [500 + random.nextBelow(1000), 0];
@@ -33,12 +33,12 @@ test("tables whose loads vary around the same mean do not take turns", () => {
   for (let i = 0; i < 500; i++) expect(round(noisy)).toEqual(first);
 });
 
-test("single commands on an idle node change nothing", () => {
+test("single commands on an idle node do not change the chosen tables", () => {
   const round = setUp(20, 2);
   for (let busy = 0; busy < 20; busy++) expect(round((i) => [Number(i === busy), 0])).toEqual([0, 1]);
 });
 
-test("a table that has become idle keeps its place for a while, and then loses it", () => {
+test("a table that becomes idle loses its own series only after a delay", () => {
   const round = setUp(2, 1);
   expect(round((i) => [i === 0 ? 9000 : 0, 0])).toEqual([0]);
   const second = (i: number) => [i === 1 ? 9000 : 0, 0];

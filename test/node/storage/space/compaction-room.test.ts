@@ -8,11 +8,11 @@ const useOf = (...sizesMib: number[]) => ({
   blobs: sizesMib.map((mib, number) => ({ number, liveBytes: mib * 2 ** 20, deadBytes: 0 })),
 });
 
-test("a copy leaves room for the large file that its next flush brings into the oldest quarter", () => {
+test("a copy reserves space for a large blob file that becomes eligible for compaction at the next flush", () => {
   expect(keptFromCopiesBytes(useOf(2, 80, 2, 2))).toBe(blobCompactionBytes(useOf(2, 80, 2, 2, 2)));
 });
 
-test("under the default watermark, a copy leaves no more than clients do", () => {
+test("the space that a copy must leave free is capped at the default watermark", () => {
   const use = useOf(2, 600, 2, 2);
   expect(keptFromCopiesBytes(use)).toBe(watermarkBytes(use));
 });

@@ -96,7 +96,7 @@ async function startNode() {
 
 const sum = (sizes: readonly number[]) => sizes.reduce((total, size) => total + size, 0);
 
-test("a slot that has shrunk is compacted once, in bounded steps, when its deletes have ended", async () => {
+test("a slot that has shrunk is compacted once, in bounded steps, after its deletes have stopped", async () => {
   const { steps, deleteEvery, check } = await startNode();
   deleteEvery(2, 2);
   expect([await check(), await check(), await check(5)]).toEqual([3000, 2500, 2500]);
@@ -104,7 +104,7 @@ test("a slot that has shrunk is compacted once, in bounded steps, when its delet
   expect(Math.max(...steps)).toBe(COMPACT_STEP_BYTES + MIB);
 });
 
-test("a few deletes are worth a compaction only when the disk is full", async () => {
+test("a small number of deletes triggers a compaction only when the disk is full", async () => {
   const { disk, deleteEvery, check } = await startNode();
   deleteEvery(20, 1);
   expect(await check(3)).toBe(3000);
@@ -114,7 +114,7 @@ test("a few deletes are worth a compaction only when the disk is full", async ()
   expect(await check()).toBe(2950);
 });
 
-test("no compaction starts that could fill the disk, and the log says so once", async () => {
+test("a compaction that could fill the disk is postponed, with one warning", async () => {
   const { disk, model, deleteEvery, check, warn } = await startNode();
   Object.assign(disk, { state: "Full", availableBytes: 100 * MIB });
   deleteEvery(2, 3);
@@ -136,7 +136,7 @@ test("a dropped slot is compacted once its keys are deleted", async () => {
   expect(await check(2)).toBe(2000);
 });
 
-test("a restart does not forget deletes", async () => {
+test("deletes from before a restart still trigger a compaction", async () => {
   const { deleteEvery, check, restart } = await startNode();
   await check();
   deleteEvery(2, 2);
@@ -145,7 +145,7 @@ test("a restart does not forget deletes", async () => {
 });
 
 test.each(["", "null", '{"peaks":[[1,"x"],[2,-1],[]],"compactedBytes":{}}'])(
-  "with %j in its file, the size of the database shows the deletes",
+  "if the reclaimer's state file is invalid, deletes are inferred from the database's size: %j",
   async (text) => {
     const { deleteEvery, check, restart } = await startNode();
     for (const generation of [1, 2]) deleteEvery(1, generation);
@@ -154,7 +154,7 @@ test.each(["", "null", '{"peaks":[[1,"x"],[2,-1],[]],"compactedBytes":{}}'])(
   },
 );
 
-test("files that are large for their data are compacted once, also over a restart", async () => {
+test("files that stay oversized after a compaction are not compacted again, even after a restart", async () => {
   const { model, steps, check, restart } = await startNode();
   model.recordBytes = MIB / 4;
   await restart("");
@@ -164,7 +164,7 @@ test("files that are large for their data are compacted once, also over a restar
   expect(sum(steps)).toBe(3000 * MIB);
 });
 
-test("COMPACT ignores the thresholds, and repeated requests leave four fifths of the time free", async () => {
+test("COMPACT always compacts, but repeated requests take at most a fifth of the time", async () => {
   const { model, steps, deleteEvery, check, request } = await startNode();
   deleteEvery(100, 1);
   model.stepMs = 250;

@@ -43,7 +43,7 @@ async function halfDeadStore(fileCount: number) {
   return { store, deadBytes, kept: values.filter((_, i) => i % 2 === 0) };
 }
 
-test.each([2, 24])("dead values leave %i blob files that live values share", async (fileCount) => {
+test.each([2, 24])("blob collection removes all dead values and keeps the live ones: %i files", async (fileCount) => {
   const { store, deadBytes, kept } = await halfDeadStore(fileCount);
   await new BlobCollector(store, () => true).collect(0);
   expect(await deadBytes()).toBe(0);
@@ -52,7 +52,7 @@ test.each([2, 24])("dead values leave %i blob files that live values share", asy
   expect(kept.every(([key, value], i) => entries[i]?.key.equals(key) && entries[i].value.equals(value))).toBe(true);
 });
 
-test("blob files are collected with less room than their live values take, and not without any", async () => {
+test("blob collection needs some free space, but less than the size of the live values", async () => {
   const { store, deadBytes } = await halfDeadStore(24);
   const before = await deadBytes();
   await new BlobCollector(store, () => false).collect(0);
@@ -62,7 +62,7 @@ test("blob files are collected with less room than their live values take, and n
   expect(await deadBytes()).toBeLessThanOrEqual(MIB);
 });
 
-test("idle nodes return the space after DEL, expiry and FLUSHALL, also after a restart", async () => {
+test("an idle node frees disk space after DEL, expiry or FLUSHALL, even across a restart", async () => {
   const keys = Array.from({ length: 600 }, (_, i) => `key ${i}`);
   const run = async (engine: StorageEngine, commands: readonly string[][], isRestarted: boolean) => {
     const dataDir = makeFolder();
@@ -86,7 +86,7 @@ test("idle nodes return the space after DEL, expiry and FLUSHALL, also after a r
   ]);
 }, 60_000);
 
-test("COMPACT takes Pika's forms, and INFO shows it", async () => {
+test("COMPACT accepts Pika's argument forms, and INFO then shows is_compact:Yes", async () => {
   const { ask, send } = await startDiskNode(makeFolder(), "RocksDB");
   expect(await ask("INFO", "stats")).toContain("is_compact:No");
   const valid = [[], ["ALL"], ["hash"], ["db0,db15"], ["db1", "zset"]];

@@ -36,7 +36,7 @@ function read<T>(codec: { read(input: ByteReader): T }, bytes: Buffer): T {
 
 const REPLY = { first: 0, count: 1, epoch: 9, lengths: [5], buf: Buffer.from("+OK\r\n"), start: 0 };
 
-it("has the documented bytes", () => {
+it("ForwardRun and its reply are encoded as documented", () => {
   expect(framed(0x16, (out) => forwardRunCodec.write(out, runOf([3, Argv.of("GET", "k")])))).toBe(
     hex(
       "00 00 00 17 f6 60 49 17 16 00 00 00 00 00 00 07 00 00 00 01 00 00 00 00 00 00 00 09 00 01 00 03 02 03 47 45 54 01 6b",
@@ -47,7 +47,7 @@ it("has the documented bytes", () => {
   );
 });
 
-it("gives every command with its slot, and every reply with its bytes, refused ones too", () => {
+it("a batch of forwarded commands and its replies round-trip through encoding", () => {
   const out = new ByteWriter();
   forwardRunCodec.write(out, runOf([3, Argv.of("GET", "k")], [16_383, Argv.of("SET", "", "x".repeat(300))]));
   const run = read(forwardRunCodec, out.written());
@@ -62,14 +62,14 @@ it("gives every command with its slot, and every reply with its bytes, refused o
 });
 
 it.each([
-  ["an empty run", forwardRunCodec, "00000001 0000000000000009 00 00"],
-  ["flags of later versions", forwardRunCodec, "00000001 0000000000000009 02 01 0003 01 0141"],
+  ["an empty batch", forwardRunCodec, "00000001 0000000000000009 00 00"],
+  ["unknown flags", forwardRunCodec, "00000001 0000000000000009 02 01 0003 01 0141"],
   ["a command without a name", forwardRunCodec, "00000001 0000000000000009 00 01 0003 00 00"],
-  ["a run that ends too early", forwardRunCodec, "00000001 0000000000000009 00 01 0003 02 0141"],
-  ["more commands than a run has", forwardRunCodec, `00000001 0000000000000009 00 8110 ${"00030101".repeat(2100)}`],
-  ["no reply", forwardRunReplyCodec, "00 00 0000000000000009"],
-  ["replies behind the longest run", forwardRunReplyCodec, "ff07 02 0000000000000009 0000"],
-  ["a reply that ends too early", forwardRunReplyCodec, "00 01 0000000000000009 05 2b4f"],
-])("refuses %s", (_what, codec, bytes) => {
+  ["a truncated batch", forwardRunCodec, "00000001 0000000000000009 00 01 0003 02 0141"],
+  ["a batch with too many commands", forwardRunCodec, `00000001 0000000000000009 00 8110 ${"00030101".repeat(2100)}`],
+  ["an empty list of replies", forwardRunReplyCodec, "00 00 0000000000000009"],
+  ["replies beyond the maximum batch size", forwardRunReplyCodec, "ff07 02 0000000000000009 0000"],
+  ["a truncated reply", forwardRunReplyCodec, "00 01 0000000000000009 05 2b4f"],
+])("the decoder rejects %s", (_what, codec, bytes) => {
   expect(() => read<unknown>(codec, Buffer.from(hex(bytes), "hex"))).toThrow(/a peer sent/);
 });

@@ -69,7 +69,7 @@ describeCodec({
   normalize: partsOf,
 });
 
-it("is never larger than its bound says", () => {
+it("an encoded Forward message is never larger than forwardSizeBytes", () => {
   fc.assert(
     fc.property(anyForward, (message) => {
       expect(encodeMessage(forwardCodec, message).length).toBeLessThanOrEqual(forwardSizeBytes(message.commands));
@@ -77,7 +77,7 @@ it("is never larger than its bound says", () => {
   );
 });
 
-it.each([0, 2])("refuses %i commands that are no EXEC", (count) => {
+it.each([0, 2])("a Forward message that is not an EXEC is rejected if it has %i commands", (count) => {
   const input = new ByteReader(protocolError);
   const commands = Array.from({ length: count }, () => Argv.of("PING"));
   const scope = { slot: 3 };

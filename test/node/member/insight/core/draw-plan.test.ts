@@ -8,7 +8,7 @@ import { budget } from "../../../../support/random-budget.ts";
 const UNKNOWN = { tableKeys: 0, tableBytes: 0 };
 const sum = (figures: readonly number[]): number => figures.reduce((total, figure) => total + figure, 0);
 
-test("the strata stand for every key once, and the work is bounded, with up to 16,384 slots", () => {
+test("a sampling plan puts each non-empty slot into exactly one stratum, and bounds the reads, for up to 16,384 slots", () => {
   const slotCount = fc.constantFrom(1, 7, 1024, 1025, 16_384);
   const property = fc.property(slotCount, fc.integer({ min: 1, max: 30 }), fc.nat(), (count, bits, seed) => {
     const prng = new Prng(seed);
@@ -34,7 +34,7 @@ test("the strata stand for every key once, and the work is bounded, with up to 1
   fc.assert(property, { numRuns: budget(15) });
 });
 
-test("a node draws its share of the table, and a draw that ends early is spread by size", () => {
+test("a node samples in proportion to its share of the table, and interleaves its slots by size", () => {
   const sizes = [3, 1].map((millions, slot) => ({ slot, keys: millions * 1e6, bytes: millions * 1e8 }));
   const { reads } = planDraw(sizes, { tableKeys: 8e6, tableBytes: 8e8 }, () => 0.5);
   expect(sum(reads.map(({ count }) => count))).toBe(TABLE_RECORDS / 2);

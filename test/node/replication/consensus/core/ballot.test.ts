@@ -14,19 +14,19 @@ const votes = (byNode: Record<string, VoterLog[]>) => new Map(Object.entries(byN
 const ON = { majority: 2, mark: "on", leader: "c", term: 1001, minInSync: 0 } as Electorate;
 const JOINING: Electorate = { ...ON, mark: "joining" };
 
-it("is won by a majority", () => {
+it("an election is won with a majority of the votes", () => {
   expect(isWon(ON, votes({ a: [log(1, 1)] }))).toBe(false);
   expect(isWon(ON, votes({ a: [log(1, 1)], b: [log(1, 1)] }))).toBe(true);
 });
 
-it("needs the former leader of a joining table, until every slot has an elected leader's entry", () => {
+it("a table that is becoming consistent needs its former leader's vote until every slot has an entry from an elected leader", () => {
   expect(isWon(JOINING, votes({ a: [log(1, 1)], b: [log(1, 1)] }))).toBe(false);
   expect(isWon(JOINING, votes({ a: [log(1, 1)], c: [log(1, 1)] }))).toBe(true);
   expect(isWon(JOINING, votes({ a: [log(1, 1), log(1, 1)], b: [log(1002, 2), log(1, 1)] }))).toBe(false);
   expect(isWon(JOINING, votes({ a: [log(1, 1), log(1002, 2)], b: [log(1002, 2), log(1, 1)] }))).toBe(true);
 });
 
-it("leaves at most minInSyncReplicas voters of a joining table unheard, and counts a suspect candidate as one", () => {
+it("while a table becomes consistent, at most minInSyncReplicas votes may be missing, and a suspect candidate counts as missing", () => {
   const voters = [..."abcde"].map((node) => ({ node: node as NodeId, replicas: [] }));
   const electorate = { ...JOINING, voters, majority: 3, minInSync: 1 };
   const of = (nodes: string) => votes(Object.fromEntries([...nodes].map((node) => [node, [log(1, 1)]])));
@@ -34,12 +34,12 @@ it("leaves at most minInSyncReplicas voters of a joining table unheard, and coun
   expect(["cabd", "cabde"].map((nodes) => isWon(electorate, of(nodes), true))).toEqual([false, true]);
 });
 
-it("takes each slot's best log by term before length, and the candidate's own of equal ones", () => {
+it("findBestLogs prefers the higher term, then the longer log, then the candidate's own log", () => {
   const best = findBestLogs(votes({ a: [log(2, 9), log(2, 4), log(2, 4)], b: [log(3, 5), log(2, 5), log(2, 4)] }));
   expect(best.map(({ node }) => node)).toEqual(["b", "b", "a"]);
 });
 
-it("knows when a better log no longer reaches back to the candidate's", () => {
+it("a candidate needs a snapshot if a better log no longer reaches back to the end of its own log", () => {
   expect(needsSnapshot(votes({ a: [log(2, 4)], b: [log(2, 9, 5)] }), "a" as NodeId)).toBe(false);
   expect(needsSnapshot(votes({ a: [log(2, 4)], b: [log(2, 9, 6)] }), "a" as NodeId)).toBe(true);
 });

@@ -12,21 +12,21 @@ const tail = (commitIndex: number, terms: number[], links: Record<number, [numbe
   })),
 });
 
-it("keeps a whole ring, and a link to a committed entry", () => {
+it("a multi-slot transaction is kept if all its linked entries are present or committed", () => {
   const tails = [tail(5, [2], { 6: [1, 2, 1] }), tail(0, [2, 2], { 1: [0, 2, 6], 2: [0, 1, 3] })];
   expect(findLastWhole(tails)).toEqual([6, 2]);
 });
 
-it("cuts all parts of a ring that lacks one, and what lies behind them", () => {
+it("if one entry of a multi-slot transaction is missing, each log is truncated before that transaction", () => {
   const tails = [tail(0, [2, 2, 2], { 2: [1, 2, 1] }), tail(0, [2, 2], { 1: [2, 2, 1] }), tail(0, [])];
   expect(findLastWhole(tails)).toEqual([1, 0, 0]);
 });
 
-it("does not take an entry of another term for the one that is named", () => {
+it("an entry with the right index but another term does not satisfy a link", () => {
   expect(findLastWhole([tail(0, [2], { 1: [1, 2, 1] }), tail(0, [3])])).toEqual([0, 1]);
 });
 
-it("leaves the longest prefix of the table's history that the logs have", () => {
+it("findLastWhole keeps the longest prefix of the table's write history that is complete in the logs", () => {
   const anyHistory = fc.array(fc.nat(3), { maxLength: 40 });
   fc.assert(
     fc.property(anyHistory, fc.array(fc.nat(12), { minLength: 4, maxLength: 4 }), (slots, survivors) => {

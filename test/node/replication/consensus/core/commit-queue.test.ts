@@ -12,7 +12,7 @@ function queueOf(...turns: [slot: number, index: number][][]) {
   return { queue, settled };
 }
 
-it("commits a turn only when a majority has all its slots, and none before an earlier one", () => {
+it("ticks are committed in order, each once a majority has its entries in all slots", () => {
   const { queue, settled } = queueOf(
     [
       [0, 1],
@@ -32,13 +32,13 @@ it("commits a turn only when a majority has all its slots, and none before an ea
   expect(queue).toMatchObject({ entryCount: 1, sizeBytes: 10, sinceMs: 1 });
 });
 
-it("does not commit a turn that has not ended", () => {
+it("the entries of a tick are not committed before the tick ends", () => {
   const queue = new CommitQueue();
   queue.add({ slot: 0, index: 1 }, 10, () => 0);
   expect(queue.takeCommitted(() => true)).toBeUndefined();
 });
 
-it("holds a read behind the writes before it, and fails each waiter once", () => {
+it("a read waits for earlier uncommitted writes, and fails exactly once if they fail", () => {
   const { queue, settled } = queueOf([[0, 1]], []);
   queue.releaseReady();
   expect(settled).toEqual([]);

@@ -19,6 +19,9 @@ test.each([
   { name: "one of its slots changes", before: TOGETHER, now: TOGETHER, slots: SECOND_CHANGED, slot: 0, isSame: false },
   { name: "its table changes", before: SPREAD, now: TOGETHER, slots: SLOTS, slot: 0, isSame: false },
   { name: "its table is deleted", before: SPREAD, now: undefined, slots: undefined, slot: 0, isSame: false },
-])("a group's electorate is reused when $name: $isSame", ({ before, now, slots, slot, isSame }) => {
-  expect(isUnchanged(topologyOf(before, SLOTS), topologyOf(now, slots), { table, slot })).toBe(isSame);
-});
+])(
+  "a consensus group's voters are recomputed only after a relevant change: $name, reused $isSame",
+  ({ before, now, slots, slot, isSame }) => {
+    expect(isUnchanged(topologyOf(before, SLOTS), topologyOf(now, slots), { table, slot })).toBe(isSame);
+  },
+);

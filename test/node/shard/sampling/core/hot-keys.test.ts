@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { DECAY_MS, HotKeys } from "../../../../../node/shard/sampling/core/hot-keys.ts";
 import { budget } from "../../../../support/random-budget.ts";
 
-test("stays within its capacity, and the true count of each listed key lies within its error", () => {
+test("HotKeys stays within its capacity, and each estimate is within its stated error", () => {
   const name = fc.oneof(fc.nat(3), fc.nat(500)).map(String);
   fc.assert(
     fc.property(fc.array(name, { minLength: 200, maxLength: 600 }), (names) => {
@@ -26,7 +26,7 @@ test("stays within its capacity, and the true count of each listed key lies with
   );
 });
 
-test("a steady rate is shown as it is, from the first seconds on and for days, and fades when it ends", () => {
+test("HotKeys reports a steady rate accurately after seconds or days, and the rate decays when traffic stops", () => {
   const hot = new HotKeys(0);
   const rates: number[] = [];
   let nowMs = 0;

@@ -3,7 +3,7 @@ import { LargeKeys, MAX_CANDIDATES } from "../../../../../node/shard/sampling/co
 
 const candidate = (key: string, sizeBytes: number, database = 0) => ({ slot: 0, database, key, sizeBytes });
 
-test("keeps the largest, each once, and only a measurement lowers a size", () => {
+test("LargeKeys keeps the largest keys without duplicates, and only correct() can lower a size", () => {
   const large = new LargeKeys();
   for (let i = 1; i <= 100; i++) large.offer(candidate(`k${i}`, (37 * i) % 101));
   expect(large.candidates.map(({ sizeBytes }) => sizeBytes)).toEqual(
@@ -17,7 +17,7 @@ test("keeps the largest, each once, and only a measurement lowers a size", () =>
   expect(large.candidates.filter(({ key }) => key === "k")).toEqual([candidate("k", 200, 1)]);
 });
 
-test("long names share a budget", () => {
+test("LargeKeys keeps fewer keys if their names are long", () => {
   const large = new LargeKeys();
   for (let i = 1; i <= 9; i++) large.offer(candidate(`${i}`.repeat(3000), i));
   large.offer(candidate("x".repeat(60_000), 100));
