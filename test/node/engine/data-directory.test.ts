@@ -235,7 +235,7 @@ test("quarantine moves a retired node's data to a subdirectory, and the next sta
 
 const PARTS = ["database", "binlog", "lost-writes", "topology.json", "identity.json"];
 
-/** What a node left that is told of its retirement, and the id that it had. */
+/** Creates a data directory as it is just before its quarantine. Returns its path and node id. */
 function leftBehind(): { readonly path: string; readonly node: NodeId } {
   const path = fresh();
   const old = DataDirectory.open({ path, cluster });

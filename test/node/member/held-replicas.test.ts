@@ -3,7 +3,7 @@ import { HeldReplicas } from "../../../node/member/held-replicas.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
-/** Replicas and peers as the parts of a node would tell of them. */
+/** Creates a `HeldReplicas` over fake lists of replicas and peers, which the test can change. */
 function scene() {
   const clock = new VirtualClock();
   const replicas: { table: number; slot: number; replica: number; role: string; shard: { isServing: boolean } }[] = [

@@ -1,4 +1,4 @@
-/** Links between nodes over TLS: who is let in, what each side is told, and certificates that are renewed. */
+/** Tests TLS links between nodes: which peers are accepted, which error each side reports, and certificate renewal. */
 
 import { connect as connectPlain } from "node:net";
 import { connect } from "node:tls";

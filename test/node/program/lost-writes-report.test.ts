@@ -33,7 +33,7 @@ function write(...bodies: Buffer[]): { files: MemoryFileSystem; path: string } {
   return { files, path: writeLostWrites(files, "/lost", { table: 1, slot: 5, term: 7, firstIndex: 3, bodies }) };
 }
 
-/** The lines that are told, and the error that ends it. */
+/** Runs the report. Returns the lines that it printed, and the error that it threw, if any. */
 function report(files: MemoryFileSystem, paths: readonly string[], isJson = false) {
   const lines: string[] = [];
   let error: unknown;

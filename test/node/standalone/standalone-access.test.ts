@@ -47,7 +47,7 @@ async function start(values: Record<string, string>): Promise<RunningNode> {
   return node;
 }
 
-/** What a client from there is told. */
+/** Connects to the node at `host`, sends the commands, and returns the raw replies. */
 async function ask(host: string | undefined, ...lines: readonly string[]): Promise<string> {
   const client = new RespClient(node?.clientPort ?? 0, { host: host ?? "" });
   for (const line of lines) client.send(Buffer.from(`${line}\r\n`));

@@ -16,7 +16,7 @@ beforeAll(async () => {
   good = await (await TestCa.create("authority")).identity("good");
 });
 
-/** An acceptor behind a port; what it told. */
+/** Starts an acceptor on a free port. `reported` collects the outcome of each handshake. */
 async function listen() {
   const reported: string[] = [];
   const acceptor = new TlsAcceptor(fixedTls(good), {

@@ -37,7 +37,7 @@ async function shakeHands(call: {
   readonly servername: string;
 }): Promise<string> {
   const { server, client, ca, servername } = call;
-  // A server that refuses by itself does not tell why.
+  // With `rejectUnauthorized`, the server would close the connection without sending the reason.
   const asks = { requestCert: true, rejectUnauthorized: false };
   const listener = createServer({ cert: server.certificate, key: server.key, ca, ...asks }, (socket) => {
     socket.end(socket.authorized ? String(socket.getPeerCertificate().subject.CN) : `${socket.authorizationError}`);

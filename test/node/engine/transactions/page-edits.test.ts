@@ -11,7 +11,10 @@ import { applyOperation, compareWithModel, operation, SlotModel } from "../../..
 import { budget } from "../../../support/random-budget.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 
-/** An engine whose log can refuse a flush, and that holds what it has frozen until it is told to flush. */
+/**
+ * Opens an engine that holds back its frozen records until a flush is requested explicitly.
+ * Set `log.refuses` to make the log refuse that flush.
+ */
 async function openHolding(): Promise<{ harness: EngineHarness; log: { refuses: boolean } }> {
   const log = { refuses: false };
   const harness = await EngineHarness.open({

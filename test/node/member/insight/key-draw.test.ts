@@ -10,7 +10,11 @@ import { sendMany } from "../../../support/clients/common-calls.ts";
 import type { LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
 import { openNodes } from "../../../support/nodes/open-nodes.ts";
 
-/** @param share of the table that this node is told it has. @param stepMs passes whenever it reads the clock. */
+/**
+ * Samples the table's keys on one node.
+ * @param share the fraction of the table that the node holds, according to the request.
+ * @param stepMs how far the clock advances each time it is read.
+ */
 async function draw(nodes: LinkedNodes, { node = 0, share = 1, stepMs = 0 } = {}) {
   const { executors: shards, engine } = nodes.node(node).plane;
   const [clock, random] = [new SystemClock(), new Prng(1)];

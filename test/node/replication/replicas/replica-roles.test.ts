@@ -7,7 +7,7 @@ import { removeReplica } from "../../../support/replication/learner-steps.ts";
 import { ScriptedReplicas, TABLE } from "../../../support/replication/scripted-replicas.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
-/** The last node has been told to drop its replica of slot 0, and its disk stands still. */
+/** Starts a cluster whose last node is dropping its replica of slot 0. That node's disk hangs until `release` is called. */
 async function startDropping() {
   const cluster = await ScriptedReplicas.start();
   for (const slot of [0, 1]) cluster.write(slot, 5);

@@ -1,4 +1,4 @@
-/** What a follower that has become the leader tells of watched keys from its own log. */
+/** Tests how a new leader uses its own log to decide whether watched keys have changed. */
 
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
