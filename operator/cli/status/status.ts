@@ -5,7 +5,7 @@ import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
-import { FAILOVER_LEVEL, rollbackLimitText } from "../../../node/meta/protocol-version.ts";
+import { FAILOVER_LEVEL, releaseOfLevel } from "../../../node/meta/protocol-version.ts";
 import { describeForecast } from "../../../node/meta/reports/disk-forecast.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import type { CommandTarget } from "../../diagnosis/commands.ts";
@@ -76,7 +76,7 @@ export async function runStatus(source: StatusSource, options: StatusOptions, ou
 }
 
 function printHead(status: StatusReply, findings: readonly Finding[], output: Output): void {
-  const { slots, featureLevel } = status;
+  const { slots } = status;
   output.line(`cluster   ${status.clusterId}   ${readinessOf(status, findings)}   epoch ${status.epoch}`);
   output.plainLine(`manager   ${status.leader.url} leads, ${status.managers.length} in all`);
   output.line(
@@ -85,9 +85,22 @@ function printHead(status: StatusReply, findings: readonly Finding[], output: Ou
   if (status.moves) output.plainLine(`moves     ${describeMoves(status.moves)}`);
   if (status.backup) output.plainLine(`backup    ${summarizeBackup(status.backup)}`);
   if (status.backup?.check) output.plainLine(`          archive check: ${summarizeCheck(status.backup.check)}`);
-  const effect =
-    featureLevel < FAILOVER_LEVEL ? "no failover yet" : `with failover; ${rollbackLimitText(featureLevel)}`;
-  output.line(`features  level ${featureLevel}: ${effect}`);
+  output.plainLine(`features  level ${status.featureLevel}: ${describeLevel(status)}`);
+}
+
+/** Says which features the cluster's level enables, and which versions can run the cluster. */
+function describeLevel({ featureLevel, maxFeatureLevel = featureLevel }: StatusReply): string {
+  const release = releaseOfLevel(featureLevel);
+  if (release === undefined) return "the cluster is newer than this program; upgrade pika to see all of its features";
+  const parts = [`all features of version ${release} are on`];
+  parts.push(
+    featureLevel < FAILOVER_LEVEL ? `failover needs level ${FAILOVER_LEVEL}` : "older versions cannot run this cluster",
+  );
+  if (maxFeatureLevel > featureLevel)
+    parts.push(
+      `level ${maxFeatureLevel} follows once all processes are upgraded and have been healthy for a while, unless spec.featureLevel holds it back`,
+    );
+  return parts.join("; ");
 }
 
 /** Prints when the nodes' disks are forecast to be full, the soonest first. */

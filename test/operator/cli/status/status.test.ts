@@ -41,6 +41,18 @@ test("status shows the state of the cluster, its nodes and its tables", async ()
   expect(lines.find(([name]) => name === "t")).toEqual(expect.arrayContaining(["yes", "NONE"]));
 });
 
+test.each([
+  [6, 6, /^features {2}level 6: all features of version 0.6.0 are on; older versions cannot run this cluster$/m],
+  [5, 6, /level 5: all features of version 0.5.0 are on; .*level 6 follows .*unless spec.featureLevel/],
+  [1, 1, /level 1: .*failover needs level 2$/m],
+  [99, 99, /level 99: the cluster is newer than this program/],
+])(
+  "status explains feature level %i under a manager that supports level %i",
+  async (featureLevel, maxFeatureLevel, line) => {
+    expect(await printText(sourceOf({ featureLevel, maxFeatureLevel }, {}, {}))).toMatch(line);
+  },
+);
+
 test("status shows when a disk will be full, if there is a forecast", async () => {
   const diskForecast = { bytesPerDay: 1e9, fullInSeconds: 12 * 86_400, basisSeconds: 86_400 };
   expect(await print({}, { diskForecast }, {})).toContainEqual(["disks", "at the present rate, n is full in 12 days"]);
@@ -108,7 +120,7 @@ test("status shows evicted leaders, a revoked lease, tables with one replica, an
     await print({ featureLevel: 2, incidents }, { isAlive: false, isRelieved: true, isBarred: true }, {})
   ).join("\n");
   expect(text).toMatch(
-    /no way back.*down,leaders-evicted,lease-revoked.*note: table t: each slot has one replica.*event: followers took over/s,
+    /older versions cannot run this cluster.*down,leaders-evicted,lease-revoked.*note: table t: each slot has one replica.*event: followers took over/s,
   );
 });
 
