@@ -13,7 +13,7 @@ const versionsIn = (path: string) =>
   [...readFileSync(path, "utf8").matchAll(/^format (.+)$/gm)].map(([, version = ""]) => version);
 
 test("each version that the program writes has its row in docs/formats/README.md", () => {
-  expect([...rows.keys()]).toEqual(expect.arrayContaining(versionsIn(join(ROOT, "docs/reference/surface.txt"))));
+  expect([...rows.keys()]).toEqual(expect.arrayContaining(versionsIn(join(ROOT, "test/releases/surface.txt"))));
 });
 
 test("a version is first written by the release that it is in, or by none yet", () => {

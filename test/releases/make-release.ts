@@ -137,8 +137,9 @@ const SETS: Readonly<Record<string, (cluster: ProcessCluster, release: Release) 
 
 /** Releases up to 0.2.0 did not list their conditions and reasons, so these are read from the commit's source. */
 function keepSurface(copy: ProgramCopy, file: string): void {
-  const own = copy.path("docs/reference/surface.txt");
-  const listed = readFileSync(existsSync(own) ? own : file, "utf8")
+  // Releases up to 0.5.0 kept the list in the manual.
+  const own = ["test/releases", "docs/reference"].map((folder) => copy.path(`${folder}/surface.txt`)).find(existsSync);
+  const listed = readFileSync(own ?? file, "utf8")
     .trimEnd()
     .split("\n");
   const added = listed.some((line) => line.startsWith("condition ")) ? [] : conditionLines(copy.path(""));

@@ -6,7 +6,7 @@ import corrections from "./corrections.json" with { type: "json" };
 import { releasePath, releasesWith } from "./releases.ts";
 import { brokenPromises } from "./surface-promise.ts";
 
-const TODAY = readFileSync(join(import.meta.dirname, "../../docs/reference/surface.txt"), "utf8");
+const TODAY = readFileSync(join(import.meta.dirname, "surface.txt"), "utf8");
 
 const REMEDY =
   "Programs, manifests and dashboards were written without what newly `needs` to be there, and with the rest, which is gone: let them work on. Where a release was wrong and is put right, say so in CHANGELOG.md, and name lines and reason in test/releases/corrections.json. After `make docs` there are:";

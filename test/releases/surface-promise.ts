@@ -1,5 +1,5 @@
 /**
- * What a list of the surface (docs/reference/surface.txt) promises to those who wrote programs against it: each line
+ * What a list of the surface (test/releases/surface.txt) promises to those who wrote programs against it: each line
  * stays, and nothing that was enough is too little.
  * Three kinds of lines may change: a command may take more arguments or fewer than before, as long as it takes what it
  * took; a format may have a newer version, since data of a release are opened by other tests; what had to be given

@@ -30,7 +30,7 @@ export interface ArchiveDeps {
   readonly setVariables: (variables: Variables) => void;
 }
 
-const ARCHIVE_HELP = `
+export const ARCHIVE_HELP = `
 Without --url, the archive and its credentials are those of spec.backup of the local cluster, which need not be running.
 Otherwise credentials come from the AWS configuration, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 HTTPS_PROXY, HTTP_PROXY and NO_PROXY apply to the store and to STS.`;

@@ -5,6 +5,7 @@ import { archiverOptions } from "../../../backup/archiver/archiver-options.ts";
 import { replicatorOptions } from "../../../backup/standby/replicator-options.ts";
 import type { OptionTable } from "../../../node/base/options.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
+import { ARCHIVE_HELP } from "../../../operator/cli/backup/archive-flags.ts";
 import { createProgram, FIRST_STEP, type ProgramDeps } from "../../../operator/cli/program.ts";
 import { etcdMemberOptions } from "../../../operator/etcd-member-options.ts";
 import { managerOptions } from "../../../operator/manager-options.ts";
@@ -24,6 +25,31 @@ const PROCESS_OPTIONS: Readonly<Record<keyof typeof PROCESS_SUMMARIES, OptionTab
 /** These have their options in options.md, together with ranges and environment variables. */
 const IN_OPTIONS_PAGE = ["node", "manager", "backup run", "replicate"];
 
+/** Options that several commands take. The page describes each group once. */
+interface OptionGroup {
+  readonly title: string;
+  readonly about: string;
+  readonly flags: readonly string[];
+}
+
+const SERVER_FLAGS = ["password-file", "ca-file", "tls-server-name", "cert-file", "key-file"];
+const OPTION_GROUPS: readonly OptionGroup[] = [
+  {
+    title: "Connection options",
+    about: `Commands that talk to the managers find a local cluster in \`--data-dir\`. For any other cluster, pass \`--manager\` and
+\`--secret-file\`. On Kubernetes, use [\`kubectl pika\`](../operations/kubectl-plugin.md).
+A command whose usage shows \`[cluster]\` takes that argument instead of \`--cluster\`.`,
+    flags: ["cluster", "data-dir", "manager", "secret-file", "inner-tls-dir", "ca-file"],
+  },
+  {
+    title: "Archive options",
+    about: ARCHIVE_HELP.trim(),
+    flags: ["url", "endpoint", "region", "addressing-style", "ca-file", "cluster-id", "data-dir", "cluster"],
+  },
+  { title: "Source options", about: "", flags: SERVER_FLAGS.map((flag) => `source-${flag}`) },
+  { title: "Target options", about: "", flags: SERVER_FLAGS.map((flag) => `target-${flag}`) },
+];
+
 export function cliText(): string {
   const processes = Object.entries(PROCESS_OPTIONS).map(([name, options]) => ({
     name,
@@ -32,14 +58,13 @@ export function cliText(): string {
   }));
   const program = createProgram({ version: "", processes } as unknown as ProgramDeps);
   const commands = listVerbs(program);
-  const shared = sharedOptions(commands);
   const all = [...program.commands];
   const groups = program.createHelp().groupItems(all, all, (verb) => verb.helpGroup());
   const overview = [...groups].map(([heading, verbs]) => {
-    const rows = verbs
+    const links = verbs
       .flatMap((verb) => (verb.commands.length > 0 ? listVerbs(verb) : [verb]))
-      .map((command) => [`[\`pika ${nameOf(command)}\`](#${anchorOf(command)})`, prose(command.description())]);
-    return `## ${heading.slice(0, -1)}\n${table(["command", "what it does"], rows)}`;
+      .map((command) => `[${nameOf(command)}](#${anchorOf(command)})`);
+    return [heading.slice(0, -1), links.join(", ")];
   });
   return `# Command line
 ${GENERATED_NOTE} \`pika COMMAND --help\` prints the same.
@@ -48,13 +73,9 @@ Exit codes: 0 success, 1 failure (with one message on standard error), 2 wrong u
 
 ${FIRST_STEP}
 
-${overview.join("\n")}
-## Connection options
-Commands that talk to the managers find a local cluster in \`--data-dir\`. For any other cluster, pass \`--manager\` and
-\`--secret-file\`. On Kubernetes, use [\`kubectl pika\`](../operations/kubectl-plugin.md).
-
-${optionTable([], shared)}
-${commands.map((command) => section(command, shared)).join("\n")}`;
+${table(["task", "commands"], overview)}
+${commands.map(section).join("\n")}
+${OPTION_GROUPS.map((group) => groupSection(group, commands)).join("\n")}`;
 }
 
 /** The commands that do something: those of a group, and not the group itself. */
@@ -71,31 +92,43 @@ function anchorOf(command: Command): string {
   return `pika-${nameOf(command).replaceAll(" ", "-")}`;
 }
 
-/** The options that all commands with `--manager` have in common. */
-function sharedOptions(commands: readonly Command[]): readonly Option[] {
-  const [first, ...others] = commands.filter(connects);
-  return (first?.options ?? []).filter(({ flags }) =>
-    others.every(({ options }) => options.some((option) => option.flags === flags)),
+function takesGroup(command: Command, { flags }: OptionGroup): boolean {
+  const names = [...command.options, ...command.registeredArguments].map((one) => one.name());
+  return flags.every((flag) => names.includes(flag));
+}
+
+/** Describes a group as the first command does that takes no other group with one of its flags. */
+function groupSection(group: OptionGroup, commands: readonly Command[]): string {
+  const { title, about, flags } = group;
+  const overlapping = OPTION_GROUPS.filter(
+    (other) => other !== group && other.flags.some((flag) => flags.includes(flag)),
   );
+  const options = commands
+    .filter((command) => !overlapping.some((other) => takesGroup(command, other)))
+    .map((command) => command.options.filter((option) => flags.includes(option.name())))
+    .find((found) => found.length === flags.length);
+  if (options === undefined) throw new Error(`no command takes all ${title.toLowerCase()}`);
+  return `## ${title}\n${about && `${about}\n\n`}${optionTable([], options)}`;
 }
 
-function connects(command: Command): boolean {
-  return command.options.some(({ long }) => long === "--manager");
-}
-
-function section(command: Command, shared: readonly Option[]): string {
+function section(command: Command): string {
   const name = nameOf(command);
   const summary = prose(command.description());
   const parts = [
     `## pika ${name}\n\`\`\`\npika ${name} ${command.usage()}\n\`\`\`\n${summary.charAt(0).toUpperCase()}${summary.slice(1)}.\n`,
   ];
-  const isShared = ({ flags }: Option) => connects(command) && shared.some((option) => option.flags === flags);
-  const options = command.options.filter((option) => !isShared(option));
+  const groups = OPTION_GROUPS.filter((group) => takesGroup(command, group));
+  const isOwn = (one: Option | Argument): boolean => !groups.some(({ flags }) => flags.includes(one.name()));
+  const options = command.options.filter(isOwn);
+  const operands = command.registeredArguments.filter((one) => isOwn(one) && one.description !== "");
   if (IN_OPTIONS_PAGE.includes(name)) parts.push(`See [its options](options.md#${anchorOf(command)}).\n`);
-  else if (command.registeredArguments.length + options.length > 0)
-    parts.push(optionTable(command.registeredArguments, options));
-  if (connects(command)) parts.push("It also takes the [connection options](#connection-options).\n");
-  const epilogue = epilogueOf(command);
+  else if (name === "etcd-member") parts.push("Only the operator runs this command. `--help` lists its options.\n");
+  else if (operands.length + options.length > 0) parts.push(optionTable(operands, options));
+  const links = groups
+    .map(({ title }) => title.toLowerCase())
+    .map((title) => `[${title}](#${title.replace(" ", "-")})`);
+  if (links.length > 0) parts.push(`It takes the ${links.join(" and the ")}.\n`);
+  const epilogue = groups.reduce((text, { about }) => text.replace(about, ""), epilogueOf(command)).trim();
   if (epilogue !== "") parts.push(`${prose(epilogue)}\n`);
   return parts.join("\n");
 }

@@ -7,6 +7,8 @@ import { READY_REASONS } from "../../../operator/controllers/core/reasons/ready-
 import { isReason, REASONS } from "../../../operator/diagnosis/reasons.ts";
 import { GENERATED_NOTE, table } from "./markdown.ts";
 
+const SEE_FINDINGS = "See the [findings](findings.md#reasons) of these names.";
+
 /** The meanings of the reasons that findings give a condition. @param pick the reason that a route gives it, if any. */
 function reasonsOfFindings(
   pick: (route: Route, reason: string) => string | false | undefined,
@@ -50,9 +52,10 @@ function listReadyReasons(): Record<string, string> {
 }
 
 export function conditionsText(): string {
-  const conditions = listConditions();
-  const overview = conditions.map(([type, { on, meaning }]) => [`[\`${type}\`](#${type.toLowerCase()})`, on, meaning]);
-  const sections = conditions.map(([type, { reasons }]) => `### ${type}\n${reasonTable(reasons)}`);
+  const sections = listConditions().map(([type, { on, meaning, reasons }]) => {
+    const kinds = on === "both" ? "PikaCluster and PikaTable" : on;
+    return `### ${type}\n*${kinds}.* ${meaning}\n\n${reasonTable(reasons)}`;
+  });
   return `# Conditions and events
 ${GENERATED_NOTE} This page says what each name means.
 [Troubleshooting](../operations/troubleshoot.md) says what to do about it.
@@ -82,7 +85,6 @@ The reason is then that of the failure, or of the pods or the refusal that cause
 
 ${reasonTable(listReadyReasons())}
 ## Other conditions
-${table(["condition", "on", "meaning"], overview)}
 ${sections.join("\n")}
 ## Events
 The operator records an event when the reason of \`Ready\` changes, when a blocker stops moves, and when most warning
@@ -91,9 +93,14 @@ conditions begin. Such an event has the condition's reason. The other events are
 ${reasonTable(EVENT_REASONS)}`;
 }
 
+/** Where several reasons mean the same as their findings, one row names them and links to findings.md. */
 function reasonTable(reasons: Readonly<Record<string, string>>): string {
-  return table(
-    ["reason", "meaning"],
-    Object.entries(reasons).map(([reason, meaning]) => [`\`${reason}\``, meaning]),
+  const byMeaning = Map.groupBy(Object.entries(reasons), ([reason, meaning]) =>
+    isReason(reason) ? meaning.replace(REASONS[reason].meaning, SEE_FINDINGS) : meaning,
   );
+  const rows = [...byMeaning].map(([shared, group]) => [
+    group.map(([reason]) => `\`${reason}\``).join(", "),
+    group.length > 1 ? shared : (group[0]?.[1] ?? ""),
+  ]);
+  return table(["reason", "meaning"], rows);
 }

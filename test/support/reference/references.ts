@@ -59,7 +59,7 @@ export async function surfaceReference(): Promise<readonly [path: string, text: 
     replicator: [...replicatorMetrics(), ...shared],
     operator: operatorMetrics(),
   };
-  return ["docs/reference/surface.txt", await surfaceText(metrics)];
+  return ["test/releases/surface.txt", await surfaceText(metrics)];
 }
 
 function definitionTexts(folder: string): [string, string][] {
@@ -67,25 +67,50 @@ function definitionTexts(folder: string): [string, string][] {
   return [...documents].map(([name, text]) => [`${folder}/${name}`, `# ${NOTE}\n${text}`]);
 }
 
+/** What N stands for in the costs of most commands of a group. The page says that once. */
+const USUAL_N: Readonly<Record<string, string>> = {
+  hash: "the number of fields",
+  "sorted-set": "the size of the set",
+  geo: "the size of the set",
+  json: "the size of the document",
+};
+
+function costOf({ group, complexity }: Command<Session>): string {
+  if (!(group in USUAL_N)) return complexity;
+  const usual = ` where N is ${USUAL_N[group]}`;
+  return complexity
+    .replace(new RegExp(`${usual}$`), "")
+    .replace(new RegExp(`${usual}(?:,| and) M the`), " where M is the");
+}
+
 function commandsText(): string {
   const all: readonly Command<Session>[] = [...dataCommands, ...sessionCommands];
   const groups = [...new Set(all.map(({ group }) => group))];
+  const sorted = all.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  const nameOf = ({ name }: Command<Session>): string => name.replace("|", " ").toUpperCase();
+  const helps = sorted.filter(({ name }) => name.endsWith("|help"));
+  const refused = sorted.filter(({ summary }) => summary.startsWith("Refused: "));
+  const refusals = [...Map.groupBy(refused, ({ summary }) => summary)].map(([summary, commands]) => [
+    commands.map(nameOf).join(", "),
+    summary.replace("Refused: ", ""),
+  ]);
   const sections = groups.map((group) => {
-    const rows = all
-      .filter((command) => command.group === group)
-      .sort((a, b) => (a.name < b.name ? -1 : 1))
-      .map((command) => [
-        command.name.replace("|", " ").toUpperCase(),
-        String(command.arity),
-        whereOf(command),
-        command.complexity,
-        command.summary,
-      ]);
-    return `## ${group}\n${table(["command", "arity", "slots", "cost", "what it does"], rows)}`;
+    const listed = sorted.filter((one) => one.group === group && !helps.includes(one) && !refused.includes(one));
+    const ofData = listed
+      .filter(({ scope }) => scope !== "session")
+      .map((one) => [nameOf(one), whereOf(one), costOf(one), one.summary]);
+    const ofSession = listed.filter(({ scope }) => scope === "session").map((one) => [nameOf(one), one.summary]);
+    const parts = [
+      group in USUAL_N && `Unless a row says otherwise, N is ${USUAL_N[group]}.\n`,
+      ofData.length > 0 && table(["command", "slots", "cost", "what it does"], ofData),
+      ofSession.length > 0 && table(["command", "what it does"], ofSession),
+    ];
+    return `## ${group}\n${parts.filter(Boolean).join("\n")}`;
   });
   return `# Commands
 ${NOTE} Syntax, options and error texts are those of Redis 7.0.
-Arity includes the command's name. A negative arity means at least that many arguments.
+\`COMMAND INFO name\` shows a command's arity and flags, and \`COMMAND DOCS name\` its cost.
+HELP lists the subcommands of ${helps.map((command) => nameOf(command).replace(" HELP", "")).join(", ")}.
 
 The column *slots* applies to a [spread table](../concepts/leaders.md):
 - *one*: all keys must be in one slot, so use a hash tag.
@@ -93,7 +118,9 @@ The column *slots* applies to a [spread table](../concepts/leaders.md):
 - *all*: the command runs on every slot of the table.
 - –: the command has no keys.
 
-${sections.join("\n")}`;
+${sections.join("\n")}
+## Refused commands
+${table(["commands", "reason"], refusals)}`;
 }
 
 function whereOf(command: Command<Session>): string {
@@ -105,6 +132,7 @@ function whereOf(command: Command<Session>): string {
 function optionsText(): string {
   return `# Options
 ${NOTE} A flag overrides an environment variable, which overrides the default.
+Each flag has a variable, such as \`${environmentName("cacheBytes")}\` for \`--cache-bytes\`.
 Sizes in bytes can have a suffix: Ki, Mi, Gi, Ti, k, M, G or T, and then a fraction, as in 1.5Gi. A *live* option can be changed without a restart.
 
 In a manifest, set a node option under \`spec.nodes.config\` by its name in camelCase: \`--cache-bytes\` is \`cacheBytes\`.
@@ -122,13 +150,12 @@ ${optionRows(replicatorOptions)}`;
 function optionRows(options: OptionTable): string {
   const rows = Object.entries(options).map(([name, spec]) => [
     `\`--${flagName(name)}\``,
-    `\`${environmentName(name)}\``,
     `${spec.kind}${spec.isLive ? ", live" : ""}`,
     allowedBy(spec),
     shownDefault(spec),
     spec.help,
   ]);
-  return table(["flag", "environment", "kind", "allowed", "default", "what it is"], rows);
+  return table(["flag", "kind", "allowed", "default", "what it is"], rows);
 }
 
 function allowedBy(spec: OptionSpec): string {

@@ -1,5 +1,6 @@
 /** docs/reference/resources.md: every field of every custom resource, read from the CRDs. */
 
+import { isDeepStrictEqual } from "node:util";
 import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
 import { GENERATED_NOTE, prose, table } from "./markdown.ts";
 
@@ -34,7 +35,9 @@ interface Field {
 }
 
 /** Fields that occur in several places. Each is described once, in a section of its own. */
-const SHARED = ["podTemplate", "conditions"];
+const SHARED = ["podTemplate", "scratch", "conditions", "reported"];
+/** A field with a description of at least this length refers to an earlier field that has the same one. */
+const LONG_DESCRIPTION = 60;
 
 export function resourcesText(): string {
   const definitions = customResourceDefinitions() as unknown as readonly Definition[];
@@ -47,24 +50,21 @@ export function resourcesText(): string {
   return `# Resource fields
 ${GENERATED_NOTE} \`kubectl explain pikacluster.spec\` shows the same descriptions.
 A required field is required only if its parent is set.
+The type \`{name}\` refers to an object in the same namespace, and \`{name, key}\` to one key of a Secret there. Both parts are required.
 
-${[...definitions.map(resourceSection), ...shared].join("\n")}`;
+${[...definitions.map((one) => resourceSection(one, all)), validationSection(all), ...shared].join("\n")}`;
 }
 
 function rootOf({ spec }: Definition): Schema {
   return spec.versions[0].schema.openAPIV3Schema;
 }
 
-function resourceSection(definition: Definition): string {
+function resourceSection(definition: Definition, all: readonly Field[]): string {
   const { group, names, versions } = definition.spec;
   const root = rootOf(definition);
-  const fields = fieldsOf(root, "");
+  const fields = withoutRepeats(fieldsOf(root, ""), all);
   const below = (part: string) => fields.filter(({ path }) => path.startsWith(`${part}.`));
-  const rules = [{ path: "", schema: root }, ...fields].flatMap(({ path, schema }) =>
-    (schema["x-kubernetes-validations"] ?? []).map(
-      ({ message }) => `- ${path.includes(".") ? `\`${path}\`: ` : ""}${prose(message)}\n`,
-    ),
-  );
+  const rules = [root, ...Object.values(root.properties ?? {})].flatMap(rulesOf).map((rule) => `- ${rule}\n`);
   const status = below("status").map((field) => [`\`${field.path}\``, typeOf(field), describe(field)]);
   return `## ${names.kind}
 ${root.description} API version \`${group}/${versions[0].name}\`, plural \`${names.plural}\`, short name \`${names.shortNames.join("`, `")}\`.
@@ -72,18 +72,69 @@ ${root.description} API version \`${group}/${versions[0].name}\`, plural \`${nam
 ### ${names.kind} spec
 ${specTable(below("spec"))}
 ### ${names.kind} validation
-The API server refuses an object or an edit that breaks one of these rules, with this message:
+The API server refuses an object or an edit that breaks a [rule of a field](#validation-of-fields), or one of these:
 
 ${rules.join("")}
 ### ${names.kind} status
 ${table(["field", "type", "description"], status)}`;
 }
 
+function rulesOf(schema: Schema): string[] {
+  return (schema["x-kubernetes-validations"] ?? []).map(({ message }) => prose(message));
+}
+
+/** Lists each rule once, below all fields that have it. */
+function validationSection(all: readonly Field[]): string {
+  const fields = all
+    .flatMap((field) =>
+      SHARED.some((name) => field.path.endsWith(`.${name}`))
+        ? [field, ...fieldsOf(field.schema, `${field.path}.`)]
+        : [field],
+    )
+    .filter(({ path }) => path.includes("."));
+  const byFields = Map.groupBy(new Set(fields.flatMap(({ schema }) => rulesOf(schema))), (rule) =>
+    fields
+      .filter(({ schema }) => rulesOf(schema).includes(rule))
+      .map(({ path }) => `\`${path}\``)
+      .join(", "),
+  );
+  const items = [...byFields].map(
+    ([paths, rules]) => `- ${paths}:${rules.length > 1 ? "\n  - " : " "}${rules.join("\n  - ")}\n`,
+  );
+  return `## Validation of fields\n${items.join("")}`;
+}
+
+/** Replaces a repeated description, and the repeated fields of an object, by a reference to the first occurrence in `all`. */
+function withoutRepeats(fields: readonly Field[], all: readonly Field[]): Field[] {
+  const folded: string[] = [];
+  return fields.flatMap((field) => {
+    const { path, schema } = field;
+    if (folded.some((parent) => path.startsWith(`${parent}.`))) return [];
+    const describedAs = (description: string): Field[] => [{ ...field, schema: { ...schema, description } }];
+    const hasRows = fields.some((other) => other.path.startsWith(`${path}.`));
+    const twin = all.find((other) => isDeepStrictEqual(fieldsOf(other.schema, ""), fieldsOf(schema, "")));
+    if (hasRows && twin !== undefined && twin.path !== path) {
+      folded.push(path);
+      return describedAs(`${schema.description ?? ""} It has the fields of \`${twin.path}\`.`.trim());
+    }
+    const first = all.find((other) => other.schema.description === schema.description) ?? field;
+    const isLong = (schema.description ?? "").length >= LONG_DESCRIPTION;
+    return isLong && first.path !== path ? describedAs(`Described under \`${first.path}\`.`) : [field];
+  });
+}
+
+/** Returns the type of a plain reference to another object, or undefined for any other field. */
+function referenceTypeOf({ path, schema }: Pick<Field, "path" | "schema">): string | undefined {
+  const names = Object.keys(schema.properties ?? {});
+  const isPlain = names.every((name) => ["name", "key"].includes(name) && schema.required?.includes(name));
+  return path.endsWith("Ref") && isPlain ? `\`{${names.join(", ")}}\`` : undefined;
+}
+
 function fieldsOf(parent: Schema, prefix: string): Field[] {
   return Object.entries(parent.properties ?? {}).flatMap(([name, schema]) => {
     const path = `${prefix}${name}`;
     const field = { path, schema, isRequired: parent.required?.includes(name) ?? false };
-    if (SHARED.includes(name)) return [field];
+    if (SHARED.includes(name) || referenceTypeOf(field) !== undefined) return [field];
     return [field, ...(schema.items ? fieldsOf(schema.items, `${path}[].`) : fieldsOf(schema, `${path}.`))];
   });
 }
@@ -96,6 +147,8 @@ function specTable(fields: readonly Field[]): string {
 function typeOf({ path, schema }: Pick<Field, "path" | "schema">): string {
   const shared = SHARED.find((name) => path.endsWith(`.${name}`));
   if (shared) return `[${shared}](#${shared.toLowerCase()})`;
+  const reference = referenceTypeOf({ path, schema });
+  if (reference !== undefined) return reference;
   if (schema.enum) return schema.enum.map((value) => `\`${value}\``).join(", ");
   if (schema.items) return `list of ${typeOf({ path: "", schema: schema.items })}`;
   if (schema.additionalProperties) return `map of ${typeOf({ path: "", schema: schema.additionalProperties })}`;

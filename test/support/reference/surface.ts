@@ -1,6 +1,6 @@
 /**
  * All that other people's programs, manifests and dashboards use of this program, one thing a line, so that a difference
- * shows what came and what left (docs/reference/surface.txt). What a released commit had stays: test/releases/ checks it.
+ * shows what came and what left (test/releases/surface.txt). What a released commit had stays: test/releases/ checks it.
  */
 
 import { readdirSync, readFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Writes docs/reference/ and the generated files of the chart: `make docs`. */
+/** Writes docs/reference/, test/releases/surface.txt and the generated files of the chart: `make docs`. */
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
