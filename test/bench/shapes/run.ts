@@ -11,7 +11,7 @@
  *   --memory 640               each server's limit in MiB, including the page cache
  *   --rounds 5 --seconds 3 --scan-seconds 0.5
  *   --node-flags="--a b"       further flags for the nodes
- *   --json FILE                the results, rewritten after each shape
+ *   --json FILE                the results, rewritten after each shape. publish.ts puts them into the manual
  */
 
 import { writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Counts the messages that a node sends while no client does anything (docs/benchmarks.md, An idle node). */
+/** Counts the messages that a node sends while no client does anything (docs/decisions/0067-idle-links.md). */
 
 import { LinkWriter } from "../../../../node/peers/link-writer.ts";
 import { MESSAGES } from "../../../../node/wire/messages.ts";
