@@ -7,7 +7,6 @@
 import { SUBSCRIPTION_BYTES } from "../../node/clients/pubsub/interests.ts";
 import { memoryBudget } from "../../node/limits/memory.ts";
 import { openFileBudget } from "../../node/limits/open-files.ts";
-import { weightOf } from "../../node/meta/tables/table-priority.ts";
 import { nodeOptions } from "../../node/options/node-options.ts";
 import { transactionLimitBytes } from "../../node/resp/transaction-limit.ts";
 
@@ -27,7 +26,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "that wait to log in": ["table-connections: LOGIN_MS", "login-door: MAX_WAITING", "SPARE_PART"],
   "in a TLS handshake": ["GATE_MS", "MAX_SURPLUS", "SPARE_PART"],
   "name of a client": ["connection: MAX_CLIENT_NAME_BYTES"],
-  "failed logins": ["MAX_LOGINS", "acl-log: MAX_TARGETS", "LINES_A_MINUTE"],
 
   // A node at maxclients
   "has entered no table for": ["table-connections: LOGIN_MS"],
@@ -69,7 +67,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "ASSURED_BYTES",
   ],
   "keys of a blocking pop": ["MAX_SPREAD_KEYS", "MAX_LOOKOUTS"],
-  "buffered input": ["STALLED_INPUT_BYTES"],
 
   // Replies
   "reply to one command": ["memory: MAX_REPLY_BYTES"],
@@ -89,7 +86,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     DEFAULT_BUDGET.clientBytes,
     "DEFAULT_LIMIT_BYTES",
     "memory-use: FREE_BYTES",
-    "admission: ROOM_WAIT_MS",
   ],
   "while client memory is full and": ["RESERVE_PART", "listener: STALLED_TICKS * SWEEP_MS"],
   "whose table is within its share": ["STARVING_MS", "MIN_STALLED_BYTES"],
@@ -97,21 +93,10 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   // Waiting
   "wait for a leader, or": ["routes: FAILOVER_WAIT_MS", "routes: RESTART_WAIT_MS", "FAILOVER_LEVEL", "routes: HOLD_MS"],
   "for missing followers": ["FOLLOWERS_WAIT_MS"],
-  "cache misses of a read": ["MAX_FOLLOWER_MISSES"],
-  "in flight, per connection": ["send-window: MAX_IN_FLIGHT", "REQUEST_WINDOW_BYTES", "REPLY_WINDOW_BYTES"],
 
   // Time of each table
   "Tables *compete*": ["CONTENDED_MS"],
-  "a table's commands in one": [
-    "TABLE_TURN_MS",
-    weightOf("Low") / weightOf("Normal"),
-    weightOf("High") / weightOf("Normal"),
-    "WORK_KINDS.command.sliceMs",
-  ],
-  "an EXEC in one piece": ["CONTENDED_STEP_MS"],
-  "one step that": ["table-shares: MAX_LEAD_MS"],
-  "background work count too": ["OWED_FACTOR"],
-  "one connection gets at most": ["WORK_KINDS.command.sliceMs", "TURN_OUTPUT_BYTES"],
+  "have had their share": ["table-shares: MAX_LEAD_MS"],
 
   // Tracking and diagnostics
   "`tracking-table-max-keys`": [
@@ -140,7 +125,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   ],
   "LATENCY samples": ["latency-events: MAX_SAMPLES"],
   "error names": ["MAX_ERROR_NAMES"],
-  "`metricsTables`": [nodeOptions.metricsTables.default],
 
   // Pub/sub
   "A subscription counts as": ["SUBSCRIPTION_BYTES"],
@@ -165,12 +149,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "matching one message": ["publisher: MAX_MATCH_STEPS"],
   "that wait for delivery": ["outbox: MAX_WAITING_BYTES"],
   "keyspace events of one": ["table-run: MAX_EVENTS"],
-  "unacknowledged messages": [
-    "outbound-peer: WINDOW_BYTES",
-    "remote-delivery: MAX_QUEUED_BYTES",
-    "UNWAITED_BYTES",
-    "MAX_UNCONFIRMED_BYTES",
-  ],
+  "queued for another node": ["remote-delivery: MAX_QUEUED_BYTES", "MAX_UNCONFIRMED_BYTES"],
 
   // Scripts
   "a script without a pause": ["SHORT_RUN_MS", "WORK_KINDS.script.sliceMs", "CONTENDED_STEP_MS", "CONTENDED_SLICE_MS"],
@@ -186,13 +165,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "size of one script": ["scripts/limits: MAX_SOURCE_BYTES", "scripts/limits: MAX_LIBRARY_BYTES"],
   "functions of a library": ["MAX_FUNCTIONS", "registration: MAX_TEXT_BYTES"],
   "cached scripts": ["scripts/limits: {Math.min(# * MIB, commandLimit.bytes)} * MIB", "SCRIPT_BYTES"],
-  "have not confirmed": ["sharing-queue: WINDOW_BYTES"],
-  "cached Lua states": [
-    "MAX_SANDBOXES",
-    "scripts/limits: 1 / {memory.maxReplyBytes) / #}",
-    "scripts/limits: {Math.min(# * MIB, memory.maxReplyBytes)} * MIB / {memory.maxReplyBytes) / #}",
-    "sandboxes: IDLE_MS",
-  ],
   "`redis.log`": ["MAX_LOG_LINES_A_SECOND", "redis-library: MAX_LOG_BYTES"],
 
   // Single commands
@@ -216,15 +188,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "json/limits: MAX_NUMBER_BYTES",
     "JSON_CORRECTIONS_LEVEL",
   ],
-  "a [JSON path]": [
-    "parse-path: MAX_PATH_BYTES",
-    "parse-path: MAX_STEPS",
-    "MAX_OPERANDS",
-    "parse-path: MAX_NESTING",
-    "regex-syntax: MAX_PATTERN_BYTES",
-  ],
   "matches and work": ["meter: MAX_MATCHES", "BASE_WORK", "WORK_PER_BYTE", "MAX_WORK"],
-  "work of [all paths]": ["meter: MAX_WORK", "WORK_PER_DOCUMENT_BYTE"],
   "JSON text that": ["MAX_REPLY_TEXT_BYTES"],
   "arguments of JSON.GET": ["json-get: MAX_PATHS", "meter: MAX_MATCHES", "MAX_LAYOUT_BYTES"],
   "scans in its matches": ["json/limits: MAX_SCANNED_BYTES"],
@@ -244,8 +208,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "scan-cursors: ROOM_BYTES.open / PLACE_BYTES",
     "scan-cursors: PLACE_BYTES",
   ],
-  "used positions": ["scan-cursors: ROOM_BYTES.used"],
-  "restarts of one SCAN": ["scan-cursors: MAX_RESTARTS"],
 
   // Memory
   "| `cacheBytes` |": ["DEFAULT_CACHE_BYTES", "DEFAULT_LIMIT_BYTES"],
@@ -264,13 +226,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "MAX_WRITE_DELAY_MS",
     "SPARED_SHARE",
   ],
-  "dirty records and pages": ["ENTRY_LIMIT.least", "ENTRY_LIMIT.bytesPerEntry"],
-  "age of a slot's": [
-    "engine-options: {tickMs: #} * {ageTicks: #}",
-    "flusher: BUSY.fromDirtyBytes",
-    "flusher: {tickMs: #} * {ageTicks: #} * BUSY.ageFactor",
-    "flusher: BUSY.maxChangedBytes",
-  ],
 
   // Disk
   "`diskWatermarkBytes`": ["room: {Math.max(# * MIB, diskBytes} * MIB", "WATERMARK_SHARE"],
@@ -284,7 +239,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "into steps of about": ["stepped-command: STEP_MS"],
   "long commands at once": ["long-runs: MAX_RUNNING", "long-runs: MAX_RUNNING_WITH_GUESTS - MAX_RUNNING"],
   "in which none found memory": ["long-runs: ROOM_WAIT_MS"],
-  "it pauses after each step": ["MAX_PAUSED_MS"],
 
   // Reads from a snapshot
   "read a snapshot of their key": ["reply-part: LIMITS.short.bytes", "reply-part: LIMITS.short.count"],
@@ -298,22 +252,14 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "base/steps: SHORT_PAUSES * PAUSE_BYTES",
   ],
   "it runs without pauses": ["stepped-run: MAX_RESTARTS"],
-  "A long command keeps its work": ["MAX_UNSERVED_MS"],
 
   // When a client times out
   "is *abandoned*": ["abandoned-calls: GIVE_UP_MS"],
   "abandoned writes": ["MAX_ABANDONED"],
-  "repeats keep coming": ["MAX_SHARED_WAIT_MS"],
   "are not shared": ["slot-call: LARGE_BYTES"],
-
-  // Work in the background
-  "trimming that keeps": ["1 / REBUILD_MIN_RATIO", "REBUILD_MIN_BYTES"],
 
   // Time for background work
   "All background work of a node": ["time-account: TICK_MS"],
-  "does not suffice": ["HIGH_WEIGHT / (HIGH_WEIGHT + 1)"],
-  "all low-priority work": ["time-account: 1 / {fromMs + # * elapsedMs}"],
-  "So that followers keep up": ["REPLAY_ALLOWANCE.factor", "REPLAY_ALLOWANCE.mostMs"],
 
   // Commands that block the node
   "trimming stops at": ["stream-trimming: DEFAULT_LIMIT"],
@@ -323,29 +269,11 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "keeps its peer links": ["busy-peers: MAX_STALL_MS"],
 
   // Between nodes
-  "silence on a link": ["DEFAULT_LINK_LIMITS.maxSilentIntervals * DEFAULT_LINK_LIMITS.pingIntervalMs"],
-  "frame; message": ["MAX_FRAME_PAYLOAD_BYTES", "frame: MAX_MESSAGE_BYTES"],
-  "send queues": [
-    "DEFAULT_LINK_LIMITS.maxQueuedBytes",
-    "DEFAULT_LINK_LIMITS.maxLargeQueuedBytes",
-    "DEFAULT_LINK_LIMITS.maxBulkQueuedBytes",
-  ],
-  "the peer has not read": ["DEFAULT_LINK_LIMITS.windowBytes"],
-  "unauthenticated connections": ["peer-server: MAX_LINKS", "MAX_UNPROVED"],
-  "in flight to one peer": [
-    "forward-room: MAX_IN_FLIGHT",
-    "forward-room: MAX_SMALL_BYTES",
-    "forward-room: MAX_LARGE_BYTES",
-    "slot-call: LARGE_BYTES",
-  ],
-  "that wait at the leader": ["MAX_OPEN_BYTES", "MAX_OPEN_CALLS"],
   "watches of one link": ["MAX_WATCHES", "MAX_WATCHED_BYTES"],
   "binlog that an EXEC checks": ["watch-marks: MAX_SCAN_BYTES", "watch-marks: ARGUMENT_BYTES", MEASURED],
-  "empty XREADGROUP polls": ["MAX_POLL_BYTES"],
   "at once to followers": ["leader: MAX_SNAPSHOTS"],
   "at once for moves": ["LARGE_SLOT_BYTES", "leader: MAX_SNAPSHOTS"],
   "the target of a move leaves": ["COPY_MARGIN_BYTES", "room: RESERVE_SHARE"],
-  "snapshot data in flight": ["sender: WINDOW_BYTES"],
   "`copyLogBytes`": [nodeOptions.copyLogBytes.default],
 
   // The size of a cluster
@@ -354,9 +282,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "`spec.nodes.replicas` is refused": ["MAX_LOCAL_NODES", "schemas: MAX_NODES"],
 
   // Managers
-  "body of one API request": ["body-reader: MAX_BODY_BYTES", "body-reader: MAX_HELD_BYTES", "SMALL_RESERVE_BYTES"],
-  "API connections": ["api/server: MAX_CONNECTIONS", "api/server: REQUEST_TIMEOUT_MS"],
-  "to the HTTP port": ["admin-http: MAX_CONNECTIONS", "admin-http: REQUEST_TIMEOUT_MS"],
   "slot replicas on one node": ["MAX_REPLICAS_OF_NODE"],
   "topology that a node reports": ["body-reader: MAX_BODY_BYTES", MEASURED, "REDIS_SLOT_COUNT"],
   "tables; replicas": ["schemas: MAX_TABLES", "assignment-codec: MAX_REPLICAS"],
