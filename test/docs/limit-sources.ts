@@ -188,7 +188,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "json/limits: MAX_NUMBER_BYTES",
     "JSON_CORRECTIONS_LEVEL",
   ],
-  "matches and work": ["meter: MAX_MATCHES", "BASE_WORK", "WORK_PER_BYTE", "MAX_WORK"],
   "JSON text that": ["MAX_REPLY_TEXT_BYTES"],
   "arguments of JSON.GET": ["json-get: MAX_PATHS", "meter: MAX_MATCHES", "MAX_LAYOUT_BYTES"],
   "scans in its matches": ["json/limits: MAX_SCANNED_BYTES"],
