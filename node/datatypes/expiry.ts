@@ -9,7 +9,7 @@
 const MAX_INT64 = 2n ** 63n - 1n;
 const MIN_INT64 = -(2n ** 63n);
 const MAX_MS = BigInt(Number.MAX_SAFE_INTEGER);
-/** Below this, all arithmetic is exact in doubles. */
+/** A time argument smaller than this can be converted to milliseconds exactly with doubles, and so needs no bigint. */
 const SMALL = 2 ** 42;
 
 /** The unit and the origin of a command's time argument. */
@@ -61,7 +61,10 @@ export interface ExpireCondition {
   readonly lt: boolean;
 }
 
-/** Whether a key that expires at `currentMs` (0: never) may get the expiry `wantedMs`. "Never" counts as later than all. */
+/**
+ * Whether the options NX, XX, GT and LT allow changing a key's expiry from `currentMs` to `wantedMs`.
+ * A `currentMs` of 0 means no expiry, which GT and LT treat as infinitely late.
+ */
 export function mayExpireAt(condition: ExpireCondition, currentMs: number, wantedMs: number): boolean {
   if (condition.nx && currentMs !== 0) return false;
   if (condition.xx && currentMs === 0) return false;

@@ -1,10 +1,12 @@
 /**
- * Glob patterns as Redis matches them (KEYS, SCAN MATCH, CONFIG GET), on bytes:
- * `*` any run, `?` any byte, `[abc]`, `[^a-z]` a byte of a class, `\x` the byte x. A class without its `]` ends with
- * the pattern; a `\` at the end stands for itself. As in Redis, the empty text matches the empty pattern only.
+ * Matches glob patterns on bytes, as Redis does for KEYS, SCAN MATCH and CONFIG GET:
+ * - `*` matches any number of bytes, and `?` matches one byte.
+ * - `[abc]` and `[^a-z]` match one byte of a class. If the `]` is missing, the class extends to the end of the pattern.
+ * - `\x` matches x. A `\` at the end of the pattern matches itself.
+ * - The empty text matches only the empty pattern.
  *
- * Every element but `*` takes exactly one byte, so it is enough to go back to the last `*`: the time is bounded by
- * pattern length × text length, where a recursive matcher takes exponential time for `a*a*a*…b`.
+ * Everything except `*` matches exactly one byte, so the matcher needs to backtrack only to the last `*`.
+ * The time is thus at most pattern length × text length. A recursive matcher would take exponential time for `a*a*a*…b`.
  */
 
 const STAR = 42;
@@ -69,7 +71,10 @@ export function matchesAll(pattern: ByteRange): boolean {
 /** The bytes with which all matches of a pattern begin. */
 export interface LiteralPrefix {
   readonly prefix: Buffer;
-  /** What may follow the prefix in a match. For `something`, the caller must check each candidate with `matchesGlob`. */
+  /**
+   * What the pattern allows after the prefix: `nothing` for `abc`, `anything` for `abc*`, and `something` for `abc?d`.
+   * For `something`, the caller must check each candidate with `matchesGlob`.
+   */
   readonly rest: "nothing" | "anything" | "something";
 }
 

@@ -22,7 +22,7 @@ const INFINITE = /^([+-]?)inf(?:inity)?$/i;
 
 export interface LongDouble {
   readonly mantissa: bigint;
-  /** Infinity for an infinite value. */
+  /** The number's value is `mantissa * 2 ** exponent`. For an infinite number, `exponent` is Infinity. */
   readonly exponent: number;
 }
 

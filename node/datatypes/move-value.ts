@@ -16,8 +16,8 @@ import { Scratch } from "./scratch.ts";
 const DESCRIPTOR_KIND_OFFSET = 7;
 
 /**
- * The class for each kind of tree. Copying uses these existing classes, because a fifth class would make V8's inline caches
- * megamorphic in all tree code.
+ * The class with which each kind of tree is copied. A separate class for copying would slow down all tree code:
+ * it would be the fifth tree class, and V8's inline caches become megamorphic beyond four.
  */
 const TREE_CLASSES = { [KEYED]: KeyedTree, [LIST]: ListTree, [BYTES]: ByteTree };
 

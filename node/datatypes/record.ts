@@ -3,12 +3,12 @@
  * docs/formats/keys.md has the layout of the header and of the tree descriptors.
  *
  * Invariants
- * 1. A record counts as absent if its expiry, or its last field's expiry, is at or before `tx.nowMs`. The handle still knows
- *    the expired record's trees, so that overwriting or deleting it gives them to the collector.
- * 2. A handle serves one lookup at a time, and is reused. A command that needs several keys at once uses several handles.
- *    The payload is valid until the transaction ends or the record is written. A write makes the handle show the new payload.
+ * 1. A record counts as absent if, at `tx.nowMs`, the key has expired or all of its hash fields have.
+ *    The handle still remembers the record's trees, so that they are freed when the key is overwritten or deleted.
+ * 2. A handle is reused, and refers to one key at a time. A command that needs several keys at once uses several handles.
+ *    The payload is valid until the transaction ends or the record is written. After a write, the handle has the new payload.
  * 3. Between lookups, a handle may keep a small buffer alive, but never the buffer of a huge command.
- * 4. Bytes that were passed to the transaction are never changed later. Headers are constants or newly allocated.
+ * 4. Bytes that were passed to the transaction are never changed later. So each header is a constant or is newly allocated.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -51,13 +51,16 @@ const NO_BYTES = Buffer.alloc(0);
  */
 export const lookups = { found: 0, absent: 0, expiredMs: 0 };
 
-/** Records that a lookup found a key or field expired. The command's reply may therefore reveal that this time has passed. */
+/**
+ * Records in `lookups.expiredMs` that the current command found a key or field expired.
+ * Its reply can then show the client that the clock has passed `expireAtMs`.
+ */
 export function noteExpired(expireAtMs: number): void {
   if (expireAtMs > lookups.expiredMs) lookups.expiredMs = expireAtMs;
 }
 
 export class LiveRecord {
-  /** The key looked up last, for the transaction: `key.buf[key.start, key.end)`. */
+  /** The key of the last lookup, in `key.buf[key.start, key.end)`. `write` and `delete` apply to this key. */
   readonly key: { buf: Buffer; start: number; end: number } = { buf: NO_BYTES, start: 0, end: 0 };
   readonly #view = new View();
   #isStored = false;
@@ -162,7 +165,7 @@ export class LiveRecord {
     return true;
   }
 
-  /** Takes the first and the last field expiry from the header at `buf[start]`. */
+  /** Reads the earliest and the latest expiry of a hash's fields from the record header at `buf[start]` into this object. */
   takeFieldExpiries(buf: Buffer, start: number): void {
     this.firstFieldExpiryMs = firstFieldExpiryMs(buf, start);
     this.lastFieldExpiryMs = lastFieldExpiryMs(buf, start);
@@ -234,7 +237,7 @@ export class LiveRecord {
     this.#forget();
   }
 
-  /** Gives the stored record's trees to the collector, even if it has expired. A second call does nothing. */
+  /** Hands the stored record's trees to the garbage collector, even if the record has expired. A second call does nothing. */
   discardTrees(tx: Transaction): void {
     if (!this.#hasTrees) return;
     this.#hasTrees = false;

@@ -5,7 +5,7 @@
 
 import type { Prng } from "../base/prng.ts";
 
-/** If at least this fraction of the positions is requested, iterating over all is cheaper than keeping a Set of picks. */
+/** A sample of at least this fraction of all positions uses `sampleDense`, which is then cheaper than `sampleSparse`'s Set. */
 const DENSE_PART = 1 / 4;
 
 /** Returns `count` distinct random positions below `total`, in ascending order, at 8 bytes each. `count` must not exceed `total`. */
@@ -13,7 +13,10 @@ export function samplePositions(random: Prng, count: number, total: number): Flo
   return count >= total * DENSE_PART ? sampleDense(random, count, total) : sampleSparse(random, count, total);
 }
 
-/** Each position is taken with the chance (still wanted) / (still to come): D. Knuth, TAOCP 3.4.2, algorithm S. */
+/**
+ * Draws `count` distinct positions below `total` in one pass (D. Knuth, TAOCP 3.4.2, algorithm S).
+ * Each position is picked with the probability (picks still needed) / (positions left).
+ */
 function sampleDense(random: Prng, count: number, total: number): Float64Array {
   const positions = new Float64Array(count);
   let taken = 0;
@@ -23,7 +26,10 @@ function sampleDense(random: Prng, count: number, total: number): Float64Array {
   return positions;
 }
 
-/** For each of the last `count` positions p: a draw from [0, p], or p itself if that was drawn before (R. Floyd). */
+/**
+ * Draws `count` distinct positions below `total` with R. Floyd's sampling algorithm, and sorts them.
+ * For each `last`, it draws a position from [0, last]. If that position is already taken, it takes `last` instead.
+ */
 function sampleSparse(random: Prng, count: number, total: number): Float64Array {
   const picked = new Set<number>();
   for (let last = total - count; last < total; last++) {

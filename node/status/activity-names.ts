@@ -7,7 +7,7 @@ import type { RunningCommand } from "../meta/reports/node-busy.ts";
 export class ActivityNames {
   readonly #names = new Map<number, string>();
 
-  /** @param commands the names of all data commands, as in their rows. */
+  /** @param commands The names of all data commands in lower case. A subcommand follows a `|`, as in `xinfo|stream`. */
   constructor(commands: readonly string[]) {
     for (const name of [...commands, "exec"]) {
       const code = activityCodeOf(name);

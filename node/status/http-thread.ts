@@ -1,8 +1,7 @@
 /**
- * Serves a node's HTTP port from its own thread (http-worker.ts), so that the managers and the kubelet can distinguish a busy
- * node from a dead one.
- * The cost for commands is negligible. The main thread only stores the time ten times a second, and marks each command and log
- * write.
+ * Serves a node's HTTP port from a separate thread (http-worker.ts), which answers even while the main thread is blocked.
+ * The managers and the kubelet can thus distinguish a busy node from a dead one.
+ * The main thread's overhead is negligible: it writes to shared memory ten times a second, and for each command and log write.
  */
 
 import { extname } from "node:path";
@@ -34,7 +33,7 @@ const HEAP_LIMITS = { maxYoungGenerationSizeMb: 1, maxOldGenerationSizeMb: 48 };
 export class HttpThread implements Service {
   /** Samples of the event loop's delay: how late the BEAT_MS timer fired each time. */
   readonly delays = new DurationHistogram();
-  /** The data plane writes here which command it executes. */
+  /** Shared memory in which the data plane records the running command, so that the HTTP thread can report it. */
   readonly activity = new Activity();
   #options: AdminHttpOptions;
   readonly #deps: HttpThreadDeps;
@@ -93,8 +92,8 @@ export class HttpThread implements Service {
       workerData,
       resourceLimits: HEAP_LIMITS,
       execArgv: [],
-      // Do not pipe the worker's output. Node would open the process's standard streams for that, and the logger writes to them
-      // directly.
+      // `true` keeps Node.js from piping the worker's output to `process.stdout` and `process.stderr`.
+      // Those streams should stay unopened, because the logger writes to their file descriptors directly.
       stdout: true,
       stderr: true,
     });

@@ -21,7 +21,7 @@ export interface WorkerSetup {
   readonly contentType: string;
 }
 
-/** The thread's first message. All later ones are questions. */
+/** The HTTP thread's first message to the main thread: its port, or why it cannot listen. Each later message is a `Question`. */
 export type Listening = { readonly port: number } | { readonly fault: string };
 export type Question = "metrics" | "unready";
 
@@ -39,7 +39,10 @@ const HANGING_MS = 30_000;
  */
 const PATIENCE_MS: Readonly<Record<Question, number>> = { metrics: HANGING_MS, unready: 500 };
 const BUSY = "the node's event loop is blocked";
-/** The most requests that may wait for the main thread. A client can pipeline requests, and this thread's heap is small. */
+/**
+ * The most HTTP requests that may wait for the main thread. Without a limit, pipelined requests could fill this thread's small
+ * heap.
+ */
 const MAX_WAITING = 256;
 
 const { options, node, memory, activityMemory, commandNames, contentType } = workerData as WorkerSetup;
@@ -48,7 +51,7 @@ const clock = new SystemClock();
 const signs = new VitalSigns(memory);
 const activity = new Activity(activityMemory);
 const names = new ActivityNames(commandNames);
-/** The unanswered questions to the main thread. Concurrent requests of the same kind share one. */
+/** The pending requests to the main thread, by kind. Concurrent HTTP requests of the same kind wait for the same answer. */
 const asked = new Map<Question, PromiseWithResolvers<string>>();
 let waitingCount = 0;
 

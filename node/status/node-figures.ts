@@ -9,7 +9,7 @@ import { NO_STATISTICS, type StoreStatistics } from "../engine/store/statistics.
 import { Census, SlotCensus, type SlotCensusDeps } from "../member/slot-census.ts";
 import type { TableSample, TableSeries } from "./table-series.ts";
 
-/** The longest that a scrape waits for the storage engine's statistics. Metrics matter most when the disk hangs. */
+/** The longest that a scrape waits for the storage engine's statistics. A hung disk must not block the other metrics. */
 export const STORE_WAIT_MS = 500;
 
 export interface NodeFiguresDeps extends Pick<SlotCensusDeps, "replication" | "topology"> {
@@ -25,7 +25,7 @@ export class NodeFigures {
   /** The storage engine's most recent statistics. */
   store: StoreStatistics = NO_STATISTICS;
   readonly series: TableSeries;
-  /** Provides the time slices for all the work of a scrape. */
+  /** Splits the work of a metrics scrape into time slices, so that commands can run in between. */
   readonly pace: Pace;
   readonly #deps: NodeFiguresDeps;
   readonly #slots: SlotCensus;
@@ -38,7 +38,7 @@ export class NodeFigures {
     this.#slots = new SlotCensus({ ...deps, replicas: deps.plane.replicas });
   }
 
-  /** Calls must not overlap. */
+  /** Updates the statistics of the storage engine, the slots and the tables. Await each call before making the next. */
   async refresh(): Promise<void> {
     await this.#readStore();
     this.census = await this.pace.finish(this.#slots.take());

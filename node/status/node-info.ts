@@ -130,9 +130,10 @@ function describeReplication({ plane, peering, topology }: NodeInfoSources): Inf
     const state = own.every(({ isInSync }) => isInSync) ? "online" : "wait_bgsave";
     const address = `ip=${node?.announceHost ?? "?"},port=${node?.announcePort ?? 0}`;
     const lagEntries = sumOfLags(own);
-    // `lag` is 0, because a linked follower has been heard from within the last second.
-    // A follower holds only some of the slots, so its `offset` is this node's offset minus its lag.
-    // Tools can then subtract the two as usual.
+    // Redis's `lag` is the seconds since the follower's last message.
+    // It is always 0, because a connected follower has been heard from within the last second.
+    // Tools compute the backlog as `master_repl_offset - offset`. The follower's own offset covers other slots and is not
+    // comparable, so report an `offset` that makes the difference equal `lagEntries`.
     followers.push(`${address},state=${state},offset=${offset - lagEntries},lag=0,lag_entries=${lagEntries}`);
   }
   return {

@@ -1,4 +1,7 @@
-/** The metrics of tables with a quota. A table has series only for the limits that it sets. It is never summed under `(other)`. */
+/**
+ * The metrics of tables with a quota. A table has series only for the limits that it sets.
+ * Unlike other per-table metrics, these always carry the table's own name, and are never summed under the label `(other)`.
+ */
 
 import type { Metrics } from "../base/metrics.ts";
 import type { LimitedTable } from "../quota/limited-table.ts";

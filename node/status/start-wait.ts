@@ -7,7 +7,7 @@ export class StartWait {
   #waitingFor: (() => string) | undefined = () => "its start";
   #countUnreplayed: (() => number) | undefined;
 
-  /** @param signal ends the start. */
+  /** @param signal Aborts the node's startup: `until` then throws `Stopping`. */
   constructor(signal: AbortSignal | undefined) {
     this.#signal = signal;
   }
@@ -24,8 +24,8 @@ export class StartWait {
   }
 
   /**
-   * Appends the replay's progress to every later `waitingFor` text. Replay can outlast recovery, because a replica with peers
-   * replays only once it has a role.
+   * From now on, appends the number of log entries left to replay to `waitingFor`, whatever the node is waiting for.
+   * The replay can continue in later phases of the startup, because a replica with peers replays only once it knows its role.
    */
   showReplay(countUnreplayed: () => number): void {
     this.#countUnreplayed = countUnreplayed;

@@ -1,9 +1,9 @@
 /**
- * What the metrics show of each table. Only `limit` tables get their own series, and the rest are added up under one name.
+ * Computes the per-table metrics. Only the top `limit` tables get their own series. The rest are summed in the series `(other)`.
  *
  * Invariants
- * 1. What a table has counted between two updates is added to exactly one series: its own if it is chosen, else the shared one.
- *    So no counter goes back when the choice changes, and the rates of all series add up to the node's.
+ * 1. At each update, the increase of a table's counters is added to exactly one series: either its own or `(other)`.
+ *    So no counter decreases when a table enters or leaves the top, and the rates of all series add up to the node's rate.
  * 2. A deleted table is forgotten at the next update.
  */
 
@@ -14,10 +14,13 @@ import { LedSlots } from "../member/slot-census.ts";
 import { KeyspaceCounts } from "../shard/keyspace-counts.ts";
 import { type RankedTable, rankTables } from "./core/table-ranking.ts";
 
-/** No table can have this name. */
+/** The metric label for the sum of all tables that have no series of their own. It is not a valid table name. */
 export const OTHER_TABLES = "(other)";
 export const STEP_TABLES = 128;
-/** Scrapes in quick succession must not make a few commands look like a high rate. */
+/**
+ * The ranking of tables treats the time between two scrapes as at least this long.
+ * Otherwise a few commands between two quick scrapes would look like a high rate.
+ */
 const LEAST_ROUND_MS = 10_000;
 const NO_DURATIONS: Durations = new DurationHistogram();
 
@@ -29,7 +32,7 @@ export interface TableSample {
   readonly name: string;
   readonly commands: CommandCounts;
   readonly keyspace: KeyspaceCounts;
-  /** Present for a consistent table. */
+  /** The table's commit latencies. Undefined unless it is a consistent table. */
   readonly commits: Durations | undefined;
   readonly led: LedSlots | undefined;
   readonly clientCount: number;
@@ -82,14 +85,14 @@ interface KnownTable extends RankedTable {
   /** The table's counters at the last update. `seenTotals` has the three totals that the ranking uses. */
   seen: Counters;
   seenTotals: readonly [commands: number, errors: number, busyMs: number];
-  /** The table's own row. It is created when the table is first chosen. */
+  /** The values of the table's own metric series. Undefined until the table first ranks among the top tables. */
   row: TableRow | undefined;
 }
 
 export class TableSeries {
-  /** The option `metricsTables`. */
+  /** The most tables that get their own metric series, from the option `metricsTables`. */
   limit: number;
-  /** The rows of the last update. The shared row comes last, if any table is in it. */
+  /** The metric rows from the last `update`, one for each top table. If there are more tables, a final row `(other)` sums them. */
   rows: readonly TableRow[] = [];
   aggregatedCount = 0;
   readonly #other = new TableRow(OTHER_TABLES);
@@ -100,7 +103,7 @@ export class TableSeries {
     this.limit = limit;
   }
 
-  /** Updates must not overlap. */
+  /** Ranks the tables by `samples`, and rebuilds `rows`. One update must finish before the next starts. */
   *update(samples: Iterable<TableSample>, nowMs: number): Steps {
     const known = new Map<string, KnownTable>();
     for (const sample of samples) {
@@ -127,7 +130,8 @@ export class TableSeries {
 
   #measure(sample: TableSample): KnownTable {
     const before = this.#known.get(sample.name);
-    // A table that was deleted and created again between two updates continues the series of its name.
+    // A different `commands` object means that the table is new, or was recreated since the last update.
+    // Its counters then start from zero. A recreated table keeps the score and the metric series of its predecessor.
     const table: KnownTable =
       before?.sample.commands === sample.commands
         ? before
@@ -151,9 +155,11 @@ export class TableSeries {
 }
 
 /**
- * Returns the minimum total of each ranking measure, in the order of `measures`.
- * The first three are per second: 100 commands, 10 errors and 100 ms of latency.
- * The rest are 1 MiB, 100 clients, a lag of 10 s, and a tenth of the thread's time.
+ * Returns a floor for the node-wide total of each measure, so that a tiny load on an idle node is not ranked as a large share.
+ * The floors, in the order of `measures`, are:
+ * - per elapsed second: 100 commands, 10 errors and 100 ms of latency
+ * - 1 MiB of data, 100 clients and a lag of 10 s
+ * - 10 % of the command thread's time.
  */
 function leastTotalsOf(elapsedMs: number): readonly number[] {
   const seconds = Math.max(LEAST_ROUND_MS, elapsedMs) / 1000;

@@ -4,7 +4,10 @@
  */
 
 export const BEAT_MS = 100;
-/** How long a long turn is still reported after its end, because it still explains the node's recent silence. */
+/**
+ * After a stall of the main thread has ended, `busyMs` keeps reporting it for this long.
+ * A probe that arrives just after the stall can then still see why the node was silent.
+ */
 const REMEMBERED_MS = 1000;
 
 const CELLS = {
@@ -56,9 +59,10 @@ export class VitalSigns {
     return Math.max(0, Math.floor(nowMs) - this.#read("beatMs") - BEAT_MS);
   }
 
-  /** Returns `turnMs`, or the duration of a longer turn that ended within REMEMBERED_MS. */
+  /** Returns how long the main thread has been blocked: in the current turn, or in a longer turn within the last REMEMBERED_MS. */
   busyMs(nowMs: number): number {
-    // The cells are read in the opposite order of their writing, so a turn that ends meanwhile is not missed.
+    // Read `beatMs` (in `turnMs`) before the last long turn, because the main thread writes them in the opposite order.
+    // A long turn that ends during this call then shows in at least one of the two readings.
     const turnMs = this.turnMs(nowMs);
     return nowMs - this.#read("longTurnEndMs") < REMEMBERED_MS ? Math.max(turnMs, this.#read("longTurnMs")) : turnMs;
   }

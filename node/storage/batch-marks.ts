@@ -1,16 +1,18 @@
 /**
- * Proves that a database has every batch that was synced to it. If its write-ahead log or manifest is missing or truncated,
- * either engine opens an older state without an error, which looks like the result of a crash.
+ * Detects whether a database has lost batches that were synced to it. If the write-ahead log or manifest is missing or truncated,
+ * both LevelDB and RocksDB silently open an older state, which looks like the result of a crash.
  *
- * Each synced batch replaces the mark of the batch before it with its own, and the file `LAST-BATCH` beside the engine's
- * files then gets its number (docs/formats/keys.md). Lost batches therefore leave a trace:
+ * Synced batches are numbered. Each writes a "mark", a database entry with its number, and deletes the previous mark.
+ * The first batch also writes an "origin" entry. After each batch, its number goes into the file `LAST-BATCH` in the database's
+ * directory (docs/formats/keys.md). So every loss leaves a trace:
  *
- *   the last ones      the mark is older than the file
+ *   lost batches       trace
+ *   the last ones      the mark's number is lower than that in LAST-BATCH
  *   some in between    an old mark is left beside the newest
- *   the first ones     the origin, which only the first batch writes, is missing
+ *   the first ones     the origin entry is missing
  *
  * LAST-BATCH is never synced, so it may lag behind the database, but is never ahead. If it is missing, nothing is checked.
- * Earlier releases change neither the marks nor the file.
+ * Releases without this check leave both the marks and the file untouched.
  *
  *   LAST-BATCH: the number in 16 digits, a space, and the CRC-32 of these digits in 8 hex digits
  */
@@ -24,12 +26,12 @@ import { damagedFileError } from "../engine/store/disk-store.ts";
 import type { Store, StoreBatch } from "../engine/store/store.ts";
 
 export const LAST_BATCH_FILE = "LAST-BATCH";
-/** The number of distinct keys that batch marks can have. */
+/** The most batch marks that a database can hold. A batch mark is an entry that records the number of a synced batch. */
 const MAX_MARKS = 2 ** 16;
 
 export class BatchMarks {
   readonly #path: string;
-  /** The marks that the database has, or may have because their write is in flight or has failed. */
+  /** The numbers of all batch marks that may be in the database. This includes batches that are in flight or have failed. */
   readonly #numbers: Set<number>;
   #last: number;
   #hasOrigin: boolean;
@@ -57,8 +59,8 @@ export class BatchMarks {
   }
 
   /**
-   * Adds a mark to `batch`, and calls `write`, which must write it atomically and sync it.
-   * Batches must be written in the order of these calls.
+   * Adds the next batch number to `batch` as a mark, and then calls the `write` callback.
+   * The callback must write the batch atomically and sync it. Batches must reach the database in the order of these calls.
    */
   async write(batch: StoreBatch, write: () => Promise<void>): Promise<void> {
     const replaced = [...this.#numbers];
@@ -76,7 +78,8 @@ export class BatchMarks {
       // Overwrite the file in place, so that the write needs no free space and a kill cannot leave the file empty.
       writeFileSync(this.#path, encodeLastBatch(number), { flag: existsSync(this.#path) ? "r+" : "w" });
     } catch {
-      // The disk is full. The file keeps an older number, which only weakens the check.
+      // Ignore a failed write, as on a full disk. LAST-BATCH keeps an older number, so a loss of later batches could go
+      // unnoticed.
     }
   }
 }

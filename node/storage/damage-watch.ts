@@ -1,14 +1,15 @@
 /**
  * Handles damage that a running node finds in its database or binlog.
- * If other replicas can replace all its data, the node shuts down cleanly and hands over its slots.
- * program/run-node.ts then has it refilled. Otherwise the node keeps serving the readable data.
+ * - If all its slots have other replicas, the node hands over its slots and shuts down cleanly.
+ *   program/run-node.ts then has the data copied back from those replicas.
+ * - Otherwise the node keeps serving the data that is still readable.
  */
 
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { isStoreDamage } from "../engine/store/store.ts";
 
-/** The code of the error that a node stops with in order to be refilled. */
+/** The error code with which a node stops after finding damaged data, so that its slots can be copied from other replicas. */
 export const DAMAGE_FOUND = "DamageFound";
 
 export interface DamageWatchDeps {

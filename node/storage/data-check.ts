@@ -22,9 +22,9 @@ import { isStoreDamage } from "../engine/store/store.ts";
 import type { StorageEngine } from "../meta/storage-engine.ts";
 
 const DATA_CHECK_FILE = "data-check.json";
-/** 32 MiB a second, which is 19 TB a week. */
+/** The highest rate at which the check reads: 32 MiB a second, or about 20 TB a week. */
 const MAX_BYTES_PER_MS = (32 * 1024 * 1024) / 1000;
-/** A pass is paced to take this share of the period, which leaves time for the database to grow meanwhile. */
+/** A pass of the check aims to finish within this fraction of `periodMs`. The rest is slack, in case the database grows. */
 const PACE = 0.5;
 /**
  * The longest pause between two steps. With longer pauses, a small database would be read a few blocks at a time, and stay half
@@ -41,15 +41,15 @@ export interface DataCheckDeps {
   readonly engine: () => StorageEngine;
   readonly segments: () => readonly Segment[];
   /**
-   * Returns the time account for checking binlog segments, and is called only if there are any.
-   * The database is checked on other threads.
+   * Returns the time account that paces the check of binlog segments on the command thread. Called only if segments exist.
+   * The check of the database needs no account, because it runs on other threads.
    */
   readonly account: () => TimeAccount;
   readonly onDamage: (error: unknown) => void;
 }
 
 interface Progress {
-  /** The engine that `position` belongs to. The other engine cannot use that position. */
+  /** The storage engine that returned `position`. After a conversion to the other engine, that position is invalid. */
   readonly engine?: StorageEngine;
   /** When the last pass began and when the last complete one ended, in ms since 1970. */
   readonly startedMs: number;
@@ -100,7 +100,7 @@ export class DataCheck implements Service {
       } catch (error) {
         if (isStoreDamage(error) || codeOf(error) === "BinlogCorrupt" || codeOf(error) === "EIO")
           return onDamage(error);
-        // Other errors are retried. For example, reads fail while the database is being reopened.
+        // This error does not indicate damage, so the check is retried. For example, reads fail while the database is reopened.
         if (!this.#stopping.signal.aborted) log.warn({ error }, "the data check was interrupted, and will continue");
       }
     }
@@ -140,7 +140,7 @@ export class DataCheck implements Service {
       const isValid = Number.isFinite(startedMs) && Number.isFinite(finishedMs) && /^[0-9a-f]*$/.test(position ?? "");
       if (isValid && engine === this.#deps.engine()) return { engine, startedMs, finishedMs, position };
     } catch {
-      // The file is missing, or a crash has truncated it.
+      // The file is missing, or a crash has truncated it. The check then starts a new pass.
     }
     return this.#progress;
   }

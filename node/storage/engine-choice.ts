@@ -8,7 +8,7 @@ import type { StorageEngine } from "../meta/storage-engine.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 import { type ConversionDeps, convertDatabase, refuseForRoom } from "./conversion.ts";
 
-/** From this feature level on, no node of the cluster can go back to a release that lacks RocksDB. */
+/** The feature level that RocksDB requires. Below it, a node might still be rolled back to a release that cannot read RocksDB. */
 const ROCKSDB_LEVEL = 3;
 const NAMED: Readonly<Record<NodeOptions["engine"], StorageEngine | undefined>> = {
   auto: undefined,
@@ -20,7 +20,7 @@ export interface EngineChoiceDeps extends Omit<ConversionDeps, "onProgress"> {
   readonly log: Logger;
   /** The cluster's feature level, as far as the node knows it. */
   readonly level: () => number;
-  /** @throws OperatingError `EngineUnavailable`. */
+  /** Replaces the function that loads the RocksDB addon. @throws OperatingError `EngineUnavailable` if the addon cannot be loaded. */
   readonly loadRocksDb?: () => unknown;
 }
 
@@ -37,15 +37,16 @@ export class EngineChoice {
     this.#deps = deps;
   }
 
-  /** Whether an empty LevelDB database may yet become RocksDB. */
+  /** Whether the engine is LevelDB although the options do not demand it. Such a database may switch to RocksDB while it is empty. */
   get mayChange(): boolean {
     return this.#named !== "LevelDB" && this.#deps.directory.identity.engine === "LevelDB";
   }
 
   /**
-   * Gives a new directory its engine, or converts the database to the engine that was asked for. If that is not possible,
-   * the database stays as it is, and `blocker` says why.
-   * @throws OperatingError `EngineUnavailable` if RocksDB was asked for by name, and `Stopping`.
+   * Chooses the engine for a new data directory, or converts an existing database to the engine that the options name.
+   * If the conversion is not possible, the database stays as it is, and `blocker` holds the reason.
+   * @throws OperatingError `EngineUnavailable` if the options name RocksDB and it cannot be loaded.
+   * @throws OperatingError `Stopping` if the node is stopped during the conversion.
    */
   async atStart(): Promise<void> {
     const { directory } = this.#deps;
@@ -78,7 +79,8 @@ export class EngineChoice {
   #chooseForNew(): StorageEngine {
     if (this.#named === "LevelDB") return "LevelDB";
     try {
-      // Load the addon even below ROCKSDB_LEVEL, so that the first write need not wait for the load.
+      // Load the RocksDB addon even while the feature level is too low for it.
+      // The empty database may still switch to RocksDB, and its first write should not have to wait for the addon to load.
       this.#loadRocksDb();
     } catch (error) {
       if (this.#hasLevel) this.#block(messageOf(error));

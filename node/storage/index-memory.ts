@@ -1,9 +1,9 @@
 /**
- * Keeps the indexes and filters of RocksDB's open files within the node's memory. They are not part of any cache.
- * The record cache shrinks to make room for them. The admission of large commands counts them too, because it measures the whole
- * process.
- * When they near their limit (limits/index-limit.ts), the database is reopened with settings that save memory
- * (engine/rocksdb/tuning.ts).
+ * Keeps the indexes and Bloom filters of RocksDB's open SST files from exhausting the node's memory. No cache limits their size.
+ * - As they grow, the record cache is shrunk to make room.
+ * - Near their limit (limits/index-limit.ts), the database is reopened with settings that save memory (engine/rocksdb/tuning.ts).
+ *
+ * The memory check for large commands needs no adjustment, because it measures the whole process.
  */
 
 import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
@@ -16,8 +16,8 @@ import { type IndexReport, isIndexMemoryLow } from "../meta/reports/index-report
 
 const MEASURE_EVERY_MS = 2000;
 /**
- * The limit on concurrent reads while not all SST files can stay open.
- * Each read of a closed file loads that file's index into memory, and is bound by the CPU and not the disk.
+ * The limit on concurrent reads when the database has more SST files than it can keep open.
+ * Reading a closed file loads its index into memory. That work is CPU-bound, so more concurrency would not help.
  */
 const READS_OF_CLOSED_FILES = 4;
 
@@ -30,14 +30,14 @@ const WARNINGS = {
 };
 
 export interface IndexMemoryOptions extends Pick<NodeLimits, "memory" | "ioThreads"> {
-  /** The option cacheBytes, or 0. */
+  /** The cache size that the user has set with the option `cacheBytes`, or 0 if it is not set. */
   readonly chosenCacheBytes: number;
 }
 
 export interface IndexMemoryDeps {
   readonly clock: Clock;
   readonly log: Pick<Logger, "warn">;
-  /** Undefined unless the engine is RocksDB. */
+  /** Measures the memory that the SST files' indexes and filters use. Returns undefined unless the engine is RocksDB. */
   readonly indexUse: () => Promise<IndexUse> | undefined;
   readonly limitCache: (sizeBytes: number) => void;
   /** Limits the reads that run at once. */
@@ -46,7 +46,7 @@ export interface IndexMemoryDeps {
 }
 
 export class IndexMemory implements Service {
-  /** Undefined unless the engine is RocksDB. */
+  /** The memory that the indexes need, and their limit, as last measured. Undefined unless the engine is RocksDB. */
   report: IndexReport | undefined;
   readonly #options: IndexMemoryOptions;
   readonly #deps: IndexMemoryDeps;
@@ -69,7 +69,7 @@ export class IndexMemory implements Service {
   }
 
   async #measure(): Promise<void> {
-    // Skip this measurement after an error. The database is closed for a while after a full disk.
+    // Skip this measurement if it fails. That is expected while the database is closed to recover from a full disk.
     const use = await this.#deps.indexUse()?.catch(() => undefined);
     if (use === undefined) return;
     const { memory, chosenCacheBytes, ioThreads } = this.#options;

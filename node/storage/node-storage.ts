@@ -1,8 +1,8 @@
 /**
- * A node's database, and what looks after its files: the choice of the engine, the background check, memory and disk space.
+ * Owns a node's database and its maintenance: choosing the engine, checking for damage, and managing index memory and disk space.
  *
- *   await storage.prepare()                        converts the database, if that was asked for
- *   const plane = new DataPlane(…, storage.store)  opens it
+ *   await storage.prepare()                        converts the database, if the options name another engine
+ *   const plane = new DataPlane(…, storage.store)  opens the database
  *   for (const part of storage.services(plane)) await part.start()
  */
 
@@ -104,7 +104,7 @@ export class NodeStorage {
     return this.#store;
   }
 
-  /** Undefined until the engine is chosen. */
+  /** The status of the node's storage, or undefined until the engine is chosen. */
   get report(): StorageReport | undefined {
     const { engine } = this.#deps.directory.identity;
     const indexes = this.#indexes?.report;
@@ -127,13 +127,13 @@ export class NodeStorage {
 
   async prepare(): Promise<void> {
     await this.#choice.atStart();
-    // Measure the data's size now only if the disk is nearly full, because that size then decides whether the first write is
-    // accepted. Otherwise the startup need not wait for a walk over all files.
+    // Measuring the data directory visits every file, so the startup waits for it only if the disk is nearly full.
+    // In that case, the size is needed to decide whether the first write can be accepted.
     const { availableBytes, sizeBytes } = measureFileSystem(this.#deps.directory.path);
     if (availableBytes < 2 * WATERMARK_SHARE * sizeBytes) await this.#disk.measure();
   }
 
-  /** The services that run beside a started data plane, in the order of their start. */
+  /** Creates the storage's background services, and returns them in starting order. The data plane must be started before them. */
   services(plane: DataPlane): readonly Service[] {
     const { directory, clock, log } = this.#deps;
     const { store } = this;

@@ -49,7 +49,10 @@ class EarlyBatch extends PackedBatch {}
 export class NodeStore implements DiskStore {
   readonly #deps: NodeStoreDeps;
   #disk: DiskStore | undefined;
-  /** The batch marks. They are read when the database is first opened, and kept across reopenings. */
+  /**
+   * Numbers the synced batches, so that lost batches are detected. Created at the first `open`, and kept when the database
+   * reopens.
+   */
   #marks: BatchMarks | undefined;
   /** Answers reads until the engine is chosen. */
   #empty: EmptyStore | undefined;

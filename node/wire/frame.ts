@@ -16,11 +16,11 @@ export const FRAME_HEADER_BYTES = 16;
 export const MAX_FRAME_PAYLOAD_BYTES = 1024 * 1024;
 /** The longest message after reassembly. It exceeds Redis's largest value (512 MiB), and still fits a Buffer. */
 export const MAX_MESSAGE_BYTES = 1024 * 1024 * 1024;
-/** The most partly received messages on one link. A sender has at most one in progress per queue, so a few are normal. */
+/** The limit on incomplete multi-frame messages on one link. A correct peer has only a few, one for each of its send queues. */
 const MAX_OPEN_MESSAGES = 64;
 /**
- * The most parts of incomplete messages that one link buffers, because each costs an object.
- * That allows 1 GiB in parts of 16 KiB.
+ * The limit on buffered parts of incomplete messages on one link. A byte limit is not enough, because even an empty part costs an
+ * object. This count still allows a message of 1 GiB in parts of 16 KiB.
  */
 const MAX_OPEN_PARTS = 65_536;
 
@@ -105,12 +105,12 @@ export class FrameWriter extends ByteWriter {
     return pieces;
   }
 
-  /** Starts over in the same buffer. */
+  /** Discards the written frames, and keeps the buffer for reuse. */
   clear(): void {
     this.length = 0;
   }
 
-  /** Continues in `other` or in a new buffer. The old buffer is no longer written to, so the socket can keep it. */
+  /** Switches to an empty buffer: `other`, or a new one. The old buffer is left untouched, so the socket can finish sending it. */
   replace(other?: Buffer): void {
     this.buf = other ?? Buffer.allocUnsafeSlow(INITIAL_BYTES);
     this.length = 0;
@@ -152,7 +152,7 @@ export class FrameReader implements ReceivedMessage {
   end = 0;
   pieces: readonly Buffer[] | undefined;
 
-  /** The longest payload that is accepted. It is lowered during the handshake, which also forbids multi-frame messages. */
+  /** The longest frame payload that is accepted. It is lower during the handshake, when multi-frame messages are refused too. */
   maxPayloadBytes: number = MAX_FRAME_PAYLOAD_BYTES;
 
   #chunk: Buffer = Buffer.alloc(0);
@@ -267,7 +267,7 @@ export class FrameReader implements ReceivedMessage {
     }
     const size = this.end - this.start;
     const part = this.buf.subarray(this.start, this.end);
-    // Copy a small part, so that it does not keep its whole chunk in memory.
+    // Copy a part that fills less than half of the receive buffer. A subarray would keep the whole buffer in memory.
     open.parts.push(2 * size < this.buf.length ? Buffer.from(part) : part);
     open.sizeBytes += size;
     this.#openBytes += size;

@@ -1,8 +1,8 @@
 /**
- * The four messages of the handshake and its refusal (docs/formats/peer-wire.md). The decisions are in
- * peers/core/handshake.ts; here are only the bytes.
+ * Encodes the handshake messages: Hello, Challenge, Proof, Welcome and Refused (docs/formats/peer-wire.md).
+ * The handshake's logic is in peers/core/handshake.ts.
  *
- * Example: Refused, badProof, "no" = `06 02 6e 6f`.
+ * Example: Refused with the code badProof and the text "no" = `06 02 6e 6f`.
  */
 
 import { fixedBytes, ID128, type Layout, oneOf, record, TEXT, U16, U32, type ValueOf } from "./layout.ts";
@@ -37,7 +37,7 @@ export const challengeCodec = record({
   capabilities: U32,
 });
 
-/** Proof and Welcome: the HMAC of the side that sends it. */
+/** The payload of both Proof and Welcome: an HMAC with which the sender proves that it knows the cluster secret. */
 export const proofCodec = record({ hmac: fixedBytes(PROOF_BYTES) });
 
 const REFUSALS = [

@@ -1,9 +1,10 @@
 /**
- * Heartbeat and HeartbeatReply: a node asks another node for a lease vote (grant).
- * In protocol 3, a grant covers the slots that a GrantSet message names. From protocol 4 on, it covers the whole node, so
- * `grantSet` is 0 and `refused` is empty. From protocol 8 on, a reply ends with its sender's clock.
+ * Heartbeat asks another node for a lease vote (a "grant"), and HeartbeatReply answers it.
+ * - In protocol 3, a vote covers only the slots that were listed in a GrantSet message.
+ * - From protocol 4 on, a vote covers the whole node. `grantSet` is then 0, and `refused` is empty.
+ * - From protocol 8 on, the reply also carries the voter's clock.
  *
- * Example: heartbeat 5 at epoch 9 that asks for 1,000 ms for set 2 =
+ * Example: heartbeat 5 at epoch 9, which asks for a vote of 1,000 ms for GrantSet 2 =
  * `00 00 00 05  00 00 00 00 00 00 00 09  00 00 03 e8  00 00 00 02`.
  */
 
@@ -42,8 +43,8 @@ export type HeartbeatReply = ValueOf<typeof heartbeatReplyCodec>;
 
 export const grantSetCodec = record({
   grantSet: U32,
-  /** True for the first message of a set. Later messages add slots to that set. */
+  /** A long list of slots is sent in several GrantSet messages. This is true in the first, and the others add to its list. */
   isBeginning: BOOLEAN,
-  /** The slots that the sender leads, each with its own replica and term. */
+  /** The slots that the sender leads, each with the id of the sender's replica and the term in which it leads. */
   slots: list(record({ table: U32, slot: U16, replica: U64, term: U64 })),
 });

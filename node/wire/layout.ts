@@ -47,7 +47,7 @@ export const BYTES: Layout<Buffer> = {
   read: (input) => input.bytes(),
 };
 
-/** The same bytes as BYTES, held as a string of one character for each byte. */
+/** Length-prefixed bytes, like BYTES on the wire, but decoded to a latin1 string with one character for each byte. */
 export const LATIN1: Layout<string> = {
   leastBytes: 1,
   write(out, text) {
@@ -77,7 +77,10 @@ export function fixedBytes(sizeBytes: number): Layout<Buffer> {
   };
 }
 
-/** One of `names` as a byte. They are numbered from `first` on, so a new name goes at the end and none is removed. */
+/**
+ * Encodes an enum as one byte: `first` plus the value's index in `names`.
+ * To keep the encoding stable, add new names only at the end, and never remove a name.
+ */
 export function oneOf<const N extends string>(what: string, names: readonly N[], first = 0): Layout<N> {
   return {
     leastBytes: 1,
@@ -134,7 +137,7 @@ export function joined<A extends object, B extends object>(first: Layout<A>, sec
   };
 }
 
-/** A boolean that says whether the value follows. */
+/** Encodes an optional value as a boolean, followed by the value if the boolean is true. */
 export function optional<T>(field: Layout<T>): Layout<T | undefined> {
   return {
     leastBytes: 1,

@@ -1,4 +1,4 @@
-/** How one message becomes its payload and back. `read` throws PeerProtocolError for what no correct peer sends. */
+/** The interface for encoding and decoding one type of peer message. `read` throws PeerProtocolError for an invalid payload. */
 
 import type { ByteReader } from "../base/bytes/byte-reader.ts";
 import type { ByteWriter } from "../base/bytes/byte-writer.ts";
@@ -9,7 +9,10 @@ export interface MessageCodec<T> {
   read(input: ByteReader): T;
   /** Replaces `read` for a multi-frame payload. The pieces can have any size, including 0, and the codec may keep them. */
   readPieces?(pieces: readonly Buffer[]): T;
-  /** Whether a bulk message contains a long byte range. Such ranges are sent without a copy, so the sender must not modify them. */
+  /**
+   * For bulk messages such as log entries and snapshot chunks: whether the message contains a large buffer.
+   * Large buffers are sent without being copied, so the caller must not modify them afterwards.
+   */
   isLarge?(message: T): boolean;
 }
 

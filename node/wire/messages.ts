@@ -69,7 +69,7 @@ import {
 } from "./replication/standby.ts";
 import { finalPositionsCodec, stoppingCodec } from "./replication/stop-notice.ts";
 
-/** Messages of the handshake: the only ones before a link is open, and never after. */
+/** The handshake messages. No other message is allowed during the handshake, and these are not allowed after it. */
 export const HANDSHAKE_MESSAGES = {
   hello: { type: 0x01, sentBy: "dialer", codec: helloCodec },
   challenge: { type: 0x02, sentBy: "acceptor", codec: challengeCodec },
@@ -78,7 +78,7 @@ export const HANDSHAKE_MESSAGES = {
   refused: { type: 0x05, sentBy: "acceptor", codec: handshakeRefusedCodec },
 } as const;
 
-/** Messages of an open link. */
+/** The messages that can be sent on a link after its handshake. */
 export const MESSAGES = {
   ping: { type: 0x08, sentBy: "dialer", codec: emptyCodec },
   pong: { type: 0x09, sentBy: "acceptor", codec: emptyCodec },
@@ -201,7 +201,7 @@ type SentBy<R extends LinkRole> = {
   [N in MessageName]: Table[N]["sentBy"] extends R | "both" ? N : never;
 }[MessageName];
 
-/** One handler for each message that the side `R` sends; `source` is the link that it came on. */
+/** A handler for each message type that the role `R` (dialer or acceptor) can send. `source` is the link that received it. */
 export type HandlersOf<R extends LinkRole, Source> = {
   readonly [N in SentBy<R>]: (source: Source, id: number, message: MessageOf<N>) => void;
 };

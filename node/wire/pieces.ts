@@ -1,4 +1,4 @@
-/** Reads the payload of a message that came in pieces without joining them. */
+/** Helpers for decoding a payload that arrived as several buffers ("pieces"), if possible without concatenating them. */
 
 import { ByteReader } from "../base/bytes/byte-reader.ts";
 import type { MessageCodec } from "./message-codec.ts";
@@ -9,7 +9,7 @@ export function headOf(pieces: readonly Buffer[], sizeBytes: number): Buffer {
   return Buffer.concat(pieces, Math.min(sizeBytes, sizeOfPieces(pieces)));
 }
 
-/** The payload without its first bytes. None of the pieces that are returned is empty. */
+/** Returns the payload without its first `sizeBytes` bytes, as a list of non-empty buffers. */
 export function piecesBehind(pieces: readonly Buffer[], sizeBytes: number): Buffer[] {
   const rest: Buffer[] = [];
   let leftBytes = sizeBytes;
@@ -26,7 +26,7 @@ export function sizeOfPieces(pieces: readonly Buffer[]): number {
   return sizeBytes;
 }
 
-/** Joins the pieces and decodes them. It is the fallback for rare multi-frame messages that are not a single long reply. */
+/** Concatenates the pieces, and decodes the result. Codecs use it for rare messages, where avoiding the copy is not worthwhile. */
 export function readJoined<T>(codec: MessageCodec<T>, pieces: readonly Buffer[]): T {
   return readWhole(codec, Buffer.concat(pieces));
 }

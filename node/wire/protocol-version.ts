@@ -32,7 +32,7 @@ const HISTORY = [
   { version: 10, change: "PopOffer, PopAnswer; CancelReads" },
 ] as const;
 
-/** From this version on forwarded commands name their lanes. */
+/** From this version on, each forwarded command carries the number of its client's lane. */
 export const LANES_VERSION: number = HISTORY[3].version;
 /** From this version on, a WATCH records its log position (a mark), so that it survives a hand-over. */
 export const WATCH_MARKS_VERSION: number = HISTORY[4].version;
@@ -43,7 +43,7 @@ export const APPLICATIONS_VERSION: number = HISTORY[5].version;
 /** From this version on, a PositionsAnswer may report a replica as `suspect`. */
 export const SUSPECT_VERSION: number = HISTORY[6].version;
 
-/** From this version on a node sends a leader the output limit of its clients. */
+/** From this version on, a node that forwards commands sends its clients' output buffer limit to the leader. */
 export const OUTPUT_LIMIT_VERSION: number = HISTORY[6].version;
 
 /** From this version on a peer knows the messages of consistent tables. */
@@ -58,25 +58,32 @@ export const CLOCK_VERSION: number = HISTORY[7].version;
 /** From this version on a node notifies its peers that it stops, and where its logs end. */
 export const STOP_NOTICE_VERSION: number = HISTORY[7].version;
 
-/** From this version on a leader reports the history of its slot. */
+/** From this version on, a leader answers HistoryAsk with the log index at which each of the slot's terms ended. */
 export const HISTORY_VERSION: number = HISTORY[7].version;
 
 /** From this version on a node lets an archiver read its last entries before it stops or drops a table. */
 export const ARCHIVE_END_VERSION: number = HISTORY[7].version;
 
-/** From this version on a large cluster sends fewer heartbeats on an idle link, and no pings beside them. */
+/** From this version on, the nodes of a large cluster send fewer heartbeats on an idle link, and no separate pings. */
 export const IDLE_LINKS_VERSION: number = HISTORY[7].version;
 
 /** From this version on a node serves the replicators of standby tables. */
 export const STANDBY_VERSION: number = HISTORY[7].version;
 
-/** From this version on a standby's leader counts, shifts and drops expiries. */
+/**
+ * From this version on, the leader of a standby's slot accepts StandbyRetime.
+ * A promotion uses that message to count expired keys, or to shift or remove their expiries.
+ */
 export const RETIMING_VERSION: number = HISTORY[8].version;
 
-/** From this version on a leader offers elements to a peer's blocked pop, and cancels a lane's reads on request. */
+/**
+ * From this version on, a leader handles the disconnection of a peer's client:
+ * - Before it serves a forwarded blocking pop, it asks the peer whether the client is still connected.
+ * - It cancels the client's reads if the peer asks it to.
+ */
 export const CLOSED_CLIENTS_VERSION: number = HISTORY[9].version;
 
-/** From this version on an archiver knows feature level 6. */
+/** From this version on, an archiver supports feature level 6 (long records). At that level, older archivers get no base copies. */
 export const LONG_RECORDS_VERSION: number = HISTORY[9].version;
 
 /** The oldest version that this program still speaks. */

@@ -1,6 +1,6 @@
 /**
- * A Bloom filter in a DUMP payload: a module's value whose fields are its chunks (chunks.ts) and an empty string.
- * The module's name is our own, so Redis refuses the payload instead of misreading the bits.
+ * DUMP and RESTORE for Bloom filters. The payload is a Redis module value, with one string for each chunk (chunks.ts) and an
+ * empty string at the end. It has our own module name, so Redis refuses the payload instead of misreading the bits.
  */
 
 import type { RdbWriter } from "../../base/bytes/rdb-payload.ts";
@@ -17,10 +17,13 @@ import { BloomFilter } from "./filter.ts";
 
 export const FILTER_MODULE: ModuleId = { name: "pika-blm1", version: 1 };
 
-/** Covers the module's id, the header chunk, the framing of one data chunk and the payload's footer. */
+/**
+ * An upper bound for the fixed overhead of a filter's DUMP payload: the module id, the header chunk, the framing of one data
+ * chunk, and the footer.
+ */
 const FRAME_BYTES = 128;
 
-/** Returns an upper bound for the size of the filter's DUMP payload. Holes take no space in it. */
+/** Returns an upper bound for the size of the filter's DUMP payload. Pages that were never written do not count. */
 export function estimateFilterPayloadBytes(record: LiveRecord): number {
   const { isTree, buf, payloadStart, payloadSize } = record;
   return FRAME_BYTES + (isTree ? treeLastPage(buf, payloadStart) * LEAF_MAX_BYTES : payloadSize);
@@ -38,9 +41,9 @@ export function* dumpFilter(tx: Transaction, record: LiveRecord): Steps<RdbWrite
 }
 
 /**
- * Checks the payload of a Bloom filter, and changes nothing. Returns a function that replaces a record's value with the filter,
- * and keeps `record.expireAtMs`.
- * @throws RefusedPayload, also for a filter that Redis dumped.
+ * Validates the DUMP payload of a Bloom filter without storing it.
+ * Returns a function that stores the filter in a record, replacing the value and keeping `record.expireAtMs`.
+ * @throws RefusedPayload if the payload is damaged, or comes from Redis, whose filters have another format.
  */
 export function* checkFilterPayload(reader: ModuleReader): Steps<(tx: Transaction, record: LiveRecord) => Steps> {
   const { name, version } = reader.id;

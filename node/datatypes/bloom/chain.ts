@@ -1,15 +1,16 @@
 /**
- * The sizes and places of a Bloom filter's sub-filters, which follow from its parameters (docs/formats/bloom.md).
+ * Computes the size and offset of each sub-filter of a Bloom filter from the filter's parameters (docs/formats/bloom.md).
  * A sub-filter consists of blocks. All bits of an item lie in one block, and no block crosses a page of the byte tree.
  *
- * Stored filters depend on every number here. The arithmetic is limited to operations that IEEE 754 defines exactly.
+ * Changing any constant here would break stored filters.
+ * So that all machines compute the same layout, the code uses only operations that IEEE 754 defines exactly.
  */
 
 import { CHUNK_MAX_BYTES } from "../../engine/trees/page.ts";
 
 export const FILTER_HEADER_BYTES = 32;
 export const PAGE_BYTES = CHUNK_MAX_BYTES;
-/** 510.5 MiB. The payload of a full filter still fits into one argument of RESTORE. */
+/** The size limit of a Bloom filter, 510.5 MiB. Its DUMP payload then still fits into one argument of RESTORE. */
 export const MAX_FILTER_BYTES = 131_072 * PAGE_BYTES;
 export const MAX_SUB_FILTERS = 1024;
 export const MAX_CAPACITY = 2 ** 30;
@@ -18,9 +19,15 @@ export const MAX_ERROR_RATE = 0.25;
 export const MIN_ERROR_RATE = 1e-18;
 
 const MAX_BLOCKS_PER_PAGE = 16;
-/** A sub-filter is sized for an error rate 2^MARGIN times lower than required. This covers the rounding of the hash count. */
+/**
+ * A safety margin: a sub-filter is sized for its required error rate divided by 2^MARGIN.
+ * This makes up for rounding the ideal number of hash functions to an integer.
+ */
 const MARGIN = 0.25;
-/** Extra bytes for a small sub-filter. Its fraction of set bits varies widely, which would raise the error rate. */
+/**
+ * Extra bytes that are added to a small sub-filter. With few bits, chance alone can fill it more than expected, which would raise
+ * the error rate.
+ */
 const PADDING_BYTES = 8;
 
 export interface FilterParameters {
@@ -82,7 +89,8 @@ function planSubFilter(parameters: FilterParameters, index: number, previous: Su
     return { start, end, blockCount: 1, blocksPerPage: 1, blockBytes: sizeBytes, hashCount, capacity, totalCapacity };
   }
 
-  // Blocks get unequal numbers of items. That multiplies the error rate by about 2^(log³ / (2 × bits of a block)).
+  // Some blocks receive more items than others, which multiplies the error rate by about 2^(log³ / (2 × bits per block)).
+  // Choose blocks large enough to keep that factor small, and add bits to make up for it.
   const cube = log * log * log;
   let blocksPerPage = MAX_BLOCKS_PER_PAGE;
   while (blocksPerPage > 1 && cube > 4 * Math.floor(PAGE_BYTES / blocksPerPage)) blocksPerPage /= 2;

@@ -1,11 +1,12 @@
 /**
- * A Bloom filter as the chunks of BF.SCANDUMP and BF.LOADCHUNK, which its DUMP payload also consists of.
+ * Serializes a Bloom filter into chunks for BF.SCANDUMP and BF.LOADCHUNK. A DUMP payload consists of the same chunks.
  *
  *   header chunk = the filter's header · CRC-32
- *   data chunk   = "PKBD" · 1 to 64 × (page number u32 · the page's bytes) · CRC-32, seeded with that of the parameters
+ *   data chunk   = "PKBD" · 1 to 64 × (page number u32 · the page's bytes) · CRC-32
  *
- * Pages are in ascending order. Page 0 comes without the header, and pages of zeros are left out, so equal filters have equal
- * chunks. A client can forge a checksum, so every field is validated as well.
+ * A data chunk's CRC is seeded with the CRC of the filter's parameters.
+ * Pages are in ascending order, and all-zero pages are left out, so equal filters have equal chunks.
+ * Page 0 is sent without the header. A client can forge a checksum, so every field is validated as well.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -32,23 +33,26 @@ export const DAMAGED_CHUNK = "ERR received bad data: the chunk is damaged or bel
 const DATA_MAGIC = 0x504b4244;
 const WORD_BYTES = 4;
 const MAX_CHUNK_PAGES = 64;
-/** A BF.SCANDUMP iterator is `subFilterCount * ITERATOR_PAGES + nextPage`. The count is fixed at the first call. */
+/**
+ * A BF.SCANDUMP iterator is encoded as `subFilterCount * ITERATOR_PAGES + nextPage`.
+ * `subFilterCount` is taken at the start of the dump, so that sub-filters added later are left out.
+ */
 const ITERATOR_PAGES = 2 ** 20;
 const ZEROS = Buffer.alloc(PAGE_BYTES);
 
 export interface Chunk {
-  /** The iterator that comes with this chunk, and asks for the next. */
+  /** The iterator that BF.SCANDUMP returns with this chunk. The client passes it back to get the next chunk. */
   readonly next: number;
   readonly data: Buffer;
 }
 
-/** Bits of one page, and where they lie in the value. */
+/** One page of a filter's bit array, with its byte offset in the stored filter. */
 export interface PageBits {
   readonly offset: number;
   readonly bits: Buffer;
 }
 
-/** Whether the first chunk of a server's BF.SCANDUMP is one of ours. */
+/** Whether `data`, the first chunk of a BF.SCANDUMP, is a filter header in Pika's format and not that of another server. */
 function isBloomHeaderChunk(data: Buffer): boolean {
   return data.length === FILTER_HEADER_BYTES + WORD_BYTES && readU32(data, 0) === FILTER_MAGIC;
 }

@@ -1,8 +1,8 @@
 /**
- * FilterBytes: the stored bytes of one Bloom filter during a command, inline or in a byte tree.
+ * Gives a command access to the stored bytes of one Bloom filter, whether they are inline or in a byte tree.
  *
- * Invariant: every chunk and hole of the tree begins at a multiple of PAGE_BYTES. So a block lies in one chunk, and is
- * read and changed in place.
+ * Invariant: in the tree, every stored chunk and every hole (unstored zeros) begins at a multiple of PAGE_BYTES.
+ * A block of the filter therefore never spans two chunks, and can be read and changed in place.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -42,7 +42,10 @@ export class FilterBytes {
     this.#setInline(header, 0, header.length);
   }
 
-  /** Points `found` at the bytes from `offset` to the end of their page. Returns false for a hole. See `ByteTree.readAt`. */
+  /**
+   * Points `found` at the bytes from `offset` to the end of their page.
+   * Returns false if that page was never written, and so is all zeros. For `isNext`, see `ByteTree.readAt`.
+   */
   read(offset: number, isNext = false): boolean {
     if (this.#isTree) return this.#tree.readAt(offset, this.found, isNext);
     const { found } = this;
@@ -79,7 +82,8 @@ export class FilterBytes {
       tree.append(this.#inline.buf, this.#inline.start, this.#inline.end);
       this.#isTree = true;
     }
-    // Extend in three steps, so that the hole begins and ends at page boundaries.
+    // First fill the current page, then add the whole pages, and then the rest.
+    // The whole pages thus become one page-aligned hole, a range of zeros that is not stored.
     tree.extend(Math.min(sizeBytes, Math.ceil(tree.count / PAGE_BYTES) * PAGE_BYTES));
     tree.extend(sizeBytes - (sizeBytes % PAGE_BYTES));
     tree.extend(sizeBytes);

@@ -11,7 +11,10 @@ import { FilterBytes } from "./filter-bytes.ts";
 import { COUNTS_OFFSET, DEFAULT_PARAMETERS, FilterHeader, LAYOUT_OFFSET, PAGED_LAYOUT } from "./header.ts";
 import { ItemHash } from "./item-hash.ts";
 
-/** The number of words of an item's hash reserved per sub-filter. One word picks the block, and at most 80 pick bits. */
+/**
+ * Each sub-filter has its own range of this many indexes for `ItemHash.pick`.
+ * The first index chooses the item's block, and up to 80 more choose its bits in that block.
+ */
 const WORDS_PER_SUB_FILTER = 128;
 
 export type AddOutcome = "added" | "present" | "full";
@@ -90,7 +93,7 @@ export class BloomFilter {
     this.#isChanged = true;
   }
 
-  /** Writes the counts and the record, if anything has changed. */
+  /** Saves the filter if it has changed: updates the counts in its header, and writes its record. */
   store(): void {
     if (!this.#isChanged) return;
     const bytes = this.#bytes;

@@ -19,7 +19,7 @@ import {
 } from "./chain.ts";
 
 export const FILTER_MAGIC = 0x504b4246;
-/** The only layout: all bits of an item lie in one page of each sub-filter. */
+/** The only valid value of the header's layout byte. In this layout, each sub-filter keeps all bits of an item in one page. */
 export const PAGED_LAYOUT = 1;
 export const LAYOUT_OFFSET = 4;
 /** The offset of the counts of sub-filters and items. The header's bytes before them never change. */
@@ -61,7 +61,7 @@ export class FilterHeader {
     return this;
   }
 
-  /** Whether a filter can have this header. */
+  /** Whether all fields of the header are within their limits, and are consistent with each other. */
   isValid(): boolean {
     const { errorRate, capacity, expansion } = this.chain.parameters;
     if (!(errorRate >= MIN_ERROR_RATE && errorRate <= MAX_ERROR_RATE)) return false;

@@ -1,6 +1,6 @@
 /**
- * The hash of a Bloom filter's item: Austin Appleby's MurmurHash3_x86_128 with the seed 0, stretched to any number of words.
- * It does not use the table's hash key, because a filter must keep its meaning in another table.
+ * Hashes the items of a Bloom filter with Austin Appleby's MurmurHash3_x86_128, and derives any number of 32-bit words from that.
+ * The seed is 0 and not the table's hash key, so that a filter still works after it is copied to another table.
  */
 
 const C1 = 0x239b961b;
@@ -49,7 +49,10 @@ export class ItemHash {
     lanes[3] = h4 + h1;
   }
 
-  /** Returns word `index` of the item's hash, scaled to [0, bound). The product is exact for a bound of up to 2^21. */
+  /**
+   * Derives a number in [0, bound) from the item's hash. Each `index` gives another pseudo-random number.
+   * The arithmetic is exact for a `bound` of up to 2^21.
+   */
   pick(index: number, bound: number): number {
     const word = mix(((this.lanes[index & 3] as number) + Math.imul(index, GOLDEN_RATIO)) | 0) >>> 0;
     return ((word * bound) / 0x1_0000_0000) | 0;

@@ -21,10 +21,11 @@ import type { InlineEntries } from "./inline-entries.ts";
 import { KEYED_FOLD_LIMITS, LIST_FOLD_LIMITS, LONG_INLINE_BYTES } from "./inline-limits.ts";
 
 /**
- * The feature level from which large operations build pages in bulk:
- * - A large RESTORE, and the removal of a large range of a sorted set, build their trees from left to right.
- * - A large write applies its elements in hash order.
- * The resulting elements are the same at every level, but the pages and the slot's size differ.
+ * The feature level from which large operations build tree pages in bulk:
+ * - A large RESTORE builds its trees sequentially, from sorted elements. So does the removal of a large range of a sorted set.
+ * - A write with many elements applies them in hash order.
+ *
+ * Clients see the same elements either way. It needs a feature level because the stored pages and the slot's size differ.
  */
 export const FULL_PAGES_LEVEL = 5;
 
@@ -68,16 +69,16 @@ export abstract class Collection {
     this.#inline.clear();
   }
 
-  /** Applies the inline limits of this feature level instead of those of level 1. Call it after opening. */
+  /** Sets the feature level that decides how large the collection may grow inline. Call it after opening, which resets it to 1. */
   useLevel(level: number): void {
     this.#inline.level = level;
   }
 
   /**
-   * Lets `close` fold a small tree back into the inline form. Call it after `useLevel`.
+   * Lets `close` convert ("fold") a small tree back to the inline form. Call it after `useLevel`.
    *
-   * A hash with field expiries never folds. A standby shifts those expiries in batches, and resumes at a position in the tree.
-   * After a fold, it would shift the earlier fields twice.
+   * A hash with field expiries is never converted. A standby's promotion can shift those expiries in batches, and remembers its
+   * progress as a position in the tree. A conversion would invalidate that position, and some fields would be shifted twice.
    */
   allowFolding(): void {
     this.#mayFold = this.isTree && this.#inline.level >= LONG_RECORDS_LEVEL && this.record.firstFieldExpiryMs === 0;
@@ -108,7 +109,10 @@ export abstract class Collection {
   /** Appends the trees' elements to the empty inline form, as far as they fit. */
   protected abstract copyToInline(): void;
 
-  /** Stores what was changed; a value that has become empty is deleted. @throws MISS if a tree folds. */
+  /**
+   * Stores the changes. Deletes the key if the collection has become empty.
+   * @throws MISS if converting a small tree back to the inline form needs a page that is not cached.
+   */
   close(): void {
     if (!this.isChanged) return;
     this.isChanged = false;
@@ -159,15 +163,15 @@ export abstract class Collection {
   }
 
   /**
-   * Whether the changed tree should fold into the inline form. Its new descriptor is at `buf[at]`, and the record has the old
-   * one.
+   * Whether the tree is now small enough to be converted back to the inline form.
+   * `buf[at]` holds the tree's descriptor after the change. The record still holds the descriptor from before it.
    */
   #isFoldable(buf: Buffer, at: number): boolean {
     const limits = this.#type === RECORD_LIST ? LIST_FOLD_LIMITS : KEYED_FOLD_LIMITS;
     const count = treeCount(buf, at);
     if (count > limits.count || treeSizeBytes(buf, at) > limits.sizeBytes) return false;
-    // Do not fold if removing a single large element made the tree small.
-    // A queue with one large job at a time would otherwise change its form with every push and pop.
+    // Keep the tree form if the collection became small only because one large element was removed.
+    // Otherwise a queue that holds one large job at a time would switch between tree and inline form on every push and pop.
     return this.sizeBytes() <= LONG_INLINE_BYTES || treeCount(this.record.buf, this.record.payloadStart) > count + 1;
   }
 

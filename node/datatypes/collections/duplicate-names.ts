@@ -9,7 +9,7 @@ import type { ByteRange } from "./collection.ts";
 
 /** The maximum number of colliding hashes that one pass checks. This bounds the names kept in memory. */
 const SUSPECTS_A_PASS = 65_536;
-/** Comparing each pair of this many hashes is cheaper than sorting them. */
+/** Up to this many names, the hashes are compared pairwise, which is cheaper than sorting them. */
 const FEW_NAMES = 16;
 
 /** Iterates again over all names that were added. */

@@ -17,7 +17,7 @@ export class EntryTable {
   knownCount = 0;
   hasTags = false;
   searchCount = 0;
-  /** Identifies the collection that the table describes. */
+  /** Identifies the inline collection whose entry offsets are currently cached here. */
   owner: object | undefined = undefined;
   readonly #filter = new Int32Array(FILTER_WORDS);
 
@@ -28,7 +28,7 @@ export class EntryTable {
     this.searchCount = 0;
   }
 
-  /** Enables tags. The caller must then call `setTag` for every entry. */
+  /** Starts keeping a tag (a hash) of each entry's name, to speed up searches. The caller must then call `setTag` for every entry. */
   beginTags(): void {
     this.#filter.fill(0);
     this.hasTags = true;

@@ -1,12 +1,12 @@
 /**
- * The expiries of a large hash's fields. They have their own tree, so setting the first expiry rewrites no other field.
+ * The field expiries of a large hash. They are kept in a separate tree, so that setting the first expiry rewrites no other field.
  * Each expiry is stored under two keys (docs/formats/keys.md):
  *
- *   00, time u48, hash u32, field → nothing      by time: the rank of a time is the number of fields that expire before it
- *   01, hash u32, field           → time u48     by field
+ *   00, time u48, hash u32, field → nothing      to count and list the fields that expire before a given time
+ *   01, hash u32, field           → time u48     to look up a field's expiry
  *
  * Example: the field `a` with the hash 0x9d3c01f2, expiring at 258 ms → `00 000000000102 9d3c01f2 61` and `01 9d3c01f2 61`.
- * Fields with the same expiry are in the order of the hash's own tree, so removing many of them changes few pages at a time.
+ * Fields with equal expiries sort as they do in the main tree, so removing a batch of them touches few pages there.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -22,8 +22,8 @@ import { TreeKey } from "./tree-key.ts";
 const BY_TIME = 0;
 const BY_FIELD = 1;
 /**
- * The by-time key and the by-field key have the same suffix, so they are built in one buffer.
- * The by-field key starts at the last byte of the time.
+ * Each field has two keys in the tree: `BY_TIME · time · hash · field` and `BY_FIELD · hash · field`.
+ * Both are built in one buffer. The second key starts at this offset, where its tag overwrites the last byte of the time.
  */
 const BY_FIELD_START = FIELD_EXPIRY_BYTES;
 const HASH_START = 1 + FIELD_EXPIRY_BYTES;
@@ -113,7 +113,7 @@ export class FieldExpiryTree {
     }
   }
 
-  /** Turns the key buffer into a by-time key. It keeps the hash and the field from the last `get`. */
+  /** Builds the key `BY_TIME · timeMs · hash · field` in the shared key buffer, for the field that was last passed to `get`. */
   #keyByTime(timeMs: number): Buffer {
     const { buf } = this.#key;
     buf[0] = BY_TIME;

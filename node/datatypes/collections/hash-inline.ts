@@ -1,5 +1,6 @@
 /**
- * The inline form of a hash: (length varint, field, length varint, value) each, in insertion order.
+ * The inline form of a hash: the number of fields, then each field and its value in insertion order.
+ * Every field and value is preceded by its length as a varint.
  * Worked example: {"a": "1", "bc": ""} is `02 01 61 01 31 02 62 63 00`.
  */
 

@@ -9,7 +9,7 @@ import type { ByteRange } from "./collection.ts";
 /** Unsorted elements that can be accessed by index. */
 export interface IndexedElements {
   readonly count: number;
-  /** The element that `stand` selected. Its underlying bytes stay valid after the next call of `stand`. */
+  /** The current element, which `stand(index)` selects. A later `stand` repoints this range, but does not overwrite the bytes. */
   readonly element: ByteRange;
   stand(index: number): void;
 }
@@ -29,7 +29,7 @@ export function* orderByHash(key: HashKey, elements: IndexedElements): Steps<Has
     hashes[index] = hash32(key, element.buf, element.start, element.end);
     if (isPauseDueAfterCopy(element.end - element.start)) yield;
   }
-  // The sort compares equal elements that end up adjacent, so its comparator detects any duplicate.
+  // Detect duplicates while sorting. If equal elements exist, the sort must compare two of them with each other at some point.
   let hasDuplicate = false;
   const indexes = yield* radixSortIndexes(count, {
     wordAt: (index, depth) => (depth === 0 ? (hashes[index] as number) : 0),

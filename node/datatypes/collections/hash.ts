@@ -2,15 +2,16 @@
  * A hash: fields with values, stored inline or in a tree ordered by (hash of the field, field).
  * After a read, `element` is the current field and `value` is its value. Both are valid until the next call.
  *
- * While any field has an expiry, each inline value is prefixed with its expiry.
+ * If any field has an expiry, an inline hash prefixes every value with its expiry.
  * A hash in tree form keeps its expiries in a second tree (field-expiry-tree.ts).
  *
  * Invariants
- * 1. An expired field counts as absent, but stays stored until a write names it. Positions (`seek`, `storedCount`) include it.
- * 2. The data that `put`, `store` and `remove` leave in a live hash does not depend on the time. So a long write can be prepared
- *    before the time of its log entry.
- *    A result of `find` holds only until the field expires, so `find` reports that time to `tx.noteDeadline`.
- * 3. After its last expiry is removed, a hash is stored exactly like one that never had any.
+ * 1. An expired field counts as absent, but stays stored until a write replaces or removes that field.
+ *    `seek` and `storedCount` count such fields too.
+ * 2. While the hash exists, `put`, `store` and `remove` store the same data at whatever time they run.
+ *    A long write can therefore be prepared before its log entry gets a timestamp.
+ *    The result of `find` does change when the field expires, so `find` reports that time to `tx.noteDeadline`.
+ * 3. After its last expiry is removed, a hash is stored exactly like a hash that never had any.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -183,7 +184,7 @@ export class Hash extends KeyedCollection<InlineHash> {
     return true;
   }
 
-  /** Moves to the next field for HSCAN. It includes expired fields, so that the scan counts them as work. */
+  /** Moves to the next field for HSCAN. It stops at expired fields too, so that they count towards the scan's work limit. */
   override nextByHash(): boolean {
     return this.nextStored();
   }
@@ -291,7 +292,10 @@ export class Hash extends KeyedCollection<InlineHash> {
     return true;
   }
 
-  /** Call this when a field with this expiry is removed or replaced. If it had expired, records that for events and returns true. */
+  /**
+   * Call this with the expiry of a field that is being removed or replaced. Returns whether the field had already expired.
+   * If it had, the expiry is reported to the transaction for keyspace notifications.
+   */
   #noteRemoval(expireAtMs: number): boolean {
     if (!this.#hasPassed(expireAtMs)) return false;
     this.tx.noteFieldChange?.("expired");

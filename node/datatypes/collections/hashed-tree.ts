@@ -25,7 +25,7 @@ const NO_KEY: HashKey = { k0: 0, k1: 0 };
 
 /** Elements, each with its value. */
 export interface ValuedElements extends IndexedElements {
-  /** The value of the element that `stand` selected. It is valid until the next call. */
+  /** The value of the current element, which `stand(index)` selects. It is valid until the next `stand`. */
   readonly value: ByteRange;
 }
 
@@ -50,7 +50,7 @@ export class HashedTree {
     this.#tree.create(tx);
   }
 
-  /** Makes a new tree that `append` fills. It cannot be used otherwise until `finishAppending`. */
+  /** Creates an empty tree for bulk loading. Until `finishAppending`, the only allowed operation is `append`. */
   createToAppend(tx: Transaction, mayBuffer = false): void {
     this.create(tx, mayBuffer);
     this.#appender = new TreeAppender(this.#tree);
@@ -118,7 +118,7 @@ export class HashedTree {
     this.#tree.open(tx, buf, at);
   }
 
-  /** Lets writes create write buffers in the tree, until it is opened again. */
+  /** Enables write buffers (see BufferedTree) for this tree. The next `open` disables them again. */
   allowBuffers(): void {
     this.#tree.mayBuffer = true;
   }
@@ -155,7 +155,7 @@ export class HashedTree {
     assert(this.#tree.replaceFound(value, start, end), "a value is replaced by one of its length");
   }
 
-  /** Begins a run of insertions, which `describe` ends. See `KeyedTree.beginRun`. */
+  /** Speeds up a series of insertions (`KeyedTree.beginRun`). Until `describe`, the caller may only add elements. */
   beginRun(): void {
     this.#tree.beginRun();
   }
@@ -178,7 +178,10 @@ export class HashedTree {
     return this.#tree.delete(key.buf, 0, key.end);
   }
 
-  /** After a MISS, prefetches a page for this element. See `KeyedTree.missAlso`. */
+  /**
+   * After a cache miss (MISS), also requests a page that this element needs, so that several pages load together.
+   * See `KeyedTree.missAlso`.
+   */
   missAlso(element: Buffer, start: number, end: number): boolean {
     const key = this.#makeKey(element, start, end);
     return this.#tree.missAlso(key.buf, 0, key.end);

@@ -1,6 +1,7 @@
 /**
- * The bytes of an inline collection's entries. Reads use them in place, in the cache or the overlay. A command's first change
- * copies them once, with room on both sides. Each further change moves the shorter side within that copy.
+ * Manages the buffer that holds the entries of an inline collection. Reads use the bytes directly in the cache or the overlay.
+ * A command's first change copies the entries into a writable buffer, which may have spare room at both ends.
+ * An insertion or removal then shifts either the bytes before it or the bytes after it, whichever are fewer.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -33,7 +34,7 @@ export class InlineBytes {
     this.#roomEnd = 0;
   }
 
-  /** Returns the offset at which to write an entry count of `sizeBytes`, directly before the entries. */
+  /** Returns the offset at which to write the entry count, directly before the entries. `sizeBytes` is the count's encoded size. */
   protected countOffset(sizeBytes: number): number {
     assert(this.#roomEnd > 0 && sizeBytes <= COUNT_ROOM_BYTES, "only changed entries get a new count");
     return this.start - sizeBytes;
@@ -75,7 +76,8 @@ export class InlineBytes {
       this.#roomEnd = borrowed.length;
       return;
     }
-    // Most commands make one change, so only a second copy gets spare room.
+    // The first copy has the exact size, because most commands make only one change.
+    // If the entries outgrow it, the next copy gets spare room at both ends.
     const roomBytes = this.#roomEnd === 0 ? sizeBytes : 3 * sizeBytes;
     this.#roomStart = scratch.take(COUNT_ROOM_BYTES + roomBytes) + COUNT_ROOM_BYTES;
     this.#roomEnd = this.#roomStart + roomBytes;

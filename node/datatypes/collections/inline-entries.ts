@@ -1,13 +1,16 @@
 /**
- * The inline form of a collection (docs/formats/inline-collections.md), read and changed as bytes.
+ * Reads and edits the inline form of a collection directly in its encoded bytes (docs/formats/inline-collections.md).
  *
  *   payload   count varint · entry …
- *   entry     prefix (a sorted set's score) · length varint · name · in a hash: length varint · value
+ *   entry     [prefix] · length varint · name · [length varint · value]
+ *
+ * Only a sorted set has a prefix, its score. Only a hash has a value.
  *
  * Invariants
- * 1. A change that would grow the payload beyond the limits of `level` is refused, and the collection then becomes a tree.
+ * 1. A change that would grow the payload beyond the limits of its feature `level` is refused.
+ *    The caller then switches to a tree.
  * 2. A change that does not grow the payload always fits, even if the record was written at a higher feature level.
- * 3. A change leaves the current entry undefined.
+ * 3. After a change, the cursor's current entry is no longer valid.
  */
 
 import { copyRange } from "../../base/bytes/bytes.ts";
@@ -16,13 +19,16 @@ import { EntryTable } from "./entry-table.ts";
 import { InlineBytes } from "./inline-bytes.ts";
 import { fitsInline } from "./inline-limits.ts";
 
-/** After this many linear searches, all names are hashed into tags. Hashing them costs about as much as those searches. */
+/**
+ * After this many linear searches, `find` computes a hash ("tag") of every name, to speed up further searches.
+ * That is the break-even point: hashing all names costs about as much as this many searches.
+ */
 const SEARCHES_WITHOUT_TAGS = 8;
 const CACHE_LINE_BYTES = 64;
 
 /**
- * All inline collections share one `EntryTable`, because a union may open thousands.
- * If another collection has used it meanwhile, a collection scans its entries again.
+ * The cache of entry offsets. To save memory, all inline collections share it: a single SUNION may open thousands of them.
+ * It describes one collection at a time, so switching to another collection means scanning that one's entries again.
  */
 const table = new EntryTable();
 
@@ -39,9 +45,12 @@ export abstract class InlineEntries extends InlineBytes {
   entryEnd = 0;
   readonly #prefixBytes: number;
   readonly #hasValues: boolean;
-  /** The token used as `table.owner`. Using `this` would make the shared table keep this object's buffers alive. */
+  /**
+   * Identifies this object as the current owner of the shared EntryTable.
+   * If the table referred to `this` instead, it would keep this object's buffers from being garbage-collected.
+   */
   readonly #identity = {};
-  /** The tag (hash) of the name in the last `find` that used tags. */
+  /** The hash ("tag") of the name that `find` last searched by hash. `insertEntry` reuses it instead of hashing the name again. */
   protected searchedTag = 0;
 
   constructor({ prefixBytes = 0, hasValues = false }: { prefixBytes?: number; hasValues?: boolean } = {}) {
@@ -82,7 +91,7 @@ export abstract class InlineEntries extends InlineBytes {
     this.entryEnd = this.start;
   }
 
-  /** Makes `next` go to the entry of this position. */
+  /** Positions the cursor so that `next` moves to the entry at `index`. */
   seek(index: number): void {
     this.index = index - 1;
     this.entryEnd = this.offsetOf(index);
@@ -139,8 +148,9 @@ export abstract class InlineEntries extends InlineBytes {
   }
 
   /**
-   * Inserts an entry, and writes its name. The caller writes the prefix at `entryStart`, and `restBytes` at `nameEnd`.
-   * If the command has called `find`, its last call must have been for this name, because that tag is reused.
+   * Inserts an entry at `index`, but writes only its name. The caller must fill in the prefix (a score) at `entryStart`, and the
+   * `restBytes` bytes (a value) at `nameEnd`.
+   * The name's hash is taken from the last `find`. So if the command has used `find`, the last call must have been for this name.
    */
   protected insertEntry(index: number, name: Buffer, start: number, end: number, restBytes = 0): void {
     const sizeBytes = this.#prefixBytes + varintSize(end - start) + end - start + restBytes;
@@ -180,7 +190,7 @@ export abstract class InlineEntries extends InlineBytes {
     return table;
   }
 
-  /** Returns a signed 32-bit hash of a name. It needs no secret key, because collisions cost at most a linear search. */
+  /** Returns a signed 32-bit hash of a name. It has no secret key: crafted collisions only make `find` as slow as a linear search. */
   protected tagOf(name: Buffer, start: number, end: number): number {
     let tag = end - start;
     let at = start;
@@ -213,14 +223,15 @@ export abstract class InlineEntries extends InlineBytes {
     let i = knownCount + 1;
     const length = buf[at + prefixBytes] as number;
     if (!hasValues && length < 0x80) {
-      // A fast path for names of equal length, such as ids. With a fixed stride, the CPU can load the next length without
-      // waiting.
+      // A fast path for consecutive names of equal length, such as ids.
+      // The loop advances by a constant, so the CPU can read ahead without waiting for each entry's length byte.
       for (const stride = prefixBytes + 1 + length; i <= index && buf[at + prefixBytes] === length; i++) {
         at += stride;
         offsets[i] = at - start;
       }
     }
-    // Prefetch before a long scan. The result is stored only so that the compiler keeps the loads, and the scan overwrites it.
+    // Before a long scan, load the entries into the CPU cache. The result of `prefetch` is meaningless, and is overwritten below.
+    // It is stored only so that the compiler does not optimize the call away.
     if (index - i > this.count >> 1) offsets[index] = prefetch(buf, at, this.end);
     // The entries of lists and sets have only a length and a name.
     if (!hasValues && prefixBytes === 0) {
@@ -245,7 +256,8 @@ export abstract class InlineEntries extends InlineBytes {
     const size = end - start;
     const lengthBytes = varintSize(size);
     const headBytes = prefixBytes + lengthBytes;
-    // Names often share a prefix or a suffix, so the byte that differed last is compared first.
+    // Test a single byte, at `probe`, before comparing a whole name. Names often share a prefix or a suffix, so the best byte to
+    // test is the one at which the previous comparison failed.
     let probe = size - 1;
     let probed = size === 0 ? 0 : (name[end - 1] as number);
     let at = base;
@@ -273,7 +285,10 @@ export abstract class InlineEntries extends InlineBytes {
   }
 }
 
-/** Loads a range into the CPU cache. These loads run in parallel, whereas a scan of the entries must wait for each length. */
+/**
+ * Loads `buf[start, end)` into the CPU cache by reading one byte of each cache line. The CPU overlaps these independent reads.
+ * A scan of the entries would take its cache misses one by one, because each entry's offset depends on the previous entry.
+ */
 function prefetch(buf: Buffer, start: number, end: number): number {
   let bits = 0;
   for (let at = start; at < end; at += CACHE_LINE_BYTES) bits |= buf[at] as number;

@@ -7,8 +7,8 @@ import { SHORT_INLINE_BYTES } from "../../engine/format/record-format.ts";
 import { LONG_RECORDS_LEVEL } from "../../meta/protocol-version.ts";
 
 /**
- * From LONG_RECORDS_LEVEL on, a payload larger than SHORT_INLINE_BYTES stays inline up to this size and LONG_INLINE_COUNT
- * elements.
+ * The size limit of an inline collection from feature level LONG_RECORDS_LEVEL on.
+ * A collection larger than SHORT_INLINE_BYTES stays inline only if it also has at most LONG_INLINE_COUNT elements.
  */
 export const LONG_INLINE_BYTES = 16_384;
 const LONG_INLINE_COUNT = 256;
@@ -17,16 +17,19 @@ export const MAX_INLINE_COUNT = SHORT_INLINE_BYTES;
 
 export interface FoldLimits {
   readonly count: number;
-  /** The limit on the size in the tree's descriptor. The same elements take less space inline. */
+  /** The limit on the elements' size in tree form, as the tree's descriptor records it. Inline, they will take less space. */
   readonly sizeBytes: number;
 }
 
 /**
- * A hash, set or sorted set folds back into the inline form within these limits.
- * They are below the inline limits, so that the form does not flip every few writes.
+ * When the tree of a hash, set or sorted set shrinks to these limits, it is converted ("folded") back to the inline form.
+ * They are lower than the limits at which it became a tree, so that the form does not flip every few writes.
  */
 export const KEYED_FOLD_LIMITS: FoldLimits = { count: 224, sizeBytes: 14_336 };
-/** Lists fold at lower limits than other types, because the length of a queue varies more. */
+/**
+ * The limits at which a list's tree is converted back to the inline form.
+ * They are lower than for other types, because a queue's length fluctuates more, and its form would flip too often.
+ */
 export const LIST_FOLD_LIMITS: FoldLimits = { count: 160, sizeBytes: 11_264 };
 
 /** Whether a write of this feature level may grow an inline payload to this count and size. */

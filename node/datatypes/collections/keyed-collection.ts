@@ -39,14 +39,14 @@ export abstract class KeyedCollection<Inline extends InlineEntries> extends Coll
     if (this.isTree) this.tree.allowBuffers();
   }
 
-  /** Builds the tree from `elements`, after `openEmpty`. There must be too many elements for the inline form. */
+  /** Stores `elements` as a new tree. Call it after `openEmpty`, and only if the elements do not fit the inline form. */
   *fillTree(elements: ValuedElements, order: HashOrder): Steps {
     this.isChanged = true;
     this.isTree = true;
     yield* this.tree.createFilled(this.tx, elements, order);
   }
 
-  /** Begins a run of insertions. Until `close`, the caller may only add elements. See `KeyedTree.beginRun`. */
+  /** Speeds up a series of insertions into a tree (`KeyedTree.beginRun`). Until `close`, the caller may only add elements. */
   beginRun(): void {
     if (this.isTree) this.tree.beginRun();
   }
@@ -63,7 +63,7 @@ export abstract class KeyedCollection<Inline extends InlineEntries> extends Coll
     return true;
   }
 
-  /** After a MISS, prefetches the next uncached page on the path to this element. */
+  /** After a cache miss (MISS), also requests the next uncached page on the way to this element, so that the pages load together. */
   readonly missAlso = (element: Buffer, start: number, end: number): void => {
     if (this.isTree) this.tree.missAlso(element, start, end);
   };

@@ -1,5 +1,5 @@
 /**
- * The inline form of a list: (length varint, bytes) each, in order.
+ * The inline form of a list: the number of elements, then each element, preceded by its length as a varint.
  * Worked example: ["a", "", "bc"] is `03 01 61 00 02 62 63`.
  */
 

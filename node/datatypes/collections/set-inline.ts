@@ -1,6 +1,7 @@
 /**
- * The inline form of a set: (length varint, member) for each member, ordered by (hash, member). The hash uses the table's hash
- * key, so a position means the same on every replica and in a tree. The same hash is the member's tag in the `EntryTable`.
+ * The inline form of a set: the members, each preceded by its length as a varint, ordered by (hash, member).
+ * The hash is keyed with the table's hash key, so the order is the same on every replica, and the same as in the tree form.
+ * `EntryTable` uses the same hashes to speed up searches.
  */
 
 import { compareRanges } from "../../base/bytes/bytes.ts";

@@ -52,7 +52,7 @@ export class RedisSet extends KeyedCollection<InlineSet> {
     if (this.isTree) this.tree.finishAppending();
   }
 
-  /** Removes the member of a position below `count`. */
+  /** Removes the member at position `index`, which must be less than `count()`. */
   removeAt(index: number): void {
     this.isChanged = true;
     if (this.isTree) {

@@ -28,8 +28,9 @@ export function encodeDump(type: number, write: (writer: ByteWriter) => void): B
 }
 
 /**
- * Reads the value in a payload whose checksum is correct. A client can forge a checksum, so every read is bounds-checked.
- * The methods report truncated or oversized fields through their results.
+ * Reads the value in a DUMP payload. Every read is bounds-checked although the checksum is correct, because a client can forge
+ * it.
+ * For a truncated or oversized field, the methods return a failure value and do not throw.
  */
 export class DumpReader {
   readonly type: number;

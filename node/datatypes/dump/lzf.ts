@@ -1,10 +1,10 @@
 /**
- * Unpacks LZF, which Redis compresses strings of a payload with. The input is a row of two kinds of token:
+ * Decompresses LZF, which Redis uses for strings in a DUMP payload. The input is a sequence of two kinds of token:
  *
- *   000nnnnn, then n + 1 bytes                    these bytes
- *   nnnddddd, [u8 more where n is 7], u8 d        n + more + 2 bytes again, from d + 1 bytes back
+ *   000nnnnn, then n + 1 bytes                    a literal: output these bytes
+ *   nnnddddd, [u8 more where n is 7], u8 d        a back reference: copy n + more + 2 bytes from d + 1 bytes back
  *
- * Example: 00 61 e0 00 00 → ten times `a`. Three bytes give at most 264.
+ * Example: 00 61 e0 00 00 → ten times `a`. Three bytes of input expand to at most 264 bytes.
  */
 
 /** Shorter runs are copied byte by byte, which is faster than a native call. */

@@ -1,6 +1,6 @@
 /**
- * The elements of a list, set, hash or sorted set in a payload of Redis's DUMP, whichever encoding it has.
- * docs/formats/dump.md lists the encodings. A walk refuses what is malformed; it does not look for duplicates.
+ * Iterates over the elements of a list, set, hash or sorted set in a Redis DUMP payload.
+ * docs/formats/dump.md lists the supported encodings. Malformed data is refused, but duplicate elements are not detected here.
  */
 
 import { RDB_TYPE } from "../../base/bytes/rdb-payload.ts";
@@ -13,7 +13,7 @@ import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 
 /** The current element of an iteration over a payload. One object is reused for all elements. */
 export class RdbElement {
-  /** The element of a list, a member, or a field. */
+  /** The element itself: a list's item, a member of a set or sorted set, or the name of a hash field. */
   readonly name: ByteRange = new ByteRange();
   /** The value of a hash's field. */
   readonly value: ByteRange = new ByteRange();
@@ -33,10 +33,7 @@ type Walk = (reader: RdbReader, element: RdbElement, visit: () => void) => Steps
 export interface CollectionEncoding {
   readonly type: typeof RECORD_LIST | typeof RECORD_SET | typeof RECORD_HASH | typeof RECORD_ZSET;
   readonly walk: Walk;
-  /**
-   * Reads the next single element. Defined only for the plain encodings of sets, hashes and sorted sets: a count, then the
-   * elements.
-   */
+  /** Reads one element. Defined only for sets, hashes and sorted sets whose encoding is simply a count followed by the elements. */
   readonly readOne?: (reader: RdbReader, element: RdbElement) => void;
 }
 
@@ -59,8 +56,9 @@ function parseScore({ buf, start, end }: ByteRange): number {
 }
 
 /**
- * Clamps a field's expiry to the storable range. The time 0 becomes 1, which has also passed, because 0 means "never" here.
- * Valkey allows times above the maximum, which will never be reached anyway.
+ * Clamps a field's expiry to the storable range. The time 0 would be stored as "never", so it becomes 1, which is also in the
+ * past.
+ * Valkey allows times above our maximum. Lowering them is harmless, because neither time will ever be reached.
  */
 function toExpiry(timeMs: number): number {
   refuseUnless(timeMs >= 0);
@@ -78,7 +76,10 @@ function counted(read: (reader: RdbReader, element: RdbElement) => void): Walk {
   };
 }
 
-/** Returns a `Walk` for a packed encoding, such as a listpack. @param readRest reads the entries that follow an element's name. */
+/**
+ * Returns a function that iterates over a packed encoding, such as a listpack.
+ * @param readRest Reads what follows each element's name, such as a hash field's value or a member's score.
+ */
 function packed(Form: new (range: ByteRange) => Pack, readRest?: (pack: Pack, element: RdbElement) => void): Walk {
   return function* (reader, element, visit) {
     const pack = new Form(reader.string());
@@ -100,7 +101,10 @@ function readPair(reader: RdbReader, { name, value }: RdbElement): void {
   reader.string(value);
 }
 
-/** Returns a `Walk` for fields that are each preceded by an expiry. It is encoded as 0 for none, or as `expiry - firstMs + 1`. */
+/**
+ * Returns a function that iterates over a hash in which each field is preceded by its expiry.
+ * An expiry is encoded as `expiry - firstMs + 1`, where `firstMs` is the hash's earliest expiry. 0 means no expiry.
+ */
 function walkPairsBehindExpiries(firstMs: number): Walk {
   return counted((reader, element) => {
     const distance = reader.length();
@@ -176,7 +180,10 @@ function* walkQuicklist2(reader: RdbReader, element: RdbElement, visit: () => vo
   }
 }
 
-/** Advances `reader` past the field names of a template hash, and returns an iterator over those names. */
+/**
+ * Advances `reader` past the field names of a template hash, and returns an iterator over those names.
+ * A template hash is an encoding of Redis 8.10 that stores all names before all values.
+ */
 function* openNames(reader: RdbReader): Steps<Pick<Pack, "next">> {
   const form = reader.length();
   if (form === NAMES_IN_LISTPACK) return new Listpack(reader.string());
@@ -203,7 +210,7 @@ function templated({ isPacked }: { readonly isPacked: boolean }): Walk {
   return function* (reader, element, visit) {
     const names = yield* openNames(reader);
     const values = isPacked ? new Listpack(reader.string()) : undefined;
-    // The first entry is the template's id, which means nothing outside its server.
+    // Skip the first entry. It is the id of the hash's template, which has a meaning only on the server that wrote the dump.
     if (values !== undefined) takeValue(values, element);
     while (names.next(element.name)) {
       if (values === undefined) reader.string(element.value);

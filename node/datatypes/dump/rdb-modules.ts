@@ -42,7 +42,7 @@ function encodeModuleId({ name, version }: ModuleId): bigint {
 /** Reads a module's fields in order. Every method throws RefusedPayload where the next field is of another kind. */
 export class ModuleReader {
   readonly id: ModuleId;
-  /** The underlying reader, whose `admit` checks a size against the node's memory. */
+  /** The underlying RDB reader. Callers can use `rdb.admit` to check that the node has enough memory for a value. */
   readonly rdb: RdbReader;
 
   /** @param rdb a reader positioned just after the type byte. */
@@ -85,7 +85,7 @@ export class ModuleWriter {
     this.#rdb.length(encodeModuleId(id));
   }
 
-  /** Makes room for fields of this size in all, so that a large value is not copied as it grows. */
+  /** Preallocates `sizeBytes` for the fields that follow, so that the buffer is not copied repeatedly as it grows. */
   reserve(sizeBytes: number): void {
     this.#rdb.bytes.reserve(sizeBytes);
   }
@@ -108,7 +108,7 @@ export class ModuleWriter {
   /** Begins a string field. The caller must then pass exactly `sizeBytes` bytes to `raw`. */
   beginString(sizeBytes: number): void {
     this.#rdb.length(TAG.string);
-    // One more byte for the end tag, so that a long value is not copied again.
+    // Reserve one extra byte for the end tag. Otherwise appending the tag could grow the buffer, and copy the long string.
     this.#rdb.beginString(sizeBytes, 1);
   }
 

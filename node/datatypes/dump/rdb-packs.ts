@@ -1,7 +1,7 @@
 /**
- * The compact forms in which Redis keeps small collections and dumps them as one string: listpack, ziplist, zipmap and
- * intset (docs/formats/dump.md). Each is read as a row of strings, and checked as Redis checks it with
- * `sanitize-dump-payload yes`. Sizes and counts in their headers are little-endian.
+ * Reads Redis's compact encodings of small collections: listpack, ziplist, zipmap and intset (docs/formats/dump.md).
+ * A DUMP payload holds such a "pack" as one string. The readers return its elements as strings, and validate it as Redis does
+ * with `sanitize-dump-payload yes`. Sizes and counts in the headers are little-endian.
  */
 
 import { ByteRange } from "../collections/collection.ts";
@@ -93,8 +93,8 @@ export class Listpack implements Pack {
   #checkBackLength(sizeBytes: number): void {
     const cursor = this.#cursor;
     let value = cursor.u8();
-    // Accept a leading zero byte for sizes that exactly fill their 7-bit groups.
-    // Redis 7.0 writes that byte, and Redis 8.8 does not.
+    // The first byte may be zero only for the sizes 2^14 - 1, 2^21 - 1 and 2^28 - 1.
+    // Redis 7.0 writes an extra leading zero byte for these sizes, and Redis 8.8 does not.
     refuseUnless(
       value < 0x80 && (value > 0 || sizeBytes === 0x3fff || sizeBytes === 0x1fffff || sizeBytes === 0xfffffff),
     );

@@ -71,7 +71,7 @@ export class RdbReader extends ByteCursor {
     this.admit = admit;
   }
 
-  /** Returns a second reader of what is left, for one more pass. */
+  /** Returns an independent reader at the same position, so that the remaining bytes can be read twice. */
   fork(): RdbReader {
     return new RdbReader({ buf: this.buf, start: this.at, end: this.end }, this.admit);
   }

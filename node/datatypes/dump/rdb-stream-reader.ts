@@ -82,7 +82,7 @@ class StreamReader {
     pending.sort((one, other) => (one.id < other.id ? -1 : 1));
     const consumers = this.#list((index): ConsumerContents => {
       const consumer = { name: this.#name(), seenMs: Number(reader.signed(8)) };
-      // Redis 7.2 also keeps when a consumer last got an entry.
+      // From encoding version 3 (Redis 7.2) on, a consumer also has an active time: when it last received an entry.
       const active = this.#version >= 3 ? { activeMs: Number(reader.signed(8)) } : {};
       for (let left = reader.length(); left > 0; left--) {
         const entry = findById(pending, this.#rawId());
@@ -91,15 +91,15 @@ class StreamReader {
       }
       return { ...consumer, ...active };
     });
-    // Pending entries that XNACK has released cannot be stored here.
+    // Refuse the payload if it has pending entries that Redis's XNACK has released. Our stream format cannot represent them.
     if (this.#version >= 5) refuseUnless(reader.length() === 0);
     refuseUnless(areDistinct(consumers) && pending.every(({ consumerIndex }) => consumerIndex >= 0));
     return { name, lastId, entriesRead, pending, consumers };
   }
 
   /**
-   * Skips the producer section: two settings, a list of producers, and two counters.
-   * The list must be empty, and the other values then have no effect.
+   * Skips the section for Redis's idempotent producers: two settings, a list of producers, and two counters.
+   * Producers are not supported, so the payload is refused if it has any. Without them, the settings and counters have no effect.
    */
   #passProducers(): void {
     const reader = this.#reader;

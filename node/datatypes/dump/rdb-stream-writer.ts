@@ -12,7 +12,10 @@ const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;
 const LISTPACK_HEADER_BYTES = 6;
 
-/** @param hasActiveTimes writes the type of Redis 7.2, which needs RDB version 11, with its two times for each consumer. */
+/**
+ * Encodes a stream for a DUMP payload.
+ * @param hasActiveTimes Selects Redis 7.2's encoding, which adds each consumer's active time. It needs RDB version 11.
+ */
 export function* writeRdbStream(stream: StreamContents, hasActiveTimes = false): Steps<RdbWriter> {
   const writer = new RdbWriter(hasActiveTimes ? RDB_TYPE.stream3 : RDB_TYPE.stream2);
   // Reserve a four-byte length for the node count, which is known only after the nodes are written.
@@ -115,7 +118,7 @@ export function writeRawId({ bytes }: RdbWriter, id: bigint): void {
   bytes.length = bytes.buf.writeBigUInt64BE(BigInt.asUintN(64, id), bytes.length);
 }
 
-/** Makes one listpack after another, as rdb-packs.ts reads them. */
+/** Encodes Redis listpacks, which rdb-packs.ts decodes. The writer is reusable: `begin` starts the next listpack. */
 class ListpackWriter {
   readonly #bytes = new ByteWriter(Buffer.allocUnsafe(1024));
   #count = 0;
@@ -164,7 +167,10 @@ class ListpackWriter {
     return bytes.written();
   }
 
-  /** Ends an entry with its size in 7-bit groups. If the size exactly fills two or more groups, Redis 7.0 expects an extra group. */
+  /**
+   * Writes a listpack entry's trailing length ("backlen"), at 7 bits per byte.
+   * For the sizes 2^14 - 1, 2^21 - 1 and 2^28 - 1 it writes an extra leading zero byte, because Redis 7.0 expects that.
+   */
   #endEntry(sizeBytes: number): void {
     let shift = 0;
     if (sizeBytes > 0x7f) while (shift < 28 && (sizeBytes + 1) >>> (shift + 7) > 0) shift += 7;

@@ -1,6 +1,6 @@
 /**
- * The RDB versions that RESTORE accepts, and the types of each version.
- * The log contains the payloads, so accepting another version or type needs a new feature level.
+ * The RDB versions that RESTORE accepts, and the value types of each version.
+ * Accepting more needs a new feature level: the binlog contains RESTORE's payload, and every replica must be able to read it.
  */
 
 import { RDB_TYPE } from "../../base/bytes/rdb-payload.ts";
@@ -8,11 +8,17 @@ import { type RdbReader, refuseUnless } from "./rdb-reader.ts";
 
 /** The RDB version of Redis 7.0, which DUMP writes by default. */
 export const RDB_VERSION = 10;
-/** Redis 7.2 and Valkey up to 8 write 11, Redis 7.4 to 8.4 write 12, and 8.6 and 8.8 write 13 and 14. */
+/** The RDB version of Redis 8.8. Earlier versions are 11 (Redis 7.2, Valkey up to 8), 12 (Redis 7.4 to 8.4) and 13 (Redis 8.6). */
 export const REDIS_8_8_VERSION = 14;
-/** Valkey 9 started its own version numbers here. It also gives the RDB types from 22 on its own meanings. */
+/**
+ * The first of Valkey's own RDB versions, which Valkey 9 introduced.
+ * In these versions, type bytes from 22 on differ from Redis's.
+ */
 export const VALKEY_VERSION = 80;
-/** The newest versions whose types are all known. Redis 8.10 writes 15. A type never changes its layout. */
+/**
+ * The newest RDB versions that RESTORE accepts, because all of their value types are known. Redis 8.10 writes version 15.
+ * A new version never changes the layout of an existing type.
+ */
 export const NEWEST_VERSIONS = { redis: 17, valkey: 81 };
 /** The feature level from which RESTORE takes the versions after Redis 8.8 and Valkey 9.1. */
 export const LATER_VERSIONS_LEVEL = 5;
@@ -25,7 +31,7 @@ export function isKnownRdbVersion(version: number): boolean {
   return version <= NEWEST_VERSIONS[isOfValkey(version) ? "valkey" : "redis"];
 }
 
-/** True for a known version that needs LATER_VERSIONS_LEVEL. */
+/** Whether this RDB version is newer than those of Redis 8.8 and Valkey 9.1. RESTORE then needs LATER_VERSIONS_LEVEL. */
 export function isLaterRdbVersion(version: number): boolean {
   return version > (isOfValkey(version) ? VALKEY_VERSION : REDIS_8_8_VERSION);
 }

@@ -36,7 +36,7 @@ export interface GeoArea extends GeoExtent {
   readonly centre: GeoPoint;
 }
 
-/** A square of a map with 2^bits columns and rows. */
+/** One cell of a grid that divides the map into 2^bits columns and 2^bits rows. */
 interface Tile {
   readonly column: number;
   readonly row: number;
@@ -59,9 +59,9 @@ const AROUND = [
 /** A tile with more members than this (about one page) is split into quarters, recursively up to MAX_CUTS times. */
 const CROWDED_MEMBERS = 128;
 const MAX_CUTS = 3;
-/** Tiles with more bits than this are not split, because they are only a few meters wide. */
+/** A tile whose resolution (`Tile.bits`) exceeds this is only a few meters wide, and is not split further. */
 const MAX_CUT_BITS = 23;
-/** A safety margin for skipping tiles. It is far larger than any rounding error in a distance. */
+/** A search skips a tile only if it is more than this far outside the area. That is far more than any rounding error. */
 const MARGIN_METERS = 1;
 
 /** Returns a point's distance from the centre, or undefined if the point is outside the area. */
@@ -77,7 +77,7 @@ export function metersWithin(area: GeoArea, point: GeoPoint): number | undefined
   return metersBetween(point, onAxis) > halfWidthMeters ? undefined : metersBetween(centre, point);
 }
 
-/** Returns the ranges of positions that a search must read in the open set, in reading order. They do not overlap. */
+/** Returns the rank ranges of `zset` that may hold points within `area`. They do not overlap, and must be read in this order. */
 export function findCandidates(zset: Zset, area: GeoArea): PositionRange[] {
   const spans: PositionRange[] = [];
   const visit = (tile: Tile, cuts: number): void => {
@@ -119,7 +119,10 @@ function chooseTiles(area: GeoArea): Tile[] {
   return tilesAround(middle, middle.bits === 1 ? undefined : bounds);
 }
 
-/** Returns `middle` and its distinct neighbours. It omits the neighbours on any side where `bounds` ends inside `middle`. */
+/**
+ * Returns the tile `middle` and its up to eight neighbours, without duplicates.
+ * `bounds` is the bounding box of the search. Neighbours are omitted on each side where the box does not reach beyond `middle`.
+ */
 function tilesAround(middle: Tile, bounds: Edges | undefined): Tile[] {
   const { west, east, south, north } = edgesOf(middle);
   const tiles: Tile[] = [];
@@ -153,8 +156,8 @@ interface Edges {
 }
 
 /**
- * Returns the area's bounding box, with the width measured at the edge nearer to a pole, where it spans the most degrees.
- * The area must reach less than an eighth of the way around the earth.
+ * Returns the area's bounding box in degrees. The area must reach less than an eighth of the way around the earth.
+ * The same distance spans more degrees of longitude nearer a pole, so the width is computed at the area's poleward edge.
  */
 function boundsOf({ centre: { longitude, latitude }, halfWidth, halfHeight, metersPerUnit }: GeoArea): Edges {
   const height = (metersPerUnit * halfHeight) / EARTH_RADIUS_METERS / RADIANS_PER_DEGREE;
@@ -189,12 +192,12 @@ function edgesOf({ column, row, bits }: Tile): Edges {
 }
 
 /**
- * Whether the whole tile is certainly outside the area. It computes a lower bound for the distance, by minimizing each term of
- * the formula over the tile.
+ * Whether the whole tile is certainly outside the area. The test uses a lower bound for the tile's distance from the centre:
+ * the haversine formula, with each term at its minimum within the tile.
  */
 function isOutOfReach({ centre, isBox, halfWidth, halfHeight, metersPerUnit }: GeoArea, tile: Tile): boolean {
   const edges = edgesOf(tile);
-  // Scores beyond the map stand for points on its edge.
+  // Clamp the tile to the map, because a score beyond the map is decoded as a point on the map's edge.
   const [west, east] = [Math.min(edges.west, MAX_LONGITUDE), Math.min(edges.east, MAX_LONGITUDE)];
   const [south, north] = [Math.min(edges.south, MAX_LATITUDE), Math.min(edges.north, MAX_LATITUDE)];
   const { longitude, latitude } = centre;

@@ -36,12 +36,15 @@ export function stripeOf(degrees: number, max: number, count: number): number {
   return Math.floor(((degrees + max) / (2 * max)) * count);
 }
 
-/** Returns the angle at which a stripe begins. */
+/** Divides the degrees from `-max` to `max` into `count` equal stripes, and returns the lower edge of the given stripe. */
 export function edgeOf(stripe: number, max: number, count: number): number {
   return -max + (stripe / count) * (2 * max);
 }
 
-/** Returns a cell's score plus `offset`. Scores on the eastern edge have 54 bits, so the additions are ordered to round only once. */
+/**
+ * Returns the sorted-set score of a grid cell, plus `offset`.
+ * At longitude 180° a score has 54 bits, one more than a double holds. The small terms are added first, to round only once.
+ */
 export function scoreOfCell(column: number, row: number, offset: number): number {
   return interleave(column >>> 16, row >>> 16) * TWO_32 + (interleave(column, row) + offset);
 }
@@ -63,8 +66,8 @@ export function pointOfScore(score: number): GeoPoint {
 }
 
 /**
- * Returns the standard geohash, whose latitudes reach the poles. A score has bits for ten characters, so the eleventh is always
- * 0.
+ * Returns the standard 11-character geohash, as GEOHASH does. Unlike a score, it uses the full latitude range of ±90°.
+ * The 52 bits of a position fill only ten characters, so the last one is always `0`.
  */
 export function geohashOf({ longitude, latitude }: GeoPoint): string {
   const column = stripeOf(longitude, MAX_LONGITUDE, GRID_SIZE) % GRID_SIZE;
@@ -91,7 +94,10 @@ export function metersAlongMeridian(fromLatitude: number, toLatitude: number): n
   return EARTH_RADIUS_METERS * Math.abs(toLatitude * RADIANS_PER_DEGREE - fromLatitude * RADIANS_PER_DEGREE);
 }
 
-/** Converts a haversine to meters. It is capped at 1, which rounding can exceed for opposite points on the earth. */
+/**
+ * Converts the haversine of an angle to a distance on the earth, in meters.
+ * The input is capped at 1, because rounding errors can push it above 1 for antipodal points.
+ */
 export function metersOfHaversine(haversine: number): number {
   return 2 * EARTH_RADIUS_METERS * arcsine(Math.min(1, Math.sqrt(haversine)));
 }

@@ -1,22 +1,23 @@
 /**
- * Sine, cosine and arcsine that give the same bits on every machine. JavaScript leaves the last digits of `Math.sin` and similar
- * functions to the engine, and a replica that computed other digits would store other distances and other members.
- * Only +, −, ×, ÷ and the square root are used here, which IEEE 754 defines exactly.
+ * Sine, cosine and arcsine that give bit-identical results on every machine. The last digits of `Math.sin` and its relatives
+ * depend on the JavaScript engine, so replicas that used them could store different distances and members.
+ * This file uses only +, −, ×, ÷ and the square root, which IEEE 754 defines exactly.
  *
- * Each function starts from a tabulated angle and keeps the leading terms in two doubles, so the result is nearly always the
- * double nearest to the true value. Changing a result changes what a log entry stores: that needs a feature level.
+ * Each function starts from a precomputed angle, and carries its largest terms as pairs of doubles for extra precision.
+ * The result is nearly always the double nearest to the true value.
+ * Any change to a result needs a new feature level, because replaying the log would then store different data.
  * Source of the exact sums and products: Dekker, "A floating-point technique for extending the available precision" (1971).
  */
 
 import { assert } from "../../base/assert.ts";
 
-/** The table has the angles `index / STEPS`, from 0 to just beyond π/2. */
+/** Sines and cosines are precomputed for the angles `index / STEPS` radians. LAST_INDEX gives an angle just beyond π/2. */
 const STEPS = 128;
 const LAST_INDEX = 202;
 const HALF_PI = Math.PI / 2;
 /** The rounding error of `HALF_PI`: the exact π/2 minus `HALF_PI`. */
 const HALF_PI_REST = 6.123233995736766e-17;
-/** 2^27 + 1 cuts a double into two halves whose products are exact. */
+/** The factor 2^27 + 1 of Veltkamp's method, which splits a double into two halves that multiply without rounding. */
 const SPLITTER = 134_217_729;
 /** The value 1 in the fixed-point arithmetic that computes the table. */
 const ONE = 1n << 160n;
@@ -69,7 +70,8 @@ export function arcsine(value: number): number {
   const complementRest = sumError(1, -square) - productError(value, value);
   const root = Math.sqrt(complement + complementRest);
   const rootRest = root && (complement - root * root - productError(root, root) + complementRest) / (2 * root);
-  // sin(result − tabulated angle) = value × cos − root × sin.
+  // Find the small difference between the result and the table's angle, by sin(a − b) = sin a × cos b − cos a × sin b.
+  // `value` and `root` are the sine and the cosine of the result.
   const sin = table[4 * index] as number;
   const cos = table[4 * index + 2] as number;
   const small = value * cos - root * sin;
@@ -95,7 +97,7 @@ function sineOfSum(angle: number, rest: number): number {
   return sin + rise + (roundings + rests + cos * sineExcess + sin * cosineExcess);
 }
 
-/** Returns arcsin(x) − x by its series, for an x of about one step of the table at most. */
+/** Returns arcsin(x) − x by its Taylor series. It is accurate only for a small x, up to about 1 / STEPS. */
 function arcsineExcess(x: number): number {
   const square = x * x;
   return x * square * (1 / 6 + square * (3 / 40 + square * (15 / 336 + (square * 105) / 3456)));

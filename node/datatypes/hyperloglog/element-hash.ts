@@ -1,6 +1,7 @@
 /**
- * Which register of a HyperLogLog an element belongs to, and its rank there. The hash is Austin Appleby's MurmurHash64A
- * with Redis's seed. Its 64 bits are kept as two 32-bit halves, because BigInt would allocate in every operation.
+ * Hashes an element for a HyperLogLog. The hash selects a register, and the value ("rank") to which that register is raised.
+ * It is Austin Appleby's MurmurHash64A with Redis's seed. It is computed in 32-bit halves, because each BigInt operation
+ * allocates.
  */
 
 import { readI32LE } from "../../base/bytes/bytes.ts";
@@ -8,7 +9,7 @@ import { readI32LE } from "../../base/bytes/bytes.ts";
 /** The low bits of the hash choose the register. */
 export const INDEX_BITS = 14;
 export const REGISTER_COUNT = 1 << INDEX_BITS;
-/** The highest rank. A hash has it if all bits above the register index are 0. */
+/** The highest value ("rank") that an element can give a register. It occurs if all hash bits above the register index are 0. */
 export const MAX_RANK = 64 - INDEX_BITS + 1;
 
 const SEED = 0xadc83b19 | 0;
@@ -52,10 +53,10 @@ function rankOf(high: number, restOfLow: number): number {
   return high === 0 ? MAX_RANK : 64 - INDEX_BITS - Math.clz32(high & -high);
 }
 
-/** Returns the high half of a 64-bit number times the factor. */
+/** Multiplies the 64-bit number `high:low` by the hash's constant factor. Returns bits 32 to 63 of the product. */
 function productHigh(high: number, low: number): number {
-  // The floating-point product is off by at most 2^10. Subtracting the exact low 32 bits leaves nearly a multiple of 2^32, so
-  // rounding gives the exact carry.
+  // `carry` is the upper 32 bits of `low * FACTOR_LOW`. As a double, that product is off by at most 2^10.
+  // Subtracting its exact lower 32 bits leaves nearly a multiple of 2^32, so dividing and rounding gives the exact result.
   const carry = (((low >>> 0) * FACTOR_LOW - (Math.imul(low, FACTOR_LOW) >>> 0)) / 0x1_0000_0000 + 0.5) | 0;
   return (carry + Math.imul(low, FACTOR_HIGH) + Math.imul(high, FACTOR_LOW)) | 0;
 }

@@ -1,12 +1,12 @@
 /**
- * The number of distinct elements that a HyperLogLog's registers stand for, by the improved estimator of Otmar Ertl's
- * "New cardinality estimation algorithms for HyperLogLog sketches", which Redis uses too. It takes only operations that
- * IEEE 754 rounds exactly, so every node gives the same number.
+ * Estimates the cardinality of a HyperLogLog from its registers. Like Redis, it uses the improved estimator from Otmar Ertl's
+ * "New cardinality estimation algorithms for HyperLogLog sketches".
+ * It uses only operations that IEEE 754 defines exactly, so every node computes the same number.
  */
 
 import { MAX_RANK, REGISTER_COUNT } from "./element-hash.ts";
 
-/** 1 / (2 ln 2). */
+/** The estimator's bias correction constant, 1 / (2 ln 2). */
 const ALPHA = Math.LOG2E / 2;
 /** The count that Redis replies if the estimate overflows a 64-bit integer. Only crafted registers can cause that. */
 const BEYOND_INTEGERS = -(2n ** 63n);
@@ -41,7 +41,10 @@ export function estimateCount({ counts }: RankHistogram): number | bigint {
   return count < -BEYOND_INTEGERS ? BigInt(count) : BEYOND_INTEGERS;
 }
 
-/** The correction for the share x of registers that are 0: x + Σ x^(2^k) 2^(k-1) over k ≥ 1. */
+/**
+ * The estimator's correction for empty registers: σ(x) = x + Σ x^(2^k) 2^(k-1) over k ≥ 1.
+ * x is `share`, the fraction of registers that are 0.
+ */
 function sigma(share: number): number {
   if (share === 1) return Number.POSITIVE_INFINITY;
   let sum = share;
@@ -51,7 +54,10 @@ function sigma(share: number): number {
   return sum;
 }
 
-/** The correction for the share x of registers that are not saturated: (1 - x - Σ (1 - x^(2^-k))² 2^-k over k ≥ 1) / 3. */
+/**
+ * The estimator's correction for saturated registers: τ(x) = (1 - x - Σ (1 - x^(2^-k))² 2^-k) / 3, summed over k ≥ 1.
+ * x is `share`, the fraction of registers that have not reached MAX_RANK.
+ */
 function tau(share: number): number {
   if (share === 0 || share === 1) return 0;
   let sum = 1 - share;

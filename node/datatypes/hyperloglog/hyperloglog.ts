@@ -17,7 +17,10 @@ import { REGISTER_COUNT } from "./element-hash.ts";
 import { estimateCount, RankHistogram } from "./estimate.ts";
 import { countSparse, EMPTY_SPARSE, MAX_SPARSE_BYTES, mergeSparse, SparseRuns } from "./sparse.ts";
 
-/** The default of Redis's hll-sparse-max-bytes, header included. Replays depend on it: changing it needs a new feature level. */
+/**
+ * A sparse HyperLogLog becomes dense above this size, header included. It is the default of Redis's hll-sparse-max-bytes.
+ * Replaying the log must give the same bytes, so changing this limit needs a new feature level.
+ */
 const SPARSE_LIMIT_BYTES = 3000;
 
 const HEADER_BYTES = 16;
@@ -26,7 +29,7 @@ const FORM_AT = 4;
 const DENSE = 0;
 const SPARSE = 1;
 const COUNT_AT = 8;
-/** The highest bit of the cached count says that it is stale. */
+/** The header byte and the bit that mark the cached cardinality as stale. It is the top bit of that 64-bit number. */
 const STALE_AT = 15;
 const STALE = 0x80;
 const EMPTY = Buffer.concat([Buffer.from("HYLL\x01".padEnd(HEADER_BYTES, "\0")), EMPTY_SPARSE]);
@@ -49,7 +52,7 @@ export function readRegisters(value: Buffer): Buffer | undefined {
 
 export class HyperLogLog {
   isDense = false;
-  /** The value as it was opened. */
+  /** The stored bytes that `open` found, at `#buf[#start]`. They do not reflect later changes to the registers. */
   #buf: Buffer = EMPTY;
   #start = 0;
   #size = 0;
@@ -77,8 +80,8 @@ export class HyperLogLog {
   }
 
   /**
-   * Returns the count of the value as it was opened: the cached count if valid, or else an estimate.
-   * Returns undefined if it is corrupt.
+   * Returns the estimated cardinality, ignoring changes made since the value was opened. Uses the header's cached count if valid.
+   * Returns undefined if the value is corrupt.
    */
   count(): number | bigint | undefined {
     const buf = this.#buf;

@@ -15,7 +15,7 @@ import type { RankHistogram } from "./estimate.ts";
 
 /** The maximum size of a valid sparse body, in which every register has its own two-byte run. */
 export const MAX_SPARSE_BYTES = 2 * REGISTER_COUNT;
-/** All registers are 0. */
+/** The sparse encoding of an empty HyperLogLog, in which all registers are 0. */
 export const EMPTY_SPARSE = Buffer.from([0x7f, 0xff]);
 
 const LONG_ZEROS = 0x40;
@@ -23,10 +23,16 @@ const RANKED = 0x80;
 const MAX_SHORT_ZEROS = 64;
 const MAX_RANKED_LENGTH = 4;
 const MAX_SPARSE_RANK = 32;
-/** After a change, this many runs are checked for merging with their neighbour, starting at the run before the change. */
+/**
+ * After a register has changed, up to this many attempts are made to merge adjacent runs of equal value.
+ * They start at the run before the changed one.
+ */
 const JOIN_ATTEMPTS = 5;
 
-/** A buffer for the runs that replace a split run. The largest case is a run of zeros, one register, and another run of zeros. */
+/**
+ * Raising one register splits its run into up to three runs, which are encoded in this buffer.
+ * They take at most 5 bytes: 2 for the zeros before the register, 1 for the register, and 2 for the zeros after it.
+ */
 const replacement = Buffer.alloc(5);
 
 /**
@@ -60,7 +66,13 @@ export function countSparse(histogram: RankHistogram, buf: Buffer, start: number
   return at === end && total === REGISTER_COUNT;
 }
 
-/** `full`: the sparse form cannot take the change, and nothing was changed. `corrupt`: no run holds the register. */
+/**
+ * The result of raising a register in the sparse encoding:
+ * - `kept`: the register was already high enough.
+ * - `raised`: the register was changed.
+ * - `full`: the change needs the dense encoding, and was not made.
+ * - `corrupt`: the encoded data does not cover the register.
+ */
 export type SparseOutcome = "kept" | "raised" | "full" | "corrupt";
 
 /** An editable copy of a sparse value's runs, held in `body[0, size)`. */
@@ -68,19 +80,22 @@ export class SparseRuns {
   size = 0;
   readonly body: Buffer;
   readonly #maxGrownBytes: number;
-  /** The offset and first register of the run that precedes the last `#find` result. An edit never moves that run's start. */
+  /**
+   * Where the next `#find` can resume: the byte offset and the first register of the run before the one that it found last.
+   * Editing the found run does not move the start of that earlier run, so both stay valid.
+   */
   #beforeAt = 0;
   #beforeIndex = 0;
-  /** The first register of the run found last. */
+  /** The index of the first register in the run that `#find` returned last. */
   #foundIndex = 0;
 
-  /** @param maxGrownBytes runs are not split beyond this size. */
+  /** @param maxGrownBytes The size limit of the sparse encoding. `raise` returns "full" instead of growing beyond it. */
   constructor(body: Buffer, maxGrownBytes: number) {
     this.body = body;
     this.#maxGrownBytes = maxGrownBytes;
   }
 
-  /** Begins with a copy of the runs in `buf[start, end)`. */
+  /** Copies the sparse-encoded registers in `buf[start, end)` into `body`, where they can be edited. */
   load(buf: Buffer, start: number, end: number): void {
     this.size = buf.copy(this.body, 0, start, end);
     this.#beforeAt = 0;
@@ -110,7 +125,7 @@ export class SparseRuns {
 
   /**
    * Returns the offset of the run that holds register `index`, or -1.
-   * For ascending registers, it resumes from the previous search.
+   * If successive calls ask for ascending indexes, each search continues where the previous one ended.
    */
   #find(index: number): number {
     const { body, size } = this;

@@ -15,8 +15,8 @@ import { MAX_DOCUMENT_BYTES } from "./limits.ts";
 import type { Edit } from "./splice.ts";
 
 /**
- * An inline text is copied if its underlying buffer is larger than this.
- * A `LiveRecord` would keep that whole buffer alive until its next lookup.
+ * A small document is copied before it is stored if it is a view into a buffer larger than this.
+ * Otherwise the `LiveRecord` would keep that whole buffer alive until its next lookup.
  */
 const MAX_PINNED_BYTES = 1024 * 1024;
 
@@ -54,8 +54,11 @@ export function replaceDocument(tx: Transaction, record: LiveRecord, text: Buffe
 }
 
 /**
- * Cuts off the pages before an edit, so that they need not be copied or compared. Returns the text from `offset` on, and the
- * edits relative to it. This applies only to a single edit of a tree that does not shorten the text. Otherwise `offset` is 0.
+ * Skips the unchanged pages at the start of an edited document, so that they need not be copied or compared.
+ * Returns the `offset` of the first edited page, the text from there on, and the edits relative to that offset.
+ *
+ * Pages are skipped only if the document is stored as a tree, there is exactly one edit, and the text does not shrink.
+ * In all other cases `offset` is 0.
  */
 export function dropUnchangedPages(
   record: LiveRecord,
@@ -74,8 +77,8 @@ export function dropUnchangedPages(
 }
 
 /**
- * Like `replaceDocument`, for an edited version of the stored document.
- * Unless the text shrinks, a tree keeps its unchanged pages.
+ * Stores `text`, an edited version of the stored document.
+ * If the document is stored as a tree and does not shrink, only the changed pages are written. Otherwise it is replaced.
  */
 export function writeDocument(tx: Transaction, record: LiveRecord, text: Buffer): Steps {
   const isPatched = record.type === RECORD_JSON && record.isTree && text.length >= stringSize(record);
@@ -83,8 +86,8 @@ export function writeDocument(tx: Transaction, record: LiveRecord, text: Buffer)
 }
 
 /**
- * Rewrites only the pages that differ from `text`. `text` is the new document from `offset` on, and must not shorten the
- * document.
+ * Replaces the stored document from `offset` on with `text`, and writes only the pages that change.
+ * The document must not become shorter.
  */
 export function* patchDocument(
   tx: Transaction,
@@ -105,7 +108,7 @@ export function* patchDocument(
     const end = Math.min(text.length, start + CHUNK_MAX_BYTES);
     isSame = offset + end <= oldBytes;
     if (isSame) visitString(tx, { record, start: offset + start, end: offset + end }, compare);
-    // An edit that changes no byte is still a write, for WATCH and for events.
+    // If no page has changed, write the last one anyway. WATCH and keyspace notifications must still see a write.
     if (!isSame || (end === text.length && !isWritten)) {
       overwriteString(tx, record, { offset: offset + start, buf: text, start, end });
       isWritten = true;

@@ -1,6 +1,7 @@
 /**
- * JSON Merge Patch (RFC 7396) on compact text. Members keep their place, and new ones follow in the order of the patch.
- * Where one match lies inside another, the inner one is merged first. A repeated match is merged once.
+ * Applies a JSON Merge Patch (RFC 7396) to each value that a path has matched in a compact text.
+ * Existing members keep their order, and new members are appended in the order of the patch.
+ * If one matched value lies inside another, the inner value is patched first. A value that matches twice is patched once.
  */
 
 import { isPauseDue, type Steps, sortIndexes } from "../../base/steps.ts";
@@ -13,12 +14,12 @@ import { TextBuilder } from "./text-builder.ts";
 
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
-/** Two members begin at least 4 bytes apart, so an offset shifted by this still identifies a member. */
+/** `offset >> MEMBER_SHIFT` gives each object member a unique array index, because members begin at least 4 bytes apart. */
 const MEMBER_SHIFT = 2;
 /** The limit on the document's intermediate size while the matches are merged one by one. */
 const MAX_WORKING_BYTES = 2 * MAX_DOCUMENT_BYTES;
 
-/** Returns the edits that merge `patch` into each of the matches. The caller checks the depth. */
+/** Returns the edits that merge `patch` into each of the matches. The caller must check that the result stays within MAX_DEPTH. */
 export function* mergePatch(
   { text, matches }: { readonly text: Buffer; readonly matches: readonly ByteRange[] },
   patch: Buffer,
@@ -28,7 +29,8 @@ export function* mergePatch(
   const startOf = (index: number): number => (matches[index] as ByteRange).start;
   const order = yield* sortIndexes(matches.length, (one, other) => startOf(one) - startOf(other) || one - other);
   const merger = new Merger(patch, names);
-  // Process the matches from last to first. The edits nested inside a match are then on top of this stack.
+  // Process the matches in descending order of their offsets, so that nested matches come before the match that contains them.
+  // `edits` is a stack. When an outer match is reached, the edits of its nested matches are on top.
   const edits: Edit[] = [];
   let sizeBytes = text.length;
   for (let index = order.length - 1; index >= 0; index--) {
@@ -62,7 +64,7 @@ function* replaceEach(matches: readonly ByteRange[], value: Buffer): Steps<Edit[
   return edits;
 }
 
-/** Merges one object into any number of values. */
+/** Applies one JSON merge patch, which must be an object. Call `merge` once for each target value. */
 class Merger {
   readonly #patch: Buffer;
   /** The member names of the patch objects that are currently being merged. */

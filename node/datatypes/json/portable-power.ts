@@ -9,8 +9,8 @@
 const FRACTION_BITS = 192n;
 const ONE = 1n << FRACTION_BITS;
 /**
- * The low bits that are rounded away first, so that an exact tie is recognized as a tie.
- * They are noise, because the exponent multiplies the logarithm's error by up to 2^63.
+ * The number of low bits in the fixed-point result that are unreliable: the exponent magnifies the error of ln x by up to 2^63.
+ * They are rounded off first. A result exactly halfway between two doubles is then recognized as a tie, and is rounded to even.
  */
 const NOISE_BITS = 80n;
 const MANTISSA_BITS = 52n;
@@ -76,7 +76,7 @@ function exponential(x: bigint): bigint {
 function toDouble(x: bigint, scale: bigint): number {
   const lastBit = scale - MANTISSA_BITS > LOWEST_BIT ? scale - MANTISSA_BITS : LOWEST_BIT;
   const mantissa = roundOff(roundOff(x, NOISE_BITS), FRACTION_BITS - NOISE_BITS + lastBit - scale);
-  // The mantissa's leading bit carries into the exponent field.
+  // A double does not store the mantissa's leading 1. In this sum, that bit adds 1 to the exponent field, as intended.
   const bits = ((lastBit - LOWEST_BIT) << MANTISSA_BITS) + mantissa;
   view.setBigUint64(0, bits < INFINITY_BITS ? bits : INFINITY_BITS);
   return view.getFloat64(0);

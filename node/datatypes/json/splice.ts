@@ -47,7 +47,7 @@ export function* splice(text: Buffer, edits: readonly Edit[]): Steps<Buffer | un
   for (let index = 0; index <= kept.length; index++) {
     const edit = kept[index];
     const pieces = edit?.pieces ?? NO_PIECES;
-    // The unchanged text before the edit comes first, as piece -1.
+    // The iteration with `piece === -1` copies the unchanged text before this edit. The others copy the edit's pieces.
     for (let piece = -1; piece < pieces.length; piece++) {
       const source = piece < 0 ? text : (pieces[piece] as Buffer);
       const end = piece < 0 ? (edit?.start ?? text.length) : source.length;
@@ -101,17 +101,20 @@ export function appendMember(object: ByteRange, name: Buffer, value: Buffer): Ed
   return appendChildren(object, [name, COLON_TEXT, value]);
 }
 
-/** Adds members or elements at the end of a container. The pieces contain the commas between them. */
+/** Returns the edit that appends `pieces` to an object or array. To append several children, include the commas between them. */
 export function appendChildren({ start, end }: ByteRange, pieces: readonly Buffer[]): Edit {
   return { start: end - 1, end: end - 1, pieces: end - start === 2 ? pieces : [COMMA_TEXT, ...pieces] };
 }
 
-/** Inserts elements, with the commas between them, before the element that begins at `start`. */
+/** Returns the edit that inserts `elements`, a comma-separated text, before the array element at offset `start`. */
 export function insertElements(start: number, elements: Buffer): Edit {
   return { start, end: start, pieces: [elements, COMMA_TEXT] };
 }
 
-/** Removes members and elements. `children` are in the order of the text, and none contains another (`keepOutermost`). */
+/**
+ * Returns the edits that remove the given object members and array elements.
+ * `children` must be sorted by offset, and none may contain another. `keepOutermost` ensures both.
+ */
 export function* removeChildren(text: Buffer, children: readonly Child[]): Steps<Edit[]> {
   const edits: Edit[] = [];
   let runStart = -1;

@@ -4,7 +4,7 @@ import { assert } from "../../base/assert.ts";
 import { copyRange } from "../../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 
-/** Copying is about 16 times as fast as the scanning that `isPauseDue` assumes. */
+/** Copying is about 16 times as fast as scanning, so n copied bytes are reported to `isPauseDue` as `n >> COPY_COST_SHIFT`. */
 export const COPY_COST_SHIFT = 4;
 export const COPY_STEP_BYTES = 256 * 1024;
 const COMMA = 0x2c;
@@ -22,7 +22,7 @@ export class TextBuilder {
     this.#buf[this.#length++] = byte;
   }
 
-  /** Adds the comma before a member or an element, unless it is the first of its object or of the text. */
+  /** Adds the comma before the next member or element. Adds nothing at the start of the text, or right after `{`. */
   separate(): void {
     if (this.#length > 0 && this.#buf[this.#length - 1] !== OPEN_BRACE) this.addByte(COMMA);
   }

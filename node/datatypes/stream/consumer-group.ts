@@ -1,16 +1,16 @@
 /**
- * A consumer group of a stream, as keys and values of the stream's tree of groups. Groups and consumers have numbers, so that a
- * pending entry is small however long their names are. `g` and `c` are these numbers, as varints.
+ * A consumer group of a stream. All groups of a stream share one tree, with the keys and values shown below.
+ * Each group has a number `g` and each consumer a number `c`, stored as varints. Long names thus do not enlarge pending entries.
  *
- *   00 name          → g, last delivered id, entries read i64      a group
- *   g 01 name        → c, seen at u64 [, tried at u64, active at u64]   a consumer
- *   g 02 c           → name
- *   g 03 id          → c, delivered at u64, delivery count u64     a pending entry
- *   g 04 c id        → nothing                                     the same, by its consumer
+ *   00 name     → g, last delivered id, entries read i64           a group
+ *   g 01 name   → c, seen at u64 [, tried at u64, active at u64]   a consumer
+ *   g 02 c      → name                                             a consumer's name, by its number
+ *   g 03 id     → c, delivered at u64, delivery count u64          a pending entry
+ *   g 04 c id   → nothing                                          an index of the pending entries by consumer
  *
- * A consumer whose three times are equal stores only the first, which is the format of version 0.2.0.
- * "Active at" is stored plus 1.
- * Example: the group `g` with number 1 that has read nothing: 00 67 → 01, 16 bytes 00, 8 bytes ff.
+ * If a consumer's three timestamps are equal, only the first is stored. That is the format of release 0.2.0.
+ * "Active at" is stored plus 1, so that NEVER_ACTIVE becomes 0.
+ * Example: a group named "g", with number 1, that has read nothing: 00 67 → 01, 16 bytes 00, 8 bytes ff.
  * Each operation on one consumer or one pending entry takes O(log n).
  */
 
@@ -55,7 +55,7 @@ export interface Pending {
   /** The number of the consumer that owns the entry. */
   readonly owner: number;
   readonly deliveredMs: number;
-  /** Stored as 64 bits, and read as signed. */
+  /** How often the entry was delivered, as a signed 64-bit integer. */
   readonly deliveryCount: bigint;
 }
 
@@ -169,7 +169,10 @@ export class StreamGroup {
     return ids.length;
   }
 
-  /** Like `putConsumer`, with all three times set to `seenMs`. This stores the same bytes as version 0.2.0. */
+  /**
+   * Creates or updates a consumer, sets all its timestamps to `seenMs`, and returns its number.
+   * With equal timestamps, the consumer is stored in the format of release 0.2.0.
+   */
   seeConsumer(name: Buffer, seenMs: number): number {
     return this.putConsumer(name, { seenMs, triedMs: seenMs, activeMs: seenMs }, this.findConsumer(name));
   }
@@ -192,8 +195,8 @@ export class StreamGroup {
   }
 
   /**
-   * Yields the pending entries in id order from `first` on, only those of `owner` if it is given.
-   * The tree must not change meanwhile.
+   * Yields the pending entries in id order, from the id `first` on. If `owner` is given, yields only that consumer's entries.
+   * The stream's groups must not be modified during the iteration.
    */
   *pending(first: StreamId, owner?: number): Generator<Pending> {
     if (owner !== undefined) {

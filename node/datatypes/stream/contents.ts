@@ -1,4 +1,4 @@
-/** A whole stream as plain values: what DUMP walks and what RESTORE builds a stream from. Ids are those of id.ts. */
+/** Converts a stored stream to plain JavaScript objects for DUMP, and back for RESTORE. id.ts defines the form of the ids. */
 
 import { Argv } from "../../base/argv.ts";
 import { present } from "../../base/assert.ts";
@@ -14,7 +14,7 @@ import { Stream } from "./stream.ts";
 export interface StreamContents {
   /** The entries in ascending id order. They can be iterated more than once. */
   readonly entries: Iterable<EntryContents>;
-  /** The number of entries. `writeStreamContents` refuses a wrong one. */
+  /** The number of entries. `writeStreamContents` refuses the stream if this does not match `entries`. */
   readonly length: number;
   readonly lastId: StreamId;
   /** The id of the first entry, or 0 where there is none. `writeStreamContents` ignores it. */
@@ -58,11 +58,11 @@ export interface PendingContents {
 
 export interface ConsumerContents {
   readonly name: Buffer;
-  /** In ms since 1970, clamped to [0, 2^53) when stored. `ConsumerTimes` explains the three times. */
+  /** The consumer's seen time (see `ConsumerTimes`), in ms since 1970. It is clamped to [0, 2^53) when stored. */
   readonly seenMs: number;
-  /** Defaults to `seenMs`. */
+  /** When the consumer last tried to read or claim entries. Defaults to `seenMs`. */
   readonly triedMs?: number;
-  /** Defaults to `seenMs`. A negative value means that the consumer was never active. */
+  /** When an entry last became pending for the consumer, or a negative value for never. Defaults to `seenMs`. */
   readonly activeMs?: number;
 }
 

@@ -1,10 +1,10 @@
 /**
- * The entries of a stream: a keyed tree from id to fields.
+ * The entries of a stream, in a tree that is keyed by entry id.
  *
  *   value = node varint, pair count varint, then (length varint, bytes) for each field and each value
  *
- * Example: the fields `a 1` in node 3 are 03 01 01 61 01 31.
- * A node is a run of entries that approximate trimming removes together. Its number never falls from one entry to the next.
+ * `node` numbers the entry's stream node: a block of consecutive entries that approximate trimming (`~`) removes together.
+ * These numbers never decrease along the stream. Example: the fields `a 1` in node 3 are 03 01 01 61 01 31.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -17,8 +17,8 @@ import { KeyedTree } from "../../engine/trees/keyed-tree.ts";
 import { ID_BYTES, MAX_ID, readId, type StreamId, writeId } from "./id.ts";
 
 /**
- * Trimming copies the remaining entries to a new tree if the old tree has at least this size, and is at least REBUILD_MIN_RATIO
- * times as large as those entries.
+ * A trim that removes nearly all of a large stream copies the surviving entries to a new tree, instead of deleting the others.
+ * The old tree must have at least REBUILD_MIN_BYTES, and be at least REBUILD_MIN_RATIO times the size of the survivors.
  */
 const REBUILD_MIN_BYTES = 256 * 1024;
 const REBUILD_MIN_RATIO = 64;
@@ -109,13 +109,19 @@ export class StreamEntries {
     return this.tree.delete(key, 0, writeId(key, 0, id));
   }
 
-  /** Returns the number of the node (trimming block) that holds the entry at `rank`. The entry must exist. */
+  /**
+   * Returns the number of the stream node that holds the entry at position `rank`, which must exist.
+   * A stream node is a block of entries that approximate trimming (`~`) removes together.
+   */
   nodeAt(rank: number): number {
     assert(this.#probe.seekRank(this.tree, rank), "an entry whose node is asked for exists");
     return this.#probedNode();
   }
 
-  /** Returns the position of the first entry in the same node (trimming block) as `rank`. At the stream's end, it returns `rank`. */
+  /**
+   * Rounds the position `rank` down to the start of its stream node, the block that approximate trimming removes as a whole.
+   * If `rank` equals the stream's length, it is returned unchanged.
+   */
   findNodeStart(rank: number): number {
     if (rank === 0 || rank === this.tree.count) return rank;
     const firstNode = this.nodeAt(0);

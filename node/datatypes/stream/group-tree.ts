@@ -77,8 +77,8 @@ export class GroupTree {
   }
 
   /**
-   * Returns the rank after the last key with `prefix`. Incrementing the prefix's last byte cannot overflow: it is a kind or the
-   * end of a varint, so it is below 0x80.
+   * Returns the position just after the last key that starts with `prefix`, by searching for the next higher prefix.
+   * The increment cannot overflow: the last byte is a key's type tag or the end of a varint, and so is below 0x80.
    */
   #rankBehind(prefix: Buffer): number {
     const next = Buffer.from(prefix);

@@ -16,7 +16,10 @@ export const MAX_ID: StreamId = 2n ** 128n - 1n;
 const SAFE_UPPER_WORD = 2 ** 21;
 /** Redis parses each half of an id with C's `strtoull`, which accepts leading white space, a plus sign and leading zeros. */
 const ID_TEXT = /^[ \t-\r]*\+?(\d+)(?:-[ \t-\r]*\+?(\d+))?$/;
-/** A DataView converts a bigint natively, and keeps its low 64 bits. Buffer's methods make several bigints on the way. */
+/**
+ * Scratch space for converting the two 64-bit halves of an id to and from bytes. A DataView does that natively, and truncates a
+ * bigint to its low 64 bits. Buffer's methods would allocate several temporary bigints.
+ */
 const HALVES = new DataView(new ArrayBuffer(ID_BYTES));
 const SCRATCH = Buffer.from(HALVES.buffer);
 

@@ -1,19 +1,22 @@
 /**
- * A consumer group's read counter (`entries-read`) and its lag, by the rules of Redis 8 and Valkey:
- * redis.io/docs/latest/commands/xinfo-groups. Both are unknown where XDEL may have left a gap.
+ * Computes a consumer group's read counter (`entries-read`) and its lag, by the rules of Redis 8 and Valkey:
+ * redis.io/docs/latest/commands/xinfo-groups. Both can be unknown after XDEL has left a gap in the stream.
  *
- * Redis 7.0 and log entries below LAG_LEVEL do not count the entries that were removed before the group read them, so
- * their counters stay too low for ever. Such a counter is corrected from the group's position in the stream.
+ * Older rules, those of Redis 7.0 and of feature levels below LAG_LEVEL, do not count entries that were removed unread.
+ * A counter that was stored under those rules would stay too low for ever, so it is corrected from the group's position.
  */
 
 import { type StreamGroup, UNKNOWN_READ } from "./consumer-group.ts";
 import type { StreamId } from "./id.ts";
 import type { Stream } from "./stream.ts";
 
-/** The feature level from which XREADGROUP stores the counter of Redis 8. */
+/** The feature level from which XREADGROUP updates a group's `entries-read` by the rules of Redis 8. */
 export const LAG_LEVEL = 3;
 
-/** Moves a group on to the next entry, which has `rank` entries before it. The caller stores the group. */
+/**
+ * Records that the group has read its next entry, `id`, which is at position `rank` in the stream.
+ * Updates `lastId` and `entriesRead`. The caller must then `store` the group.
+ */
 export function advanceGroup(stream: Stream, group: StreamGroup, { id, rank }: { id: StreamId; rank: number }): void {
   if (isCounterUsable(stream, group)) group.entriesRead = correctCounter(stream, group.entriesRead, rank) + 1n;
   else if (stream.entriesAdded !== 0n) group.entriesRead = estimateCounter(stream, id);
@@ -48,8 +51,9 @@ export function progressOf(stream: Stream, group: StreamGroup): GroupProgress {
 }
 
 /**
- * Returns how many entries were ever added up to `id`. This is known only at the stream's two ends, and is UNKNOWN_READ
- * elsewhere. RESTORE and log entries of level 2 store the result, so a change needs a feature level.
+ * Returns how many entries were ever added up to `id`, or UNKNOWN_READ.
+ * The count can be derived only for an id at the start or the end of the stream.
+ * Changing this function needs a new feature level, because RESTORE and writes at feature level 2 store its result.
  */
 export function countAddedUpTo(stream: Stream, id: StreamId): bigint {
   const { entriesAdded, lastId, length } = stream;
@@ -61,21 +65,25 @@ export function countAddedUpTo(stream: Stream, id: StreamId): bigint {
 }
 
 /**
- * Like `countAddedUpTo`, but returns UNKNOWN_READ if a later entry was deleted.
- * For the stream's last id, only XSETID can cause that.
+ * Returns the `entries-read` of a group that has read up to `id`, or UNKNOWN_READ if it cannot be derived.
+ * Unlike `countAddedUpTo`, it always gives up if `maxDeletedId` is above `id`. After XSETID, that can hold even for the last id.
  */
 function estimateCounter(stream: Stream, id: StreamId): bigint {
   return id < stream.maxDeletedId ? UNKNOWN_READ : countAddedUpTo(stream, id);
 }
 
-/** Whether the group has a counter, and no entry after the group's position can have been trimmed or deleted. */
+/**
+ * Whether the group's `entriesRead` can be trusted. It must be known, and no entry that the group has yet to read may have been
+ * trimmed or deleted.
+ */
 function isCounterUsable(stream: Stream, { entriesRead, lastId }: StreamGroup): boolean {
   return entriesRead !== UNKNOWN_READ && lastId >= stream.firstId() && !hasGapFrom(stream, lastId);
 }
 
 /**
- * Returns a group's read counter, raised to cover all removed entries plus the `rank` remaining entries that the group has read.
- * If the stream never lost an entry, a low counter comes from ENTRIESREAD and is kept.
+ * Returns a group's `entries-read` counter, corrected if it is too low.
+ * The group has passed all removed entries and `rank` entries that still exist, so the counter is raised to that sum.
+ * If no entry was ever removed, a low counter was set by the user with ENTRIESREAD, and is left unchanged.
  */
 function correctCounter({ entriesAdded, length }: Stream, counter: bigint, rank: number): bigint {
   const removedCount = entriesAdded - BigInt(length);

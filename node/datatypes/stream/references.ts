@@ -56,7 +56,10 @@ export class StreamReferences {
     }
   }
 
-  /** Removes up to `maxCount` unreferenced entries among the first `amongCount`, oldest first. Returns how many it removed. */
+  /**
+   * Removes entries that every consumer group has read and acknowledged, oldest first. Returns how many it removed.
+   * It considers only the stream's first `amongCount` entries, and removes at most `maxCount`.
+   */
   trimFree(maxCount: number, amongCount: number): number {
     if (maxCount === 0) return 0;
     const runs = this.#findFreeRuns(maxCount, Math.min(amongCount, this.#stream.countUpTo(this.#readId)));
@@ -66,8 +69,9 @@ export class StreamReferences {
   }
 
   /**
-   * Returns runs of non-pending entries before `end`, with at most `maxCount` entries in total.
-   * The cost depends on the pending entries passed, not on the length of the runs.
+   * Returns the ranges of entries, before position `end`, that are not pending in any group.
+   * They total at most `maxCount` entries.
+   * The cost grows with the number of pending entries that are skipped, and not with the length of the ranges.
    */
   #findFreeRuns(maxCount: number, end: number): Run[] {
     const { entries } = this.#stream;

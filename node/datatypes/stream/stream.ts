@@ -21,8 +21,9 @@ import { GroupTree } from "./group-tree.ts";
 import { readId, type StreamId, writeId } from "./id.ts";
 
 /**
- * A node (a block of entries for approximate trimming) ends at NODE_ENTRIES or NODE_BYTES, which are Redis's defaults.
- * They decide what trimming removes, so changing them needs a feature level.
+ * The size limits of a stream node, a block of entries that approximate trimming (`~`) removes together.
+ * They are Redis's defaults.
+ * Changing them would change what a trim removes, and so needs a new feature level.
  */
 export const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;
@@ -47,7 +48,7 @@ export class Stream {
   lastId: StreamId = 0n;
   /** The largest id that XDEL has removed. Trimming does not count. */
   maxDeletedId: StreamId = 0n;
-  /** Stored as 64 bits, and read as signed. */
+  /** The number of entries ever added to the stream, as a signed 64-bit integer. */
   entriesAdded = 0n;
   readonly #groups = new GroupTree();
   /** The number of the last node (trimming block), and how many entries and bytes were added to it. */
@@ -151,7 +152,7 @@ export class Stream {
     return this.#firstId;
   }
 
-  /** Returns the number of entries with an id up to and including `id`. For a reader that is up to date, it reads no page. */
+  /** Returns the number of entries with an id up to and including `id`. If `id` is at least `lastId`, no tree page is read. */
   countUpTo(id: StreamId): number {
     return id >= this.lastId ? this.length : this.entries.countBelow(id + 1n);
   }
@@ -189,8 +190,8 @@ export class Stream {
   }
 
   /**
-   * Removes the oldest `count` entries. With `isByNodes`, it removes only the complete nodes among them.
-   * Returns how many it removed.
+   * Removes the oldest `count` entries, and returns how many it removed.
+   * With `isByNodes`, as in `XTRIM ~`, it removes only whole stream nodes (blocks of entries), and so may remove fewer.
    */
   trim(count: number, isByNodes: boolean): number {
     const removed = isByNodes ? this.entries.findNodeStart(count) : count;

@@ -1,12 +1,13 @@
 /**
- * Updates a consumer's timestamps after a read or a claim (a "visit"). From VISIT_LEVEL on, it follows Redis 7.2: every attempt
- * is recorded and creates the consumer, and the time of the last delivery is stored separately.
- * Below that level, only successful attempts count, as in version 0.2.0.
+ * Updates a consumer's timestamps after it has tried to read or claim entries (a "visit").
+ * - From feature level VISIT_LEVEL on, as in Redis 7.2, even an attempt that returns nothing creates or updates the consumer.
+ *   The time of the last delivery is stored separately.
+ * - Below that level, as in release 0.2.0, only successful attempts are recorded.
  */
 
 import { NEVER_ACTIVE, type StreamGroup } from "./consumer-group.ts";
 
-/** The feature level from which a consumer has all three of its times. */
+/** The feature level from which a consumer stores `seenMs`, `triedMs` and `activeMs` separately. */
 export const VISIT_LEVEL = 3;
 
 export interface Visit {
@@ -14,7 +15,12 @@ export interface Visit {
   readonly nowMs: number;
   /** The feature level of the log entry. */
   readonly level: number;
-  /** What the consumer received. `empty`: nothing. `served`: a reply that made no entry pending. `active`: newly pending entries. */
+  /**
+   * What the consumer received:
+   * - `empty`: nothing.
+   * - `served`: a reply, but no entry was added to its pending list.
+   * - `active`: entries that were added to its pending list.
+   */
   readonly outcome: "empty" | "served" | "active";
 }
 

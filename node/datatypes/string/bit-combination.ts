@@ -1,9 +1,10 @@
 /**
- * BitCombination: the bitwise AND, OR or XOR of strings, or the NOT of one. A shorter string counts as padded with zeros. The
- * result is computed in blocks of one chunk's size. A block is skipped if holes in the sources already make it zero.
- * Blocks of zeros become holes again, so sparse bitmaps stay sparse.
+ * Implements BITOP: the bitwise AND, OR or XOR of strings, or the NOT of one. A shorter string counts as padded with zeros.
  *
- * `add` and `plan` read none of the sources' chunks, so the caller can refuse the work by its size before `store` does it.
+ * The result is computed in blocks of CHUNK_MAX_BYTES. A source can have holes, which are ranges of zeros that are not stored.
+ * If those holes imply that a block is zero, it is not computed. Zero blocks are not stored, so sparse bitmaps stay sparse.
+ *
+ * Only `store` reads the sources' data. After `add` and `plan`, the caller can still cheaply refuse a command that is too large.
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
@@ -20,7 +21,7 @@ export type BitOperator = "and" | "or" | "xor" | "not";
 
 /** The block size is a multiple of four, so that a block can be processed as 32-bit words. */
 const BLOCK_BYTES = CHUNK_MAX_BYTES;
-/** The number of a source's pieces that `add` lists between two pauses. */
+/** While `add` lists the stored pieces of a source string, it may pause after this many pieces. */
 const LISTED_PIECES = 256;
 const NO_BYTES = Buffer.alloc(0);
 const NO_SOURCES: readonly Source[] = [];
@@ -54,7 +55,7 @@ export class BitCombination {
     this.#operator = operator;
   }
 
-  /** Adds a string or an absent key. The record must not be used for another lookup. */
+  /** Adds a source: a string, or a missing key. This object keeps `record`, so the caller must not reuse it for another lookup. */
   *add(record: LiveRecord): Steps {
     const size = record.exists ? stringSize(record) : 0;
     const source: Source = { record, chunks: [], next: 0 };
@@ -90,7 +91,7 @@ export class BitCombination {
 
   /** Stores the result in `target`, replacing its value and removing its expiry. `target` may be one of the sources. */
   *store(target: LiveRecord): Steps {
-    // Load all sources first, so that a cache miss does not discard computed blocks.
+    // Load all sources before computing anything. A cache miss restarts the command, which would waste the work done so far.
     for (const { record, chunks } of this.#sources) yield* loadPiecesInSteps(this.#tx, record, chunks);
     target.expireAtMs = 0;
     if (this.sizeBytes <= INLINE_STRING_MAX_BYTES) yield* this.#storeInline(target);
@@ -101,7 +102,8 @@ export class BitCombination {
     const blocks = this.#blocks;
     for (const [block, sources] of blocks) if (sources.length < this.#sources.length) blocks.delete(block);
     for (const source of this.#sources) {
-      // Skip inline strings, which are already loaded. Only their single piece can be longer than a block.
+      // Skip inline strings: they are already loaded, so dropping their chunk would save no read.
+      // Their chunk can also be longer than a block, and the filter below checks only a chunk's first and last block.
       if (!source.record.isTree) continue;
       source.chunks = source.chunks.filter(({ from, to }) => blocks.has(blockOf(from)) || blocks.has(blockOf(to - 1)));
     }
@@ -128,7 +130,10 @@ export class BitCombination {
     target.replace(tx, RECORD_STRING | TREE_FORM, descriptor, 0, descriptor.length);
   }
 
-  /** Computes each block into `resultBytes`, in order, and calls `visit` if it may have a set bit. */
+  /**
+   * Computes the result block by block, in ascending order, into `resultBytes`.
+   * Calls `visit` after each block, except for blocks that are known to be all zeros.
+   */
   *#visitResult(visit: (offset: number, sizeBytes: number) => void): Steps {
     const blocks =
       this.#operator === "not"
@@ -138,7 +143,7 @@ export class BitCombination {
       const offset = block * BLOCK_BYTES;
       const size = Math.min(BLOCK_BYTES, this.sizeBytes - offset);
       const wordCount = Math.ceil(size / 4);
-      // NOT is the XOR with ones.
+      // AND starts from all ones, and OR and XOR from zeros. NOT starts from all ones too, and is then computed as an XOR.
       resultWords.fill(this.#operator === "and" || this.#operator === "not" ? -1 : 0, 0, wordCount);
       const sources = this.#blocks.get(block) ?? NO_SOURCES;
       for (const source of sources) {

@@ -7,9 +7,9 @@ import type { StringEditor } from "./editor.ts";
 
 export interface BitField {
   readonly isSigned: boolean;
-  /** In bits. */
+  /** The field's size in bits. */
   readonly width: number;
-  /** In bits. */
+  /** The field's offset from the start of the string, in bits. */
   readonly offset: number;
 }
 
@@ -29,7 +29,7 @@ export function readField(string: StringEditor, field: BitField): bigint {
   return wrap(field, readSpan(string, field) >> bitsBehind(field));
 }
 
-/** The string must be long enough, and the value must fit the field. */
+/** Writes `value` into the bit field. The string must already be long enough, and the value must fit the field. */
 export function writeField(string: StringEditor, field: BitField, value: bigint): void {
   const shift = bitsBehind(field);
   const others = readSpan(string, field) & ~(BigInt.asUintN(field.width, -1n) << shift);
@@ -49,8 +49,8 @@ export function fitToField(field: BitField, value: bigint, overflow: Overflow): 
 }
 
 /**
- * Interprets the 64-bit argument of BITFIELD SET as Redis does. For an unsigned field, the argument is unsigned.
- * For a signed field, Redis's overflow check wraps at 64 bits, so the most negative arguments count as too large.
+ * Returns the 64-bit argument of BITFIELD SET as Redis interprets it. For an unsigned field, the argument is read as unsigned.
+ * For a signed field, this imitates a quirk: Redis's overflow check wraps around, and treats arguments near -2^63 as too large.
  */
 export function valueOfSetArgument(field: BitField, argument: bigint): bigint {
   const isTakenAsUnsigned = !field.isSigned || (field.width < 64 && maxOf(field) - argument > MAX_INT64);

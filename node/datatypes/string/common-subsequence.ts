@@ -28,8 +28,10 @@ export function commonLength(first: Buffer, second: Buffer): number {
 }
 
 /**
- * Returns the runs of a longest common subsequence, last run first. Ties are broken as in Redis. Going backwards, equal bytes are
- * always taken. Otherwise a byte of `second` is skipped, unless that would shorten the result.
+ * Returns the matching ranges of a longest common subsequence, from last to first, as LCS IDX does.
+ *
+ * If several subsequences are equally long, it picks the same one as Redis. It walks both strings backwards, and always matches
+ * equal bytes. At a mismatch it skips a byte of `second`, or a byte of `first` if that gives a longer result.
  */
 export function findMatches(first: Buffer, second: Buffer): Match[] {
   const stride = wordsFor(second.length);
@@ -56,7 +58,7 @@ function growsAt(rows: Int32Array, rowStart: number, column: number): boolean {
   return ((rows[rowStart + (column >>> 5)] as number) & (1 << (column & 31))) === 0;
 }
 
-/** Computes row i at `rows[i * stride]`. With a stride of 0 each row replaces the one before. */
+/** Fills the dynamic-programming table of LCS. Row i starts at `rows[i * stride]`, so a stride of 0 keeps only the last row. */
 function fillRows(first: Buffer, second: Buffer, { rows, stride }: { rows: Int32Array; stride: number }): void {
   const width = wordsFor(second.length);
   const { masks, maskStarts } = makeMasks(first, second);
@@ -80,7 +82,7 @@ function fillRows(first: Buffer, second: Buffer, { rows, stride }: { rows: Int32
  */
 function makeMasks(first: Buffer, second: Buffer): { readonly masks: Int32Array; readonly maskStarts: Int32Array } {
   const width = wordsFor(second.length);
-  // The bytes that `first` lacks share the row at 0, which nobody reads.
+  // Byte values that do not occur in `first` keep the offset 0. The mask there is a dummy, which is written but never read.
   const maskStarts = new Int32Array(256);
   let end = width;
   for (let i = 0; i < first.length; i++) {

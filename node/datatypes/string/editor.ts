@@ -1,6 +1,6 @@
 /**
- * StringEditor: many small reads and writes of one string within a command. A long string is changed in its pages at once.
- * An inline string is changed in a copy that `finish` stores, because each direct write would copy the whole string.
+ * StringEditor lets a command make many small reads and writes in one string. Writes to a long string go directly to its pages.
+ * Writes to an inline string go to a copy, which `finish` stores. Otherwise each write would copy the whole string.
  */
 
 import type { Transaction } from "../../engine/transaction.ts";

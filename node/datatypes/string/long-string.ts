@@ -12,7 +12,10 @@ import type { Transaction } from "../../engine/transaction.ts";
 import { ByteTree } from "../../engine/trees/byte-tree.ts";
 import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
 
-/** A longer string is stored as a tree, and stays a tree until it is replaced. Feature level 1 fixes this value. */
+/**
+ * The longest string that is stored inline. A longer string is stored as a tree, and stays a tree until it is replaced.
+ * Changing this limit needs a new feature level.
+ */
 export const INLINE_STRING_MAX_BYTES = 16_384;
 
 const tree = new ByteTree();
@@ -24,8 +27,9 @@ export function longStringSize(buf: Buffer, at: number): number {
 }
 
 /**
- * Runs `execute` with a prebuilt tree: `createLongString` returns the descriptor from `adopt` instead of building one.
- * `execute` may store at most one long string.
+ * Lets a command store a long string whose tree was built in advance.
+ * While `execute` runs, `createLongString` builds nothing, and returns the tree descriptor from `adopt`.
+ * `execute` may therefore store at most one long string.
  */
 export function withPreparedString(adopt: () => Buffer, execute: () => void): void {
   adoptPrepared = adopt;

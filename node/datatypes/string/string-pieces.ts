@@ -1,5 +1,6 @@
 /**
- * A string as pieces, whichever form it has: an inline string is one piece, a long one its chunks and holes.
+ * Presents a string as a list of pieces, however it is stored. An inline string is a single piece.
+ * A string in tree form has a piece for each stored chunk, and for each hole (a range of zeros that is not stored).
  * The bytes of a loaded piece are valid until the transaction ends or the string is changed.
  */
 

@@ -47,7 +47,7 @@ export function writeString(tx: Transaction, record: LiveRecord, buf: Buffer, st
   record.replace(tx, LONG_STRING, descriptor, 0, descriptor.length);
 }
 
-/** The bytes `buf[start, end)` as a value of a type. */
+/** A value to store: the bytes `buf[start, end)`, and the record type to store them as. */
 export interface BytesValue {
   /** The record type. Defaults to RECORD_STRING. */
   readonly type?: BytesType;
@@ -67,7 +67,7 @@ function writeBytes(tx: Transaction, record: LiveRecord, value: BytesValue): voi
   record.replace(tx, type | TREE_FORM, descriptor, 0, descriptor.length);
 }
 
-/** As `writeBytes`, with pauses. */
+/** Replaces the record's value with `buf[start, end)`, like `writeBytes`, but yields after every STEP_BYTES. */
 export function* writeStringInSteps(
   tx: Transaction,
   record: LiveRecord,
@@ -134,7 +134,7 @@ function overwriteInline(tx: Transaction, record: LiveRecord, patch: StringPatch
   record.write(tx, typeAfter(record, patch), out, start, start + size);
 }
 
-/** A part [start, end) of the live string. */
+/** The byte range [start, end) of the string that `record` holds. */
 export interface StringPart {
   readonly record: LiveRecord;
   readonly start: number;

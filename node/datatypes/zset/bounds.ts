@@ -1,6 +1,6 @@
 /**
- * The bounds of ranges by score (`1.5`, `(1.5`, `-inf`) and by name (`-`, `+`, `[a`, `(a`), read from arguments and
- * turned into positions of a sorted set: [from, to), empty where from ≥ to.
+ * Parses the bounds of sorted-set ranges, by score (`1.5`, `(1.5`, `-inf`) or lexicographic (`-`, `+`, `[a`, `(a`).
+ * It also resolves them to a rank range [from, to), which is empty if from ≥ to.
  */
 
 import { isSpace } from "../../base/bytes/bytes.ts";
@@ -60,7 +60,7 @@ export function findScoreRange(zset: Zset, min: ScoreBound, max: ScoreBound): Po
   };
 }
 
-/** Returns the positions with names from `min` to `max`, assuming that all members have the same score. */
+/** Returns the rank range of the members from `min` to `max`, as in ZRANGEBYLEX. Assumes that all scores are equal. */
 export function findNameRange(zset: Zset, min: NameBound, max: NameBound): PositionRange {
   return { from: positionOf(zset, min, min.kind === "exclusive"), to: positionOf(zset, max, max.kind === "inclusive") };
 }
@@ -71,7 +71,7 @@ function positionOf(zset: Zset, bound: NameBound, isAfterEqual: boolean): number
   return zset.rankOfName(bound.buf, bound.start, bound.end, isAfterEqual);
 }
 
-/** Returns the positions from `first` to `last`, both inclusive and from the end where negative, as in LRANGE. */
+/** Converts the inclusive indexes `first` and `last` to a range [from, to). A negative index counts from the end, as in LRANGE. */
 export function findIndexRange(count: number, first: number, last: number): PositionRange {
   const from = first < 0 ? Math.max(0, count + first) : first;
   const to = (last < 0 ? count + last : Math.min(last, count - 1)) + 1;

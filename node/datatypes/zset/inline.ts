@@ -1,5 +1,6 @@
 /**
- * The inline form of a sorted set: (score 8 bytes, length varint, member) each, by (score, member).
+ * The inline form of a sorted set: the number of members, then the entries, sorted by (score, member).
+ * An entry is an 8-byte score, the member's length as a varint, and the member.
  * Worked example: {"a": 1} is `01 bf f0 00 00 00 00 00 00 01 61`.
  */
 
@@ -50,7 +51,7 @@ export class InlineZset extends InlineEntries {
     return low;
   }
 
-  /** Makes `previous` go to the last entry before this position. */
+  /** Positions the cursor so that `previous` moves to the entry at `index - 1`. */
   seekBack(index: number): void {
     this.index = Math.min(index, this.count);
   }

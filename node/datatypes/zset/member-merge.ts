@@ -27,7 +27,10 @@ export interface MemberMerge {
   readonly element: ByteRange;
   readonly hash: number;
   readonly score: number;
-  /** Whether the current member belongs to the result. `next` also stops at rejected members, so that each call does little work. */
+  /**
+   * Whether the current member belongs to the result. If not, the caller must skip it.
+   * `next` does not skip such members itself, because a single call could then run for a long time.
+   */
   readonly isInResult: boolean;
   /** Moves to the next member. Returns false at the end. */
   next(): boolean;
@@ -145,8 +148,8 @@ export class UnionMerge implements MemberMerge {
   /** A min-heap of the indexes of sources that have a current member, ordered by (hash, member, index). */
   readonly #heap: number[] = [];
   /**
-   * The sources whose current member is `element`. They advance only in the following `next`, because `element` points into the
-   * first one's bytes.
+   * The indexes of the sources that contain the current member. They are not advanced until the next call of `next`.
+   * Advancing them earlier would invalidate `element`, which points into the buffer of the first of these sources.
    */
   readonly #held: number[] = [];
   /** The hash of each source's current member. Hashes decide nearly every comparison, so they are kept in one compact array. */

@@ -35,7 +35,10 @@ export class MemberStream {
   readonly #hashKey: HashKey;
   readonly #set: RedisSet | undefined;
   readonly #zset: Zset | undefined;
-  /** An inline sorted set's members in hash order, as MEMBER_NUMBERS numbers each. Objects would take three times the memory. */
+  /**
+   * The members of an inline sorted set in hash order, as a flat array of (hash, start, end, score).
+   * An object for each member would take three times the memory.
+   */
   #ordered: number[] | undefined;
   #index = 0;
   /** Whether `find` iterates forward to each member instead of looking it up. */
@@ -70,12 +73,15 @@ export class MemberStream {
     return ((this.#set ?? this.#zset)?.record.payloadSize ?? 0) + 8 * (this.#ordered?.length ?? 0);
   }
 
-  /** Sorts an inline sorted set by hash, which the first `rewind` would do otherwise. */
+  /** If the source is an inline sorted set, orders its members by hash now. Without this call, the first `rewind` does that. */
   putInOrder(): void {
     if (this.#zset?.isTree === false) this.#ordered ??= orderByHash(this.#zset, this.#hashKey);
   }
 
-  /** Prepares for about `count` calls of `find`. The caller must not use `next` afterwards. */
+  /**
+   * Chooses the cheaper way to serve about `count` calls of `find`: separate lookups, or one pass over all members.
+   * The caller must not use `next` afterwards.
+   */
   expectFinds(count: number): void {
     this.#isWalkedAlong = count >= WALK_MIN_FINDS && this.count() <= STEPS_A_SEARCH * count;
     if (!this.#isWalkedAlong) return;
@@ -93,8 +99,8 @@ export class MemberStream {
       const order =
         this.hash < other.hash ? -1 : compareRanges(element.buf, element.start, element.end, buf, start, end);
       if (order >= 0) return order === 0;
-      // Switch to lookups, because the requested members are far apart.
-      // That happens if another source has ruled out most of them.
+      // Iterating to the next requested member takes too many steps, so look members up directly from now on.
+      // The requests are this far apart when another source has already ruled out most candidates.
       if (++stepCount > MAX_STEPS_A_FIND) {
         this.#isWalkedAlong = false;
         return this.#search(other.element);

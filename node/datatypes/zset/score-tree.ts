@@ -1,6 +1,7 @@
 /**
- * The tree of a large sorted set by (score, member): keys are the stored score and the member, values are empty.
- * `element` is a member, valid until the next call.
+ * The tree that orders a large sorted set by (score, member). Each key is the encoded score followed by the member, with no
+ * value.
+ * During an iteration, `element` is the current member. It is valid until the next call.
  */
 
 import { copyRange } from "../../base/bytes/bytes.ts";
@@ -16,7 +17,7 @@ import type { ScoredMembers } from "./scored-members.ts";
 
 const NO_VALUE = Buffer.alloc(0);
 
-/** A bound among the members of one score. */
+/** One end of a lexicographic range among members with equal scores. `buf[start, end)` is a member name. */
 export interface MemberBound {
   readonly buf: Buffer;
   readonly start: number;
@@ -78,7 +79,10 @@ export class ScoreTree {
     this.#tree.delete(key.buf, 0, key.end);
   }
 
-  /** After a MISS, prefetches a page for this entry. See `KeyedTree.missAlso`. */
+  /**
+   * After a cache miss (MISS), also requests a page that this entry needs, so that several pages load together.
+   * See `KeyedTree.missAlso`.
+   */
   missAlso(score: number, member: Buffer, start: number, end: number): void {
     const key = this.#makeKey(score, member, start, end);
     this.#tree.missAlso(key.buf, 0, key.end);
@@ -93,7 +97,7 @@ export class ScoreTree {
   rankOf(score: number, bound: MemberBound): number {
     const key = this.#makeKey(score, bound.buf, bound.start, bound.end);
     if (!bound.isAfterEqual) return this.#tree.countBelow(key.buf, 0, key.end);
-    // Append a zero byte, which gives the smallest name greater than the bound.
+    // To count an equal member too, search for the next possible name, which is the bound followed by a zero byte.
     key.reserve(key.end + 1);
     writeScore(key.buf, 0, score);
     key.buf[copyRange(bound.buf, bound.start, bound.end, key.buf, SCORE_BYTES)] = 0;

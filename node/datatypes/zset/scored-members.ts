@@ -1,7 +1,9 @@
 /**
- * Collects members with scores in memory, so that they can be sorted. The results of ZUNION and similar commands arrive in hash
- * order, and are needed in score order. ZRANGESTORE reads in score order, and also needs hash order.
- * Each member takes its own bytes plus 16, and no object.
+ * Collects members with their scores in memory, so that they can be sorted:
+ * - ZUNION and similar commands produce members in hash order, but need them in score order.
+ * - ZRANGESTORE reads members in score order, but also needs them in hash order to store them.
+ *
+ * The members are packed into arrays, with 16 bytes of overhead each and no JavaScript objects.
  */
 
 import { compareRanges, copyRange } from "../../base/bytes/bytes.ts";

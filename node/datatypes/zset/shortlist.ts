@@ -29,13 +29,19 @@ export interface ShortlistOptions {
   readonly checkRoom: (sizeBytes: number) => void;
 }
 
-/** The fields of a row in `#numbers`. In `#buf`, a row's name follows the previous row, and its payload follows its name. */
+/**
+ * The indexes of a row's fields in `#numbers`. No start offsets are needed, because `#buf` holds the names and payloads without
+ * gaps: name 0, payload 0, name 1, and so on.
+ */
 const SCORE = 0;
 const NOTE = 1;
 const NAME_END = 2;
 const PAYLOAD_END = 3;
 const WIDTH = 4;
-/** The list is cut only from this many rows on, so that a small limit does not cause a sort after every other row. */
+/**
+ * The list collects at least this many rows before it sorts them and drops those beyond the limit.
+ * With a limit such as 1, it would otherwise sort after nearly every row.
+ */
 const MIN_ROWS = 16;
 
 export class Shortlist implements ShortlistRow {
@@ -48,7 +54,7 @@ export class Shortlist implements ShortlistRow {
   #buf: Buffer = Buffer.allocUnsafe(1024);
   #numbers = new Float64Array(MIN_ROWS * WIDTH);
   #rowCount = 0;
-  /** Whether rows were dropped. Then row `limit - 1` is the one that a new row has to beat. */
+  /** Whether `cut` has run. If so, the first `limit` rows are sorted, and a new row that sorts after them all can be ignored. */
   #isCut = false;
 
   constructor(options: ShortlistOptions) {
@@ -64,7 +70,10 @@ export class Shortlist implements ShortlistRow {
     if (this.add(row)) finishSteps(this.cut());
   }
 
-  /** Like `offer`, but leaves the cutting to the caller. Returns true if the list is full, and the caller must then run `cut`. */
+  /**
+   * Adds a row, unless it is already known to sort beyond the limit.
+   * Returns true if the list is full. The caller must then run `cut` to drop the surplus rows, which `offer` does by itself.
+   */
   add(row: ShortlistRow): boolean {
     const { limit } = this.#options;
     if (this.#isCut && this.#compareWith(limit - 1, row) < 0) return false;
@@ -72,7 +81,10 @@ export class Shortlist implements ShortlistRow {
     return this.#rowCount >= Math.max(MIN_ROWS, 2 * limit);
   }
 
-  /** Returns the indexes of the first `limit` rows in sorted order, for `stand`. They are valid until the next row is offered. */
+  /**
+   * Sorts the rows, and returns the indexes of the first `limit`. Pass an index to `stand` to read that row.
+   * Adding another row invalidates the indexes.
+   */
   order(): Uint32Array {
     return finishSteps(this.orderInSteps());
   }

@@ -20,8 +20,9 @@ import { ScoreTree } from "./score-tree.ts";
 import type { ScoredMembers } from "./scored-members.ts";
 
 /**
- * Removing one member from the by-member tree costs about as much as copying this many bytes to a new tree.
- * To remove at least REBUILD_MIN_COUNT members, the tree is rebuilt if that is cheaper. FULL_PAGES_LEVEL fixes both values.
+ * These decide whether a range removal deletes members one by one, or copies the remaining members to a new member tree.
+ * Deleting one member costs about as much as copying REMOVAL_BYTES. Fewer than REBUILD_MIN_COUNT are always deleted one by one.
+ * Both values are part of FULL_PAGES_LEVEL, so changing them needs a new feature level.
  */
 const REMOVAL_BYTES = 512;
 const REBUILD_MIN_COUNT = 256;
@@ -139,12 +140,15 @@ export class Zset extends Collection {
     return true;
   }
 
-  /** After a MISS, prefetches the next uncached page on the path to this member. */
+  /** After a cache miss (MISS), also requests the next uncached page on the way to this member, so that the pages load together. */
   readonly missAlso = (member: Buffer, start: number, end: number): void => {
     if (this.isTree) this.#members.missAlso(member, start, end);
   };
 
-  /** Like `missAlso`, but also prefetches the score tree's pages, for a member that will be removed or get `newScore`. */
+  /**
+   * After a cache miss (MISS), also requests the pages needed to remove this member or to give it `newScore`.
+   * Unlike `missAlso`, it covers the score tree as well as the member tree.
+   */
   missAlsoToChange(member: Buffer, start: number, end: number, newScore?: number): void {
     if (!this.isTree) return;
     const isScoreKnown = !this.#members.missAlso(member, start, end) && this.find(member, start, end);
@@ -211,10 +215,11 @@ export class Zset extends Collection {
   }
 
   /**
-   * Returns the number of members with a lower name. With `isAfterEqual`, an equal name counts too.
+   * Returns the number of members that sort lexicographically before `name[start, end)`.
+   * With `isAfterEqual`, a member equal to it is counted too.
    *
-   * Redis specifies ranges by name only if all scores are equal. In practice it also handles different scores, as long as the
-   * names ascend by position, and so does this method.
+   * Redis defines lexicographic ranges only for sets in which all scores are equal. In practice they also work with different
+   * scores, if the score order is also the lexicographic order. This method supports that case too.
    */
   rankOfName(name: Buffer, start: number, end: number, isAfterEqual: boolean): number {
     const count = this.count();
@@ -229,7 +234,7 @@ export class Zset extends Collection {
       : this.#inline.rankOf(score, name, { start, end, isAfterEqual });
   }
 
-  /** Implements `rankOfName` for differing scores, by a binary search over the positions. */
+  /** Finds a name's rank by binary search. `rankOfName` uses this when the members do not all have the same score. */
   #searchName(name: Buffer, start: number, end: number, isAfterEqual: boolean): number {
     let low = 0;
     let high = this.count();

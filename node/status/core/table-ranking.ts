@@ -6,12 +6,15 @@
  */
 
 export const HALF_LIFE_MS = 30 * 60_000;
-/** To displace a chosen table, a table needs a score above REPLACE_FACTOR × the chosen table's score + REPLACE_MARGIN. */
+/**
+ * Hysteresis for the choice of the top tables. To replace a chosen table with the score s, another table must score more than
+ * REPLACE_FACTOR × s + REPLACE_MARGIN.
+ */
 const REPLACE_FACTOR = 2;
 const REPLACE_MARGIN = 0.001;
 
 export interface RankedTable {
-  /** The measures of the present round, in the order of `leastTotals`. */
+  /** The table's current load figures, such as commands and bytes, in the same order as `RankingRound.leastTotals`. */
   readonly measures: readonly number[];
   /** `rankTables` maintains `score` and `isChosen`. A new table starts with 0 and false. */
   score: number;
@@ -23,13 +26,13 @@ export interface RankingRound {
   /** The time since the last round. */
   readonly elapsedMs: number;
   /**
-   * For each measure, the minimum denominator of a table's share. It keeps a single command on an idle node from counting as all
-   * the load.
+   * For each measure, a floor for its total over all tables. A table's share is its value divided by that total.
+   * Without the floor, a single command on an idle node would count as 100 % of the load.
    */
   readonly leastTotals: readonly number[];
 }
 
-/** Updates the scores, and chooses the top `limit` tables. In a tie, the earlier table wins. */
+/** Updates each table's load score, and sets `isChosen` on the top `limit` tables. A tie goes to the earlier one in `tables`. */
 export function rankTables(tables: readonly RankedTable[], { limit, elapsedMs, leastTotals }: RankingRound): void {
   const decay = 0.5 ** (elapsedMs / HALF_LIFE_MS);
   for (const table of tables) table.score *= decay;

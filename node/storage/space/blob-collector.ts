@@ -1,9 +1,9 @@
 /**
- * Reclaims the space of dead values in RocksDB's blob files that also hold live values.
+ * Reclaims the space of deleted values in RocksDB's blob files. A file cannot be removed while it still holds a live value.
  *
- * It works in rounds. Each round copies the live values out of the oldest quarter of the files.
- * The disk watermark reserves room for that.
- * The addon's forced compaction is only a fallback, because it copies all values before it deletes any file.
+ * The collector works in rounds. Each round copies the live values out of the oldest quarter of the files.
+ * The disk watermark reserves room for one round.
+ * A forced compaction is only the fallback, because it needs more room: it copies all values before it deletes any file.
  */
 
 import { generationRange } from "../../engine/format/key-codec.ts";
@@ -22,25 +22,25 @@ const EMPTY = Buffer.alloc(0);
 
 export interface BlobStore extends Pick<Store, "newBatch" | "write"> {
   fileUse(): Promise<FileUse>;
-  /** See Compactor. */
+  /** Compacts the whole database. With `isForced`, it also rewrites the last level and all live values in blob files. */
   compactAll(isForced: boolean): Promise<void>;
 }
 
 export class BlobCollector {
   readonly #store: BlobStore;
   readonly #mayWrite: (sizeBytes: number) => boolean;
-  /** The oldest file, if a round has failed to free it. */
+  /** The number of a blob file that a normal compaction failed to free. If it is still the oldest, a forced compaction is used. */
   #stuckFile: number | undefined;
 
-  /** `mayWrite` is called before each compaction, with the bytes that the compaction may write. */
+  /** @param mayWrite Called before each compaction with an upper bound for its output. If it returns false, `collect` stops. */
   constructor(store: BlobStore, mayWrite: (sizeBytes: number) => boolean) {
     this.#store = store;
     this.#mayWrite = mayWrite;
   }
 
   /**
-   * Rewrites blob files until at most `leftBytes` are dead. It also stops when every file has been rewritten once, or when the
-   * disk lacks room.
+   * Rewrites blob files until they hold at most `leftBytes` of deleted or overwritten values.
+   * Stops earlier if every file has been rewritten once, or if the disk lacks room.
    */
   async collect(leftBytes: number): Promise<void> {
     let use = await this.#store.fileUse();
@@ -50,8 +50,8 @@ export class BlobCollector {
       if (sumBlobs(files, "deadBytes") <= leftBytes) return;
       const oldest = files[0]?.number;
       if (use.blobs.length < FILES_PER_REWRITTEN_FILE || oldest === this.#stuckFile) {
-        // The watermark reserves no room for a forced compaction. With many files it takes long, so require twice the room, to
-        // leave half for clients.
+        // Fall back to a forced compaction, which copies all live values. The disk watermark reserves no space for that.
+        // With many files it takes long, so require twice the space. The other half is for what clients write meanwhile.
         const factor = use.blobs.length < FILES_PER_REWRITTEN_FILE ? 1 : 2;
         if (this.#mayWrite(wholeBytes(use, factor * sumBlobs(use.blobs, "liveBytes"))))
           await this.#store.compactAll(true);
@@ -65,8 +65,9 @@ export class BlobCollector {
   }
 
   /**
-   * Runs a compaction that rewrites every SST file, and with them the oldest blob files.
-   * RocksDB rewrites a last-level SST file only if newer keys overlap it. So this first writes two keys that span all data.
+   * Runs a compaction that rewrites every SST file, which also makes RocksDB rewrite its oldest blob files.
+   * RocksDB skips a last-level SST file unless newer keys overlap it.
+   * To force that overlap, this first writes two temporary keys, one before and one after all data.
    */
   async #rewriteOldest(): Promise<void> {
     const store = this.#store;

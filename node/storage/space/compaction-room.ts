@@ -4,7 +4,7 @@ import { LEVEL_TABLE_BYTES } from "../../engine/engine-options.ts";
 import { blobCompactionBytes, FILES_PER_REWRITTEN_FILE, type FileUse } from "../../engine/rocksdb/blob-files.ts";
 
 const MIB = 1024 * 1024;
-/** LevelDB's largest compaction writes 25 SST files before it deletes any. */
+/** Free space for one compaction, with a margin. LevelDB's largest compaction writes 25 SST files before it deletes any. */
 const HEADROOM_BYTES = 32 * LEVEL_TABLE_BYTES;
 /** RocksDB's largest compaction reads 25 SST files of 64 MiB. */
 const LARGEST_COMPACTION_BYTES = 25 * 64 * MIB;
@@ -20,9 +20,9 @@ export function watermarkBytes(use: FileUse): number {
 }
 
 /**
- * Returns the free space that incoming snapshots must leave, even if the watermark is lower.
- * It exceeds what compactions need now. A snapshot adds blob files, which can push a large file into the oldest quarter that
- * compactions rewrite.
+ * Returns the disk space that must stay free while the node receives slot snapshots, even if the watermark is lower.
+ * It is what a compaction needs now, plus a margin for one more blob file.
+ * Compactions rewrite the oldest quarter of the blob files, and that quarter grows as a snapshot adds files.
  */
 export function keptFromCopiesBytes(use: FileUse): number {
   const newer = use.blobs.slice(Math.ceil(use.blobs.length / FILES_PER_REWRITTEN_FILE));
@@ -31,8 +31,9 @@ export function keptFromCopiesBytes(use: FileUse): number {
 }
 
 /**
- * Returns the most bytes that one step of a range's compaction can write.
- * `liveBytes` is the size of all live keys and values. Their files take less than twice that.
+ * Returns an upper bound for the bytes that one compaction step writes.
+ * `liveBytes` is the size of all live keys and values. It lowers the bound for a small database, whose compacted files take less
+ * than twice that.
  */
 export function stepBytes(use: FileUse, liveBytes: number): number {
   const anyBytes = Math.max(HEADROOM_BYTES, blobCompactionBytes(use) + HEADROOM_BYTES / 2);

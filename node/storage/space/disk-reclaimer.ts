@@ -1,16 +1,16 @@
 /**
- * Reclaims the disk space of deleted data. Both engines compact only when writes arrive, so a node that is idle or refuses writes
- * would never free that space.
- * A pass compacts the following, in steps:
+ * Reclaims the disk space of deleted data. LevelDB and RocksDB compact only when writes arrive, so a node that is idle or refuses
+ * writes would never free that space.
+ * Each pass of the reclaimer may compact the following, in small steps:
  *
- * - the slots that have shrunk or were dropped, once they have lost enough;
- * - the whole database, after COMPACT, or if it is idle and much larger than its data;
- * - finally the blob files, if they hold many dead values.
+ * - slots that have shrunk or were dropped, once enough of their data is deleted;
+ * - the whole database, after the COMPACT command, or if the node is idle and its files are much larger than its data;
+ * - finally the blob files, if they hold many deleted values.
  *
  * Invariants
- * 1. A compaction starts only if the disk has room for the most that it can write.
- * 2. A pass repeats earlier work only after new deletes or a request.
- * 3. While the disk has room, passes take at most a fifth of the time.
+ * 1. A compaction starts only if the disk has room for its largest possible output.
+ * 2. The same data is compacted again only after more deletes, or after a COMPACT command.
+ * 3. Unless the disk is short of space, passes run for at most a fifth of the time.
  */
 
 import { type Clock, every, type RepeatingTimer } from "../../base/clock.ts";
@@ -28,11 +28,14 @@ import { findEndOfStep, findRuns, rangeOfRun } from "./range-steps.ts";
 import { SlotPeaks } from "./slot-peaks.ts";
 
 export const CHECK_EVERY_MS = 5000;
-/** The pause after a pass, as a multiple of its duration. */
+/** After a pass of compactions, the reclaimer pauses for this many times as long as the pass took. */
 const PAUSE_FACTOR = 4;
-/** A wave of deletes counts as ending when less than this share of the deleted bytes is new since the previous check. */
+/**
+ * While the disk has room, a compaction waits until a mass deletion is nearly over.
+ * That is assumed once the deletes since the last check are less than this fraction of all bytes to reclaim.
+ */
 const ENDING_SHARE = 0.05;
-/** The most dropped generations to track. Beyond this number, they are compacted however small they are. */
+/** The limit on dropped generations that wait for a compaction. With more of them, a compaction starts even if it frees little. */
 const MAX_DROPPED = 16_384;
 /**
  * The database counts as bloated if its files are this many times as large as its data.
@@ -40,22 +43,22 @@ const MAX_DROPPED = 16_384;
  */
 const BLOAT_FACTOR = 2;
 /**
- * To count as bloated, the files must also have grown by this factor since the last full compaction.
- * The overhead of tiny records alone can reach BLOAT_FACTOR.
+ * A full compaction for bloat also requires that the files have grown by this factor since the last full compaction.
+ * With tiny records, even fully compacted files can exceed BLOAT_FACTOR, and would otherwise be compacted again and again.
  */
 const GROWTH_FACTOR = 1.5;
 
-/** The least shares that are worth a compaction. */
+/** How much data must have been deleted before a compaction is worthwhile. All fields are fractions from 0 to 1. */
 interface Thresholds {
-  /** The share of its peak size that a slot has lost. */
+  /** The fraction by which a slot must have shrunk from its peak size to be compacted. */
   readonly slot: number;
-  /** The total loss of all shrunken slots, as a share of the node's data. */
+  /** Slots are compacted only if the bytes that they have shrunk by add up to this fraction of the node's data. */
   readonly node: number;
-  /** Dead values in blob files, as a share of all files. */
+  /** Blob files are rewritten once their deleted values exceed this fraction of the size of all database files. */
   readonly blobs: number;
 }
 
-/** The thresholds for each state of the disk. A disk that fails writes has none, and is not compacted. */
+/** The compaction thresholds, by the state of the disk. A disk that fails writes has no entry here, so no compaction is started. */
 const THRESHOLDS: Readonly<Record<string, Thresholds>> = {
   Ok: { slot: 0.25, node: 0.05, blobs: 0.25 },
   Low: { slot: 0.1, node: 0, blobs: 0.1 },
@@ -72,21 +75,24 @@ export interface DiskReclaimerDeps {
   readonly slotSizes: () => ReadonlyMap<Generation, number>;
   /** Whether all keys of a dropped generation are deleted. */
   readonly isDeleted: (generation: Generation) => Promise<boolean>;
-  /** Grows while dropped data are being deleted. */
+  /** The garbage collector's count of deletions. If it keeps rising, dropped data is still being deleted. */
   readonly deletedCount: () => number;
   /** Resolves when all executed commands are in the database. */
   readonly flush: () => Promise<void>;
   readonly store: BlobStore & Pick<NodeStore, "compactUnchecked" | "approximateSize">;
 }
 
-/** What one check has found. */
+/** The sizes that one periodic check has measured. They decide whether to compact. */
 interface Survey {
   readonly sizes: ReadonlyMap<Generation, number>;
   /** The size of all slots' data, including dropped generations that are not deleted yet. */
   readonly liveBytes: number;
   readonly fileBytes: number;
   readonly deadBlobBytes: number;
-  /** The generations that have shrunk past the `slot` threshold. `lostBytes` is their total loss. */
+  /**
+   * The generations that have shrunk from their peak size by the fraction `Thresholds.slot`.
+   * `lostBytes` is how much they have shrunk in total.
+   */
   readonly shrunk: readonly Generation[];
   readonly lostBytes: number;
   readonly deletedCount: number;
@@ -236,7 +242,7 @@ export class DiskReclaimer implements Service {
         await store.compactUnchecked({ gte, lt });
         gte = lt;
       }
-      // A compaction that the shutdown has cancelled may look finished.
+      // A compaction that the shutdown cancels may return without an error, so do not record the range as compacted.
       if (this.#stopping.signal.aborted) return false;
       for (const generation of run) {
         this.#peaks.set(generation, sizes.get(generation) ?? 0);

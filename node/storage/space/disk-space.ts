@@ -12,9 +12,15 @@ import type { NodeStore } from "../node-store.ts";
 import { keptFromCopiesBytes, stepBytes, watermarkBytes } from "./compaction-room.ts";
 import { DiskReclaimer } from "./disk-reclaimer.ts";
 
-/** The files are measured as often as the free space, because a running compaction turns reserved space into used space. */
+/**
+ * How often the database's files are measured. It matches the interval at which free space is measured.
+ * The two figures must agree, because a running compaction gradually uses up the space that is reserved for it.
+ */
 const MEASURE_EVERY_MS = 1000;
-/** One measurement is skipped for every FILES_PER_SKIP blob files, because RocksDB holds a lock while it lists its files. */
+/**
+ * A database with many blob files is measured less often, because RocksDB holds a lock while it lists them.
+ * The interval grows by MEASURE_EVERY_MS for every FILES_PER_SKIP files.
+ */
 const FILES_PER_SKIP = 512;
 
 export interface DiskSpaceDeps {
@@ -74,7 +80,10 @@ export class DiskSpace implements Service {
     await this.reclaimer.stop();
   }
 
-  /** Updates the free space that is reserved for compactions. A compaction that fills the disk fails, and is retried endlessly. */
+  /**
+   * Recomputes how much free space is reserved for compactions.
+   * Without that reserve, a compaction could fill the disk, fail, and be retried endlessly.
+   */
   async #measure(): Promise<void> {
     if (this.#skipCount-- > 0) return;
     // If the database is being reopened, keep the previous figures.
@@ -93,9 +102,9 @@ export class DiskSpace implements Service {
   }
 
   /**
-   * Whether all keys of a generation are deleted. It checks for a drop mark first, because reading a half-deleted range scans all
-   * its tombstones.
-   * Without a mark, it still reads the range, because the slot may only have been closed.
+   * Whether all keys of a generation have been deleted from the database.
+   * While the generation's drop mark exists, the deletion is unfinished. Checking that first avoids a slow scan over tombstones.
+   * A missing mark proves nothing, because the slot may have been closed and not dropped. So the key range is then read too.
    */
   async #isDeleted(generation: Generation): Promise<boolean> {
     const { store } = this.#deps;

@@ -4,14 +4,18 @@ import { COMPACT_STEP_BYTES } from "../../engine/cleanup/garbage.ts";
 import { type Generation, generationRange } from "../../engine/format/key-codec.ts";
 import type { StoreRange } from "../../engine/store/store.ts";
 
-/** Ranges are split on this many leading bytes of a key: generation, kind, and a hash or a tree's id and page. */
+/**
+ * The length of the keys at which a range is split into compaction steps.
+ * It covers a database key's generation and kind, followed by either its hash, or its tree id and page number.
+ */
 const SPLIT_KEY_BYTES = 20;
 
 type Measure = (range: StoreRange) => Promise<number>;
 
 /**
- * Groups generations into runs in which neighbours are less than COMPACT_STEP_BYTES apart.
- * Small slots share SST files, and compacting them together rewrites each file only once.
+ * Groups the generations that should be compacted as one key range.
+ * Two consecutive generations join the same group if less than COMPACT_STEP_BYTES of other data lies between them.
+ * Small slots share SST files, so compacting them separately would rewrite the same file several times.
  */
 export async function findRuns(generations: readonly Generation[], measure: Measure): Promise<Generation[][]> {
   const runs: Generation[][] = [];
@@ -28,7 +32,10 @@ export function rangeOfRun(run: readonly Generation[]): StoreRange {
   return { gte: generationRange(run[0] ?? 0).gte, lt: generationRange(run.at(-1) ?? 0).lt };
 }
 
-/** Returns the end of the range's first compaction step. It bisects for the key at which the size exceeds COMPACT_STEP_BYTES. */
+/**
+ * Returns the key at which the next compaction of this range should end, so that it covers about COMPACT_STEP_BYTES.
+ * The key is found by binary search.
+ */
 export async function findEndOfStep({ gte, lt }: StoreRange, measure: Measure): Promise<Buffer> {
   const fits = async (end: Buffer): Promise<boolean> => (await measure({ gte, lt: end })) <= COMPACT_STEP_BYTES;
   if (await fits(lt)) return lt;

@@ -1,7 +1,9 @@
 /**
- * The largest size of each generation since its last compaction. A generation that is smaller now has deleted data in its files.
+ * Tracks the peak data size of each slot generation since its last compaction.
+ * If a generation is now smaller than its peak, the difference is deleted data that a compaction can free.
  *
- * `slot-peaks.json` in the data directory keeps the sizes over a restart. If it is lost, only the size of the files shows deleted data.
+ * The peaks survive restarts in `slot-peaks.json` in the data directory.
+ * If that file is lost, earlier deletes are noticed only if the database's files are much larger than its data.
  *
  *   {"peaks": [[7, 52428800], [8, 4096]], "compactedBytes": 31457280}
  */
@@ -37,7 +39,7 @@ export class SlotPeaks {
     for (const [generation, size] of sizes) if (size > this.of(generation)) this.set(generation, size);
   }
 
-  /** A size of 0 forgets the generation. */
+  /** Sets a generation's peak size. A size of 0 removes its entry. */
   set(generation: Generation, size: number): void {
     this.#unsavedBytes += Math.abs(size - this.of(generation));
     if (size > 0) this.#peaks.set(generation, size);
@@ -55,7 +57,7 @@ export class SlotPeaks {
       this.#peaks = new Map(peaks.filter((pair: unknown[]) => pair.length === 2 && pair.every(isCount)));
       this.compactedBytes = isCount(compactedBytes) ? compactedBytes : 0;
     } catch {
-      // The file is missing, or a crash has truncated it.
+      // The file is missing, or a crash has truncated it. Start without saved peaks.
     }
   }
 

@@ -7,9 +7,9 @@
 
 import type { MessageCodec } from "../message-codec.ts";
 
-/** Numbers are never reused. */
+/** The number of each bus topic on the wire. Never reuse the number of a removed topic. */
 export const TOPICS = {
-  /** The receiver discards its state from this sender, which then sends its full state again. */
+  /** Starts a full resync. The receiver discards all state that it has from the sender, and the sender then sends it again. */
   greetingBegins: 0,
   greetingEnds: 1,
   interest: 2,

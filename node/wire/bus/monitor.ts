@@ -1,12 +1,13 @@
 /**
- * What nodes say to each other about MONITOR, on the bus (docs/formats/peer-wire.md).
+ * The bus messages that implement MONITOR across nodes (docs/formats/peer-wire.md).
  *
- *   message = 00                                               no monitor is left at the sender
- *           | 01  isAdmin:u8  count:varint  table:u32 × count  what its monitors see beside the open tables
- *           | 02  count:varint  line × count
+ *   message = 00                                               the sender has no MONITOR clients left
+ *           | 01  isAdmin:u8  count:varint  table:u32 × count  the tables whose commands the sender wants
+ *           | 02  count:varint  line × count                   monitored commands
  *   line    = table:u32  micros:u64  database:u8  source:text  command:text
  *
- * Example: monitors that have entered table 7 = `01  00  01  00 00 00 07`.
+ * Message 01 also subscribes to all open tables, which need no password.
+ * Example: the sender's MONITOR clients are logged in to table 7 = `01  00  01  00 00 00 07`.
  */
 
 import { BOOLEAN, list, oneOf, record, TABLE_ID, TEXT, U8, U64, type ValueOf } from "../layout.ts";
@@ -25,7 +26,7 @@ const LINE = record({
   database: U8,
   /** The client's address, or `lua`. */
   source: TEXT,
-  /** The arguments, quoted. */
+  /** The command and its arguments, each in quotes, as MONITOR prints them. */
   command: TEXT,
 });
 export type MonitorLine = ValueOf<typeof LINE>;

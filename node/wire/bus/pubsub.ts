@@ -1,8 +1,9 @@
 /**
- * The payloads of pub/sub's topics on the bus (docs/formats/peer-wire.md). Names are text of one character a byte.
+ * The bus messages that implement pub/sub across nodes (docs/formats/peer-wire.md).
+ * Channel names and patterns are held as latin1 strings, with one character for each byte.
  *
- * Examples: two listeners of channel `c` in table 1 = `00 00 00 01  00  01 63  02`;
- * `m` published to `c`, which the pattern `*` matches = `00 00 00 01  00  01 63  01 6d  01  01 2a`.
+ * Examples: channel `c` in table 1 has two subscribers = `00 00 00 01  00  01 63  02`;
+ * the message `m` is published to `c`, and matches the pattern `*` = `00 00 00 01  00  01 63  01 6d  01  01 2a`.
  */
 
 import { BOOLEAN, LATIN1, type Layout, list, oneOf, record, U32, untilEnd, VARINT, type ValueOf } from "../layout.ts";

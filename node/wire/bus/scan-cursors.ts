@@ -1,10 +1,10 @@
 /**
- * What a node asks another one about a cursor of SCAN, on the bus (docs/formats/peer-wire.md). The answer is the position
- * at which the walk goes on, or empty.
+ * The bus request with which a node looks up a SCAN cursor that another node has issued (docs/formats/peer-wire.md).
+ * The reply is the position at which the scan continues. It is empty if the cursor is unknown.
  *
  *   u64 cursor · u32 table · u8 database · bytes prefix
  *
- * Example: cursor 2^46 + 1 for `a` in database 2 of table 7 = `00 00 40 00 00 00 00 01  00 00 00 07  02  01 61`.
+ * Example: cursor 2^46 + 1 for the prefix `a` in database 2 of table 7 = `00 00 40 00 00 00 00 01  00 00 00 07  02  01 61`.
  */
 
 import { LATIN1, record, U8, U32, U64, type ValueOf } from "../layout.ts";

@@ -1,8 +1,8 @@
 /**
- * The payload of the topic `scriptDenials` on the bus (docs/formats/peer-wire.md): a command of a user's script that its
- * rules denied, for ACL LOG at the node of the script's client.
+ * The bus topic `scriptDenials` (docs/formats/peer-wire.md). When ACL rules deny a command inside a forwarded script, the denial
+ * is sent to the client's node, which records it in ACL LOG.
  *
- * Example: the key `k` for client 5 of user `t_a` in table 1 =
+ * Example: client 5 of user `t_a` in table 1 was denied the key `k` =
  * `00 00 00 01  00 00 00 00 00 00 00 05  03 74 5f 61  01  01 6b`.
  */
 

@@ -1,9 +1,9 @@
 /**
- * What nodes send and ask each other about scripts, on the bus (docs/formats/peer-wire.md).
+ * The bus messages with which nodes coordinate Lua scripts and functions (docs/formats/peer-wire.md).
  *
- *   u8 kind · u32 table · varint count × bytes · varint count × varint
+ *   kind:u8  table:u32  count:varint  text:bytes × count  count:varint  number:varint × count
  *
- * Example: `find` of `ab` in table 7 = `02  00 00 00 07  01 02 61 62  00`.
+ * Example: the kind `find` with the text `ab`, for table 7 = `02  00 00 00 07  01 02 61 62  00`.
  */
 
 import { LATIN1, list, oneOf, record, TABLE_ID, VARINT, type ValueOf } from "../layout.ts";

@@ -1,5 +1,6 @@
 /**
- * What nodes say to each other about client-side caching, on the bus and back (docs/formats/peer-wire.md).
+ * The bus messages that implement client-side caching (CLIENT TRACKING) across nodes (docs/formats/peer-wire.md).
+ * Both directions use the same format:
  *
  *   message = kind:u8  table:u32  id:u64  count:varint  name:bytes × count
  *
@@ -8,19 +9,20 @@
 
 import { LATIN1, list, oneOf, record, TABLE_ID, U64, type ValueOf } from "../layout.ts";
 
-/** A kind's number is its position, so this is append only. */
+/** The kinds of tracking message. A kind is encoded as its index in this list, so add new kinds only at the end. */
 const KINDS = [
   // A tracking client's node sends these to the leaders.
   "begin",
   "read",
   "end",
-  // A leader sends these back.
+  // A leader sends the following kinds to the tracking client's node.
   "changed",
   "dropped",
   "scriptRead",
   "flushed",
   "lost",
-  // These go to the node that has a REDIRECT target's connection. Only `gone` travels in the other direction.
+  // The remaining kinds implement CLIENT TRACKING's REDIRECT. They go to the node to which the target client is connected, except
+  // for `gone`, which that node sends back.
   "find",
   "attach",
   "detach",
@@ -32,15 +34,15 @@ const KINDS = [
 export type TrackingKind = (typeof KINDS)[number];
 
 /**
- * Lane numbers from this value on belong to clients that track keys.
- * A leader's invalidation names the writer's lane if it is one of these.
+ * Clients with CLIENT TRACKING get lane numbers from this value on.
+ * When such a client writes a key, the leader includes the lane number in the invalidation, which identifies the writer.
  */
 export const FIRST_TRACKED_LANE = 2 ** 30;
 
 export const trackingCodec = record({
   kind: oneOf("kind of tracking message", KINDS),
   table: TABLE_ID,
-  /** The number of a lane or the id of a client, or 0. */
+  /** Depending on `kind`, a lane number or a client id. It is 0 if the message needs neither. */
   id: U64,
   /** Keys or prefixes. */
   names: list(LATIN1),

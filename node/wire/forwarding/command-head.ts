@@ -1,11 +1,12 @@
 /**
- * The head of a forwarded command (docs/formats/peer-wire.md). Normally it is just the argument count, as a varint.
- * For a database other than 0, the count is preceded by a zero byte and the database as u8.
- * This form is used from feature level 2 on, when every peer can read it.
+ * The bytes that precede the arguments of a forwarded command (docs/formats/peer-wire.md). There are three forms:
  *
- * A user's script uses that form for any database, and adds 0x80 to the database byte. The caller follows: text login, text
- * rules, u64 client id. Users exist from feature level 3 on. An older peer treats that byte as a protocol error, and runs
- * nothing.
+ *   count:varint                                                                a command in database 0
+ *   00  database:u8  count:varint                                               a command in another database
+ *   00  (0x80 + database):u8  login:text  rules:text  client:u64  count:varint  a script that an ACL user runs
+ *
+ * `count` is the number of arguments. The second form is used from feature level 2 on, when every peer can read it.
+ * The third is used from level 3 on, which introduces users. An older peer rejects it as a protocol error, and runs nothing.
  *
  * Example: a command of two arguments in database 9 begins with `00 09 02`.
  */
@@ -35,7 +36,7 @@ export function writeCommandHead(out: ByteWriter, { database, caller, count }: A
   out.varint(count);
 }
 
-/** An upper bound of the bytes of a command's head. */
+/** Returns an upper bound for the bytes that precede a command's arguments: its database, caller and argument count. */
 export function commandHeadBytes({ caller }: Argv): number {
   return caller === undefined ? 8 : 32 + 3 * (caller.login.length + caller.rules.length);
 }
@@ -53,7 +54,7 @@ function readCaller(input: ByteReader): ScriptCaller {
   return { login: input.text(), rules: input.text(), clientId: input.u64() };
 }
 
-/** Reads the count that follows the context. */
+/** Reads a forwarded command's argument count. Call it after `readCommandContext`. */
 export function readArgumentCount(input: ByteReader): number {
   const count = input.count(1);
   if (count === 0) throw protocolError("a forward of a command without a name");

@@ -1,6 +1,6 @@
 /**
- * ForwardReply: what became of a Forward (docs/formats/peer-wire.md).
- * Invariant: reading copies nothing; the reply is a range of the frame.
+ * ForwardReply: the outcome of a command that was forwarded to a slot's leader (docs/formats/peer-wire.md).
+ * Invariant: decoding copies no bytes. The decoded reply points into the frame's buffer.
  *
  * Example: the reply `+OK` = `00 2b 4f 4b 0d 0a`; refused at epoch 9 = `01 00 00 00 00 00 00 00 09`.
  */
@@ -22,7 +22,10 @@ export type ForwardReply =
   | { readonly kind: "reply"; readonly buf: Buffer; readonly start: number; readonly end: number }
   /** A `reply` that arrived in several frames. */
   | { readonly kind: "longReply"; readonly pieces: readonly Buffer[] }
-  /** `hasBlocked` marks a blocking pop that was already waiting when it was refused. It needs protocol 10. */
+  /**
+   * The command was refused and not executed. `hasBlocked` is set for a blocking pop that had already begun to wait.
+   * That flag needs peer protocol 10.
+   */
   | { readonly kind: "refused"; readonly epoch: number; readonly hasBlocked?: true }
   | { readonly kind: "watchBroken" }
   /** The command was not executed. */
@@ -78,7 +81,7 @@ export const forwardReplyCodec: MessageCodec<ForwardReply> = {
   },
 };
 
-/** Returns the payload of a ForwardReply for these RESP bytes, as pieces. */
+/** Encodes a ForwardReply with the RESP bytes `reply`. Returns a list of buffers, so that `reply` need not be copied. */
 export function forwardReplyPieces(reply: readonly Buffer[]): Buffer[] {
   return [Buffer.of(REPLY), ...reply];
 }

@@ -35,12 +35,12 @@ export interface ForwardRunHeader {
  */
 export interface ForwardRun extends ForwardRunHeader {
   readonly count: number;
-  /** `commands[i]` is for slot `slots[i]`. Both are filled only by decoding. */
+  /** The slot of each command in `commands`. Both arrays are filled only in a received message. A sender uses `body` instead. */
   readonly slots: readonly number[];
   readonly commands: readonly Argv[];
   /**
-   * The lane of each command. Absent before protocol 4. For encoding, only its presence matters: it says that `body` includes
-   * lanes.
+   * The lane number of each command. Absent before peer protocol 4.
+   * A sender writes the numbers into `body`, and sets this to any array to signal that it has done so.
    */
   readonly lanes?: readonly number[] | undefined;
   /** The encoded commands. Set only for sending. */
@@ -106,7 +106,7 @@ function readCommand(input: ByteReader): Argv {
 /** The replies to `count` consecutive commands of a run, from index `first` on. They are concatenated at `buf[start]`. */
 export interface ForwardRunReply {
   readonly first: number;
-  /** The replying node's epoch, which is needed for refused commands. */
+  /** The epoch of the replying node's topology. It matters only if a command was refused. */
   readonly epoch: number;
   readonly count: number;
   /** The size of each reply in bytes. 0 means that the command was refused and not executed. */
@@ -160,7 +160,10 @@ export const forwardRunReplyCodec: MessageCodec<ForwardRunReply> = {
   },
 };
 
-/** Returns the payload of a ForwardRunReply that answers only command `first`, as pieces. */
+/**
+ * Encodes a ForwardRunReply with a single reply, for the command at index `first`.
+ * Returns a list of buffers, so that `reply` need not be copied.
+ */
 export function runReplyPieces(first: number, epoch: number, reply: readonly Buffer[]): Buffer[] {
   const out = new ByteWriter(MAX_HEADER_BYTES);
   out.varint(first);

@@ -26,7 +26,7 @@ const COPIED_ARGUMENT_BYTES = 4096;
 
 export interface Forward {
   readonly table: number;
-  /** One slot, or every slot that the acceptor leads. */
+  /** Where the commands run: in one slot or, with "leading", in every slot that the receiving node leads. */
   readonly scope: { readonly slot: number | "leading" };
   readonly epoch: number;
   readonly protocol: 2 | 3;
@@ -34,13 +34,16 @@ export interface Forward {
   readonly commands: readonly Argv[];
   readonly isExec: boolean;
   readonly watchId: number | undefined;
-  /** Absent before protocol 4. */
+  /** The number of the client's lane, which keeps that client's calls in order. Absent before peer protocol 4. */
   readonly lane?: number | undefined;
-  /** Replaces `watchId` if the acceptor does not hold the watch. Needs protocol 5. */
+  /**
+   * The log positions at the client's WATCH, from which the receiver checks the watched keys for changes.
+   * It is sent instead of `watchId` if the receiver does not hold the watch, as after a change of leader. Needs peer protocol 5.
+   */
   readonly since?: WatchSince | undefined;
 }
 
-/** An upper bound of the payload's bytes without `since`. */
+/** Returns an upper bound for the size of a Forward message with these commands, not counting its `since` field. */
 export function forwardSizeBytes(commands: readonly Argv[]): number {
   let size = 32;
   for (const argv of commands) size += commandHeadBytes(argv) + 8 * argv.count + argv.sizeBytes();
@@ -78,7 +81,7 @@ export const forwardCodec: MessageCodec<Forward> = {
   },
 };
 
-/** The same payload as the codec writes, in pieces that share the memory of long arguments. */
+/** Encodes a Forward like `forwardCodec`, but as a list of buffers, so that long arguments need not be copied. */
 export function forwardPieces(m: Forward): Buffer[] {
   const pieces: Buffer[] = [];
   let out = new ByteWriter();

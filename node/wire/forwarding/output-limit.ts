@@ -1,5 +1,6 @@
 /**
- * OutputLimit: the output limit of the clients whose commands the dialer forwards from now on (docs/formats/peer-wire.md).
+ * OutputLimit: a forwarding node sends its clients' output buffer limit to a leader (docs/formats/peer-wire.md).
+ * The limit applies to the commands that follow on this link.
  *
  * Example: 64 MiB = `00 00 00 00 04 00 00 00`.
  */
@@ -7,7 +8,7 @@
 import { record, U64, type ValueOf } from "../layout.ts";
 
 export const outputLimitCodec = record({
-  /** 0 for no limit, as at the start of a link. */
+  /** The limit in bytes, or 0 for no limit. A new link starts without a limit. */
   bytes: U64,
 });
 export type OutputLimit = ValueOf<typeof outputLimitCodec>;

@@ -1,6 +1,7 @@
 /**
- * The messages for a WATCH on a slot that the acceptor leads (docs/formats/peer-wire.md): Watch, WatchReply and Unwatch.
- * From protocol 5 on, LaneWatch and WatchMade replace the first two, and a Forward can carry a watch's marks to a new leader.
+ * The messages with which a node forwards a WATCH to a slot's leader: Watch, WatchReply and Unwatch (docs/formats/peer-wire.md).
+ * From protocol 5 on, LaneWatch replaces Watch, and WatchMade replaces WatchReply.
+ * WatchMade also returns the log position (the mark), from which a later leader can check the watch.
  *
  * Example: watch `k` in slot 3 of table 1 = `00 00 00 01  00 03  01  01 6b`; the reply with watch id 7 = `01 00 00 00 07`.
  */
@@ -13,8 +14,10 @@ import { protocolError } from "../protocol-error.ts";
 import { POSITION } from "../replication/binlog-sync.ts";
 
 /**
- * A non-empty list of keys. If any key is outside database 0, the list starts with a 0 before its count, and each key is preceded
- * by its database.
+ * Encodes a non-empty list of watched keys:
+ *
+ *   count:varint  key:bytes × count                    if all keys are in database 0
+ *   00  count:varint  (database:u8 key:bytes) × count  otherwise
  */
 const KEYS: Layout<readonly DatabaseKey[]> = {
   leastBytes: 2,
@@ -44,7 +47,10 @@ const MARK: Layout<WatchMark> = record({ position: POSITION, lastExpiredMs: U64,
 export const watchCodec = record({ table: U32, slot: U16, keys: KEYS });
 export type Watch = ValueOf<typeof watchCodec>;
 
-/** A Watch that is ordered with its client's forwarded commands. It can wait or be refused, just like them. */
+/**
+ * A Watch request that travels in its client's lane, and so stays in order with the client's forwarded commands.
+ * Like those commands, it can be delayed or refused.
+ */
 export const laneWatchCodec = joined(record({ epoch: U64, lane: U32 }), watchCodec);
 export type LaneWatch = ValueOf<typeof laneWatchCodec>;
 
@@ -52,7 +58,7 @@ export const unwatchCodec = record({ watchId: U32 });
 export type Unwatch = ValueOf<typeof unwatchCodec>;
 
 export interface WatchReply {
-  /** Undefined: the watch was not made. */
+  /** The id of the new watch, or undefined if no watch was created. */
   readonly watchId: number | undefined;
 }
 
@@ -81,11 +87,14 @@ export const watchMadeCodec: MessageCodec<WatchMade> = {
   read: (input) => ({ ...watchReplyCodec.read(input), mark: BOOLEAN.read(input) ? MARK.read(input) : undefined }),
 };
 
-/** The marks of a watch, which a Forward carries if the acceptor does not hold that watch. */
+/**
+ * Describes a client's watch by its keys and the log positions at which they were watched.
+ * A forwarded EXEC carries this if the receiving leader does not hold the watch itself.
+ */
 export const WATCH_SINCE = record({
-  /** The dialer's epoch at the first WATCH. */
+  /** The topology epoch on the client's node when the client sent its first WATCH. */
   epoch: U64,
-  /** The oldest first. */
+  /** The keys of each WATCH command with its mark (the log position at that time), oldest first. */
   watched: list(record({ mark: MARK, keys: KEYS })),
 });
 export type WatchSince = ValueOf<typeof WATCH_SINCE>;

@@ -1,6 +1,6 @@
 /**
- * ApplyAsk: before a leader fences slots, it asks their successor to execute what its log has. Applied, which has no
- * fields, answers under the same id (docs/formats/peer-wire.md).
+ * ApplyAsk prepares a hand-over. Before the leader fences slots, it asks their successor to apply all entries in its log.
+ * The reply is Applied, which has no fields and carries the request's message id (docs/formats/peer-wire.md).
  *
  * Example: slot 3 of table 1 = `01  00 00 00 01  00 03`.
  */

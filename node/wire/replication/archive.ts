@@ -1,6 +1,10 @@
 /**
- * ArchiveFetch, ArchiveEntries, ArchiveCopy, ArchiveKeep: how an archiver reads a table (docs/formats/peer-wire.md).
- * A node keeps no state between two fetches. ArchiveEnding says that logs end. ArchiveHold and ArchiveRelease have no fields.
+ * The messages with which an archiver reads a table from a node (docs/formats/peer-wire.md):
+ * - ArchiveFetch requests log entries, and ArchiveEntries returns them. The node keeps no state between two fetches.
+ * - ArchiveCopy requests a snapshot of a slot.
+ * - ArchiveKeep asks the node to retain its log from an index on.
+ * - ArchiveEnding announces that the node is stopping or dropping a table.
+ * - ArchiveHold makes such a node wait for the archiver, and ArchiveRelease ends the wait. Neither has fields.
  *
  * Example: keep the log of slot 3 of table 1 from index 9 on =
  * `00 00 00 01  01 02 03 04 05 06 07 08  01  00 03  00 00 00 00 00 00 00 09`, where the table's hash seed is 01…08.
@@ -45,17 +49,18 @@ export type ArchiveFetch = ValueOf<typeof archiveFetchCodec>;
 
 const SLOT_ANSWER = record({
   /**
-   * - `refused`: ask another replica.
-   * - `unknown`: this log continues none of the `known` positions.
-   * - `more`: the log continues after `entries`.
+   * The outcome of the fetch for this slot:
+   * - `refused`: the archiver must ask another replica.
+   * - `unknown`: the replica's log cannot continue from any of the `known` positions in the request.
+   * - `more`: the log has further entries after `entries`.
    * - `all`: `entries` reach the end of the log.
    */
   state: oneOf("state of an archived slot", ["refused", "unknown", "more", "all"]),
-  /** The position that `entries` follow. */
+  /** The log position just before the first of `entries`. */
   from: POSITION,
   /**
-   * The slot's current time at its leader, or 0 from a follower. No existing entry has a later time, and no future entry an
-   * earlier one.
+   * The slot's current time if the leader answers, or 0 if a follower does.
+   * All existing log entries have timestamps up to this time, and all future entries will have timestamps from this time on.
    */
   nowMs: U64,
   entries: list(BYTES),
@@ -63,7 +68,7 @@ const SLOT_ANSWER = record({
 export type SlotAnswer = ValueOf<typeof SLOT_ANSWER>;
 
 const ENTRIES = record({
-  /** The answers for a prefix of the requested slots, in the request's order. There is at least one. */
+  /** The answers, in the order of the requested slots. The list may stop before the last slot, but has at least one answer. */
   slots: list(SLOT_ANSWER, MAX_ARCHIVE_SLOTS),
 });
 export type ArchiveEntries = ValueOf<typeof ENTRIES>;
@@ -85,12 +90,12 @@ export type ArchiveKeep = ValueOf<typeof archiveKeepCodec>;
 
 /** The table id in an ArchiveEnding that announces that the whole node is stopping. */
 export const ALL_TABLES = 0;
-/** The longest that a node waits for an archiver to read a log's last entries, before it stops or drops the table. */
+/** Before a node shuts down or drops a table, it waits up to this long for the archiver to read the last log entries. */
 export const ARCHIVE_END_MS = 10_000;
 
 export const archiveEndingCodec = record({
   table: U32,
-  /** The node acknowledges no more writes, and waits for an ArchiveRelease with this message's id. */
+  /** True if the node has stopped acknowledging writes. It then waits for the archiver's ArchiveRelease with this message's id. */
   isFinal: BOOLEAN,
 });
 export type ArchiveEnding = ValueOf<typeof archiveEndingCodec>;

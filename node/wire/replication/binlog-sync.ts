@@ -1,6 +1,6 @@
 /**
- * BinlogSyncOpen, BinlogSync, BinlogSyncAck, BinlogSyncRefused: one slot's log from its leader to a follower
- * (docs/formats/peer-wire.md). Entries are the bodies of docs/formats/binlog.md and are not looked into here.
+ * The messages that stream a slot's log from its leader to a follower: BinlogSyncOpen, BinlogSync, BinlogSyncAck and
+ * BinlogSyncRefused (docs/formats/peer-wire.md). Log entries are opaque bytes here; docs/formats/binlog.md has their format.
  *
  * Example: BinlogSync of term 4 up to index 12 with the one entry `ab cd` =
  * `00 00 00 00 00 00 00 04  00 00 00 00 00 00 00 0c  01  02 ab cd`.
@@ -14,13 +14,13 @@ import type { MessageCodec } from "../message-codec.ts";
 export const POSITION = record({ term: U64, index: U64, crc: U32 });
 export type LogPosition = ValueOf<typeof POSITION>;
 
-/** `replica` is the follower's. */
+/** The slot for which a follower opens a replication stream. `replica` is the id of the follower's replica. */
 const OPENED_SLOT = record({ table: U32, slot: U16, replica: U64, term: U64, epoch: U64 });
 
 const OPEN_FLAGS = flags([
   // The follower cannot continue from its log, and needs a snapshot.
   "wantsSnapshot",
-  // The sender is about to lead, and fetches the entries that it lacks from a replica that is not the leader.
+  // The sender is about to become the leader, and asks another follower for the log entries that it lacks.
   "isFetch",
   // The follower has kept a part of an earlier snapshot. This is sent only from feature level 2 on.
   "canResume",
@@ -38,7 +38,7 @@ export type BinlogSyncOpen = ValueOf<typeof binlogSyncOpenCodec>;
 
 export interface BinlogSync {
   readonly term: number;
-  /** The leader's last index: what lag is measured against. */
+  /** The index of the last entry in the leader's log. The follower computes its lag from it. */
   readonly lastIndex: number;
   /** Bodies of consecutive entries. */
   readonly entries: readonly Buffer[];
@@ -69,7 +69,7 @@ export const binlogSyncProbeCodec = record({
 });
 export type BinlogSyncProbe = ValueOf<typeof binlogSyncProbeCodec>;
 
-/** Asks for positions of the leader's log from `firstIndex` to `lastIndex`. */
+/** A follower's request for the positions (term, index and CRC) of the leader's entries between `firstIndex` and `lastIndex`. */
 export const binlogSyncProbeAskCodec = record({ firstIndex: U64, lastIndex: U64 });
 export type BinlogSyncProbeAsk = ValueOf<typeof binlogSyncProbeAskCodec>;
 
@@ -79,7 +79,7 @@ export interface StreamAck {
   readonly durableIndex: number;
 }
 
-/** Acknowledges all streams of a link whose position advanced during one turn. */
+/** A follower's acknowledgement of log entries. One message covers every replication stream on the link that advanced in a turn. */
 export interface BinlogSyncAck {
   readonly streams: readonly StreamAck[];
 }

@@ -26,14 +26,15 @@ export type AskedSlot = ValueOf<typeof ASKED_SLOT>;
 export const positionsAskCodec = record({
   /** The epoch of the sender's topology. */
   epoch: U64,
-  /** Asks for a durable promise to follow nobody in an older term. */
+  /** If true, each receiving replica must durably promise not to follow a leader whose term is older than the requested term. */
   wantsPromise: BOOLEAN,
   slots: list(ASKED_SLOT),
 });
 export type PositionsAsk = ValueOf<typeof positionsAskCodec>;
 
 const STANDING_KIND = oneOf("standing of a replica", [
-  // The replica follows no leader of a term below the requested one. If a promise was requested, it has made it.
+  // The normal case: the replica does not follow a leader whose term is older than the term in the request.
+  // If the request set `wantsPromise`, the replica has also promised never to do so.
   "standing",
   // Like `standing`, but the replica is receiving a snapshot, so its position is meaningless.
   "copying",
@@ -43,7 +44,7 @@ const STANDING_KIND = oneOf("standing of a replica", [
   "absent",
   // The replica refuses the promise. It already knows the requested term or a higher one, or it knows another leader.
   "refusing",
-  // As `standing`, but its log may have lost entries that it had acknowledged. From protocol 7 on.
+  // Like `standing`, but the replica's log may have lost acknowledged entries. Sent only from peer protocol 7 on.
   "suspect",
 ]);
 export type StandingKind = ValueOf<typeof STANDING_KIND>;
@@ -61,8 +62,9 @@ const SLOT_STANDING = joined(record({ table: U32, slot: U16 }), STANDING);
 export type SlotStanding = ValueOf<typeof SLOT_STANDING>;
 
 /**
- * A requested slot is omitted if its log ends where the candidate's does, and its replica has seen no term above the requested
- * one.
+ * The reply to a PositionsAsk: the state of the answering node's replicas. A slot is omitted if both of these hold:
+ * - Its log ends at the same position as the asking node's log.
+ * - Its replica has seen no term above the one in the request.
  */
 export const positionsAnswerCodec = record({ slots: list(SLOT_STANDING) });
 export type PositionsAnswer = ValueOf<typeof positionsAnswerCodec>;

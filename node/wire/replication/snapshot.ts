@@ -19,7 +19,7 @@ import { POSITION } from "./binlog-sync.ts";
 const CAUSE = oneOf("cause of a snapshot", ["logGone", "diverged", "emptyFollower"], 1);
 export type SnapshotCause = ValueOf<typeof CAUSE>;
 
-/** What every SnapshotBegin has. */
+/** The mandatory fields of a SnapshotBegin message. */
 const BEGIN = record({
   term: U64,
   /** The log position at which the snapshot was taken. */
@@ -37,7 +37,7 @@ const TERM_ENDS = list(record({ term: U64, index: U64 }));
 const DATABASE_STATE = record({ keyspace: U32, keyCount: U64, expiringCount: U64 });
 
 export interface SnapshotBegin extends ValueOf<typeof BEGIN> {
-  /** Where earlier terms ended. Slots have these only from feature level 2 on, at which every peer can read them. */
+  /** The last log index of each earlier term. Present only from feature level 2 on, when all peers can decode the field. */
   readonly termEnds?: ValueOf<typeof TERM_ENDS> | undefined;
   /** The state of the slot's numbered databases. Like `termEnds`, it exists only from feature level 2 on. */
   readonly databases?: SlotDatabases | undefined;
@@ -84,8 +84,9 @@ export interface SnapshotChunk {
 }
 
 /**
- * A chunk's entries, which are decoded only while they are iterated. Decoded eagerly, the small entries in flight would be about
- * 100,000 objects. Each young garbage collection would have to move them, and only a full one would free them.
+ * The entries of a received snapshot chunk. They are decoded lazily, during iteration, to spare V8's garbage collector.
+ * Decoding on arrival would keep about 100,000 objects alive if the entries are small.
+ * Every minor GC would have to move those objects, and only a major GC would free them.
  */
 class ReceivedEntries {
   readonly length: number;
@@ -118,8 +119,8 @@ function hasLargeEntry(entries: Iterable<SnapshotEntry>): boolean {
 export const snapshotChunkCodec: MessageCodec<SnapshotChunk> = {
   isLarge: (m) => hasLargeEntry(m.entries),
   write(out, m) {
-    // Reserve the space first, because growing by doubling would copy the chunk twice more.
-    // The chunk number, the count and each pair of lengths take at most 8 bytes.
+    // Reserve the space up front, so that the buffer is not copied repeatedly as it grows.
+    // Allow 8 bytes for the chunk number, 8 for the entry count, and 8 for the key and value lengths of each entry.
     let sizeBytes = 16;
     for (const entry of m.entries) sizeBytes += sizeOfEntry(entry) + 8;
     out.reserve(Math.min(sizeBytes, PART_BYTES));
@@ -136,7 +137,7 @@ export type SnapshotEnd = ValueOf<typeof snapshotEndCodec>;
 export const snapshotAbortCodec = record({ text: TEXT });
 export type SnapshotAbort = ValueOf<typeof snapshotAbortCodec>;
 
-/** Says how many chunks were taken so far. */
+/** The follower's acknowledgement during a snapshot transfer, with the number of chunks that it has accepted so far. */
 export const snapshotAckCodec = record({ chunkCount: U32 });
 export type SnapshotAck = ValueOf<typeof snapshotAckCodec>;
 
@@ -148,15 +149,15 @@ export const snapshotOfferCodec = record({
 });
 export type SnapshotOffer = ValueOf<typeof snapshotOfferCodec>;
 
-/** A generous bound: one offer covers about one chunk of data, which has far fewer ranges. */
+/** The limit on key ranges in a SnapshotWants. A real SnapshotOffer covers about one chunk of data, and has far fewer ranges. */
 const MAX_ANSWERED_RANGES = 65_536;
 
 /**
- * Answers the oldest unanswered SnapshotOffer.
+ * The follower's reply to the oldest unanswered SnapshotOffer: which of the offered key ranges the leader must send.
  * Example: the follower wants the second of two ranges, and needs no more offers = `00  02  00 01`.
  */
 export const snapshotWantsCodec = record({
-  /** Whether the follower holds any keys after these ranges. */
+  /** Whether the follower has any keys beyond the offered ranges. If not, it needs no more SnapshotOffers. */
   hasMore: BOOLEAN,
   isWanted: list(BOOLEAN, MAX_ANSWERED_RANGES),
 });

@@ -1,5 +1,6 @@
 /**
- * The calls of a replicator to the leaders of a standby's slots (docs/formats/peer-wire.md). Each has one reply with its id.
+ * The requests that a replicator sends to the leaders of a standby's slots (docs/formats/peer-wire.md).
+ * Each request gets one reply, which carries the same message id.
  *
  * Example: apply cut 9 in slot 3 of table 1, under claim 2 =
  * `00 00 00 01  00 03  00 00 00 00 00 00 00 02  00 00 00 00 00 00 00 09`.
@@ -37,7 +38,7 @@ const CUT = record({ number: U64, timeMs: U64, digest: fixedBytes(16) });
 export const standbySlotCodec = record({ table: TABLE_ID, slot: U16 });
 export type StandbyAddress = ValueOf<typeof standbySlotCodec>;
 
-/** StandbyClaim and StandbyDiscard. */
+/** The payload of the messages StandbyClaim and StandbyDiscard: a slot, and the replicator's claim number. */
 export const standbyClaimCodec = joined(standbySlotCodec, record({ claim: U64 }));
 export type StandbyClaim = ValueOf<typeof standbyClaimCodec>;
 
@@ -70,7 +71,7 @@ export interface StandbyCopyBegin extends StandbyClaim {
   readonly state: Omit<SnapshotBegin, "term" | "cause">;
 }
 
-/** The state has the form of a SnapshotBegin, whose term and cause mean nothing here. */
+/** Encodes `state` as a SnapshotBegin. The fields `term` and `cause` are not needed, so they get dummy values. */
 export const standbyCopyBeginCodec: MessageCodec<StandbyCopyBegin> = {
   write(out, message) {
     standbyClaimCodec.write(out, message);

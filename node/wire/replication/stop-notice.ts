@@ -13,7 +13,7 @@ import { POSITION } from "./binlog-sync.ts";
 export const MAX_FINAL_POSITIONS = 20_000;
 
 export const stoppingCodec = record({
-  /** The sender makes no more entries, and has waited for its followers to take the last ones. */
+  /** True once the sender has stopped appending log entries, and has waited for its followers to receive the last entries. */
   isDrained: BOOLEAN,
 });
 export type Stopping = ValueOf<typeof stoppingCodec>;
@@ -30,7 +30,7 @@ export type FinalPosition = ValueOf<typeof FINAL_POSITION>;
 export const finalPositionsCodec = record({
   /** The id of the sender's process, as registered with the managers. */
   startId: ID128,
-  /** No further part follows. */
+  /** True in the sender's last FinalPositions message. A node with many slots sends several. */
   isLast: BOOLEAN,
   slots: list(FINAL_POSITION, MAX_FINAL_POSITIONS),
 });

@@ -1,4 +1,7 @@
-/** The numbers of path expressions. An integer result that exceeds 64 bits becomes a double. Undefined stands for "nothing". */
+/**
+ * Arithmetic in JSON path expressions. An integer result that exceeds 64 bits becomes a double.
+ * `undefined` means that an expression has no value, for example because an operand is not a number.
+ */
 
 import { unreachable } from "../../../base/assert.ts";
 import { formatNumber, isInt64, readWideNumber } from "../text/numbers.ts";
@@ -10,7 +13,7 @@ export type Operand = bigint | number;
 
 /** Returns the value as a number, or undefined if it has another type. */
 export function readOperand(value: Value): Operand | undefined {
-  // Unsigned identifiers must not compare equal just because they round to the same double.
+  // Read unsigned 64-bit integers exactly. As doubles, two different large ids could round to the same value and compare equal.
   return kindOf(value) === "number" ? readWideNumber(value.text, value.start, value.end) : undefined;
 }
 
@@ -20,7 +23,7 @@ export function makeNumber(number: Operand | undefined): Value | undefined {
   return makeValue(formatNumber(number));
 }
 
-/** Division always gives a double. Dividing by zero gives a result that is not finite. */
+/** Applies an arithmetic operator. `/` always returns a double, even for integers. Dividing by zero returns NaN or an infinity. */
 export function calculate(operator: ArithmeticOperator, one: Operand, other: Operand): Operand {
   if (typeof one === "bigint" && typeof other === "bigint" && operator !== "/") {
     if (operator === "%" && other === 0n) return Number.NaN;
@@ -45,7 +48,7 @@ export function calculate(operator: ArithmeticOperator, one: Operand, other: Ope
   }
 }
 
-/** An integer stays an integer, and a double stays a double. */
+/** Implements the path functions abs(), ceiling() and floor(). The result has the operand's type, integer or double. */
 export function round(name: "abs" | "ceiling" | "floor", number: Operand | undefined): Operand | undefined {
   if (number === undefined) return undefined;
   if (typeof number === "number")

@@ -85,7 +85,8 @@ function* hasEqualMembers(one: Value, other: Value, meter: Meter): Steps<boolean
       yield;
       continue;
     }
-    // The search continues after the last find and wraps around, so members in the same order cost one pass.
+    // Find the member with the same name in `other`. Each search starts after the previous match, and wraps around.
+    // If both objects list their members in the same order, the whole comparison thus takes one pass.
     for (let triedCount = 0; ; ) {
       if (triedCount === count) return false;
       const rightStep = right.next();
@@ -100,7 +101,7 @@ function* hasEqualMembers(one: Value, other: Value, meter: Meter): Steps<boolean
   return true;
 }
 
-/** True if `test` gives `wanted` for an element of the array. */
+/** Whether the array has at least one element for which `test(element) === wanted`. */
 function* hasElement(
   array: Value,
   { test, wanted }: { readonly test: (element: Value) => Steps<boolean>; readonly wanted: boolean },

@@ -41,7 +41,7 @@ export interface Located extends Value {
 interface Search {
   /** Collects the matches. If undefined, the search only tests whether any match exists. */
   readonly found: Located[] | undefined;
-  /** The step before which the search ends, or undefined for all steps. */
+  /** If set, only the steps of the path before this one are applied. If undefined, the whole path is applied. */
   readonly stopAt: Segment | undefined;
 }
 
@@ -77,13 +77,13 @@ function boundsOf({ from, to, step }: Slice, count: number): [low: number, high:
 export class Evaluator {
   readonly meter: Meter;
   readonly root: Located;
-  /** The results of `$` queries in filters, which are the same for every tested value. */
+  /** Caches the results of `$` queries, such as `$.max` in `[?(@.n < $.max)]`. They are the same for every value that is filtered. */
   #absolute: Map<Query, readonly Value[]> | undefined;
   /** Compiled patterns by their text. Undefined stands for an invalid one. */
   #matchers: Map<string, RegexMatcher | undefined> | undefined;
   readonly #measure: typeof measureValue;
 
-  /** @param measure finds the end of a match. */
+  /** @param measure Finds where a matched value ends in `text`. */
   constructor(text: Buffer, measure = measureValue, shared?: SharedWork) {
     this.#measure = measure;
     this.meter = new Meter(workLimitOf(text.length), shared);
@@ -161,7 +161,8 @@ export class Evaluator {
         yield;
         continue;
       }
-      // A selector always follows, so the container is not a match itself, and its parent is not needed.
+      // `memberStart` can stay UNKNOWN, because only matches need it. A selector always follows `..`, so this container is only
+      // searched, and is not returned as a match.
       const { start } = inner;
       const depth = node.depth + inner.depth;
       const container = {
@@ -241,7 +242,7 @@ export class Evaluator {
     return isTrue;
   }
 
-  /** Returns the values of an expression. The empty list is "nothing". */
+  /** Returns the values of an expression. The list is empty if it has no value, such as a query that matches nothing. */
   *evaluate(expression: Expression, current: Located): Steps<readonly Value[]> {
     if (this.meter.isDue(OPERATION_COST)) yield;
     switch (expression.kind) {
@@ -293,7 +294,8 @@ export class Evaluator {
     const lists: (readonly Value[])[] = [];
     for (const operand of operands) {
       const values = yield* this.evaluate(operand, current);
-      // keys() and append() give flat lists. A function that takes an array takes such a list as one.
+      // keys() and append() return several separate values. Wrap them in one JSON array, unless the called function takes a list
+      // of values.
       const isFlat = operand.kind === "call" && (operand.name === "keys" || operand.name === "append");
       const takesList = name === "count" || name === "value" || name === "match" || name === "search";
       lists.push(isFlat && !takesList ? [yield* makeArray(values, meter)] : values);

@@ -21,14 +21,14 @@ export interface Match {
 }
 
 export interface Insertion {
-  /** An object that lacks the member. */
+  /** The object into which the new member is to be inserted. */
   readonly parent: Match;
   /** The member's canonical name, with its quotes. */
   readonly name: Buffer;
 }
 
 export interface FoundValues {
-  /** The document, or the text that a projection computed. */
+  /** The text that `matches` point into: the document or, for a path such as `$.a + 1`, the computed results. */
   readonly text: Buffer;
   readonly matches: Match[];
 }
@@ -41,8 +41,8 @@ function asFault(error: unknown): PathFault {
 }
 
 /**
- * Ends an evaluation, and counts its remaining work towards the command's next pause.
- * A command with many short paths thus pauses too.
+ * Ends the evaluation of one path, and returns whether the command should pause now.
+ * The work adds up across paths, so a command with many short paths pauses too.
  */
 function isPauseDueAfter({ meter }: Evaluator): boolean {
   return isPauseDue(meter.finish());
@@ -54,12 +54,15 @@ interface MatchOptions {
   readonly shared?: SharedWork | undefined;
 }
 
-/** Returns the matches in Redis's order, which is not that of their offsets. They may nest and repeat. */
+/**
+ * Returns the values that `path` selects in `text`. They come in the order that Redis uses, and are not sorted by offset.
+ * One match may lie inside another, and the same value may occur several times.
+ */
 export function* findMatches(text: Buffer, path: JsonPath, options?: MatchOptions): Steps<Match[] | PathFault> {
   const { expression } = path;
   if (expression.kind !== "query") return NO_PROJECTION;
-  // Use the scan cache only for paths that cannot reach the work limit.
-  // A cache hit is not metered, and each replica's cache differs.
+  // Use the scan cache only for paths that cannot reach the work limit. Cached scans do not count towards that limit, and caches
+  // differ between replicas. A costly path could otherwise succeed on one replica and fail on another.
   const isRemembered = options?.mayRemember && path.isDefinite && !hasNegativeIndex(expression.first);
   const evaluator = new Evaluator(text, isRemembered ? measureWithMemo : measureValue, options?.shared);
   if (expression.first === undefined) return [evaluator.root];
@@ -73,7 +76,10 @@ export function* findMatches(text: Buffer, path: JsonPath, options?: MatchOption
   return found;
 }
 
-/** Whether any step has a negative index, which scans its array twice. Otherwise a definite path scans each byte at most once. */
+/**
+ * Whether any step of the path has a negative array index. Such a step scans the array twice, first to count its elements.
+ * Without one, a path to a single location scans each byte at most once.
+ */
 function hasNegativeIndex(segment: Segment | undefined): boolean {
   if (segment === undefined) return false;
   return (
@@ -107,8 +113,8 @@ export function* findValues(text: Buffer, path: JsonPath, shared?: SharedWork): 
 }
 
 /**
- * Returns the distinct objects to which the path's last step could be added as a new member.
- * Returns none if that step is not a single name, or if it follows `..`.
+ * Finds where a write could create a new member. For `$.*.b`, it returns each object that matches `$.*` and has no `b` yet.
+ * Each object is listed once. The list is empty if the path does not end in a single name, or ends in `..name`.
  */
 export function* findInsertions(
   text: Buffer,
@@ -127,7 +133,8 @@ export function* findInsertions(
   const insertions: Insertion[] = [];
   try {
     yield* evaluator.select({ found: parents, stopAt: last }, expression.first, evaluator.root);
-    // Mark the visited parents in a bitmap by offset. A Set would rehash hundreds of thousands of entries at once.
+    // A parent can match twice, so record the visited offsets in a bitmap.
+    // A Set would block the thread when it grows, by rehashing hundreds of thousands of entries at once.
     const seen = parents.length > 1 ? new Uint8Array((text.length >>> 3) + 1) : undefined;
     for (const parent of parents) {
       if (evaluator.meter.isDue(OPERATION_COST)) yield;

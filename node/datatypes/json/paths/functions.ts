@@ -1,6 +1,6 @@
 /**
- * The functions of path expressions, except those for regular expressions. An operand is a list of values. The empty list stands
- * for "nothing": a missing member, a wrong type, or a wrong number of operands.
+ * The functions of JSON path expressions, except match() and search(). Each operand and each result is a list of values.
+ * An empty list means "no value". It results from a missing member, an operand of the wrong type, or a wrong number of operands.
  */
 
 import { unreachable } from "../../../base/assert.ts";
@@ -136,8 +136,8 @@ function* concatenate(operands: Operands, meter: Meter): Steps<Value[]> {
 }
 
 /**
- * The function append(). Returns the subjects, followed by one value per addition.
- * A single array subject is replaced by its elements.
+ * Implements the path function append(). Returns `subjects`, followed by one value for each argument in `additions`.
+ * If `subjects` is a single array, its elements are used instead. Appending 3 to `[1,2]` thus gives the values 1, 2 and 3.
  */
 function* append(subjects: readonly Value[], additions: Operands, meter: Meter): Steps<Value[]> {
   if (additions.length === 0 || additions.some((addition) => addition.length === 0)) return [];

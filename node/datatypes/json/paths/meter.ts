@@ -10,7 +10,7 @@ import { PathFault } from "./path.ts";
 
 /** The most values that an evaluation holds at once: matches, and the operands of filters. */
 export const MAX_MATCHES = 500_000;
-/** The price of applying one step to one value, or of one operation in a filter. */
+/** The work units charged for applying one path step to one value, or for one operation in a filter. A scanned byte costs 1. */
 export const OPERATION_COST = 48;
 
 const BASE_WORK = 2 ** 25;
@@ -29,7 +29,10 @@ export interface SharedWork {
 export class Meter {
   /** The work that is left before the next pause. Always positive. */
   credit = PAUSE_BYTES;
-  /** The number of values currently held. A filter restores this count after testing each value. */
+  /**
+   * The number of values that the evaluation holds in memory.
+   * After a filter has tested a candidate, it resets this to the earlier count, because the test's temporary values are gone.
+   */
   heldCount = 0;
   #keptCount = 0;
   #workLeft: number;
@@ -40,7 +43,7 @@ export class Meter {
     this.#workLeft = workLimit;
   }
 
-  /** Counts work, and says whether it is time to yield. @throws PathFault beyond the limit. */
+  /** Charges `work` units, and returns whether the caller should yield now. @throws PathFault if the work limit is exceeded. */
   isDue(work: number): boolean {
     this.credit -= work;
     if (this.credit > 0) return false;
@@ -69,7 +72,10 @@ export class Meter {
     );
   }
 
-  /** Keeps `count` held values counted until the evaluation ends, even when a filter restores `heldCount`. */
+  /**
+   * Marks `count` of the held values as retained until the evaluation ends.
+   * They then still count towards MAX_MATCHES after a filter has reset `heldCount`.
+   */
   keep(count: number): void {
     this.heldCount -= count;
     this.#keptCount += count;

@@ -36,7 +36,10 @@ import { MAX_PATTERN_BYTES, parseRegex, RegexFault } from "./regex-syntax.ts";
 import { makeValue } from "./values.ts";
 
 export const MAX_PATH_BYTES = 16 * 1024;
-/** The cost of parsing one byte of a filter, in scanned bytes. Commands with many paths use it to decide when to pause. */
+/**
+ * Parsing one byte of a path's filter counts as much work as scanning this many bytes of a document.
+ * Commands with many paths use this cost to decide when to pause.
+ */
 export const PARSE_COST = 128;
 /** These two bound the depth of recursion in the parser and the evaluator. */
 const MAX_STEPS = 512;
@@ -62,7 +65,10 @@ class PathParser extends PathReader {
   #patternBytes = 0;
   #nesting = 0;
   #filterDepth = 0;
-  /** The query at the start of a legacy projection, until it is taken as the first operand. */
+  /**
+   * In a legacy path with arithmetic, such as `.a + 1`, the already parsed `.a`.
+   * The expression parser takes it as its first operand.
+   */
   #legacyQuery: Query | undefined;
   readonly #isCorrected: boolean;
 
@@ -89,13 +95,13 @@ class PathParser extends PathReader {
     return this.#arithmetic(SUM_OPERATORS);
   }
 
-  /** Skips white space from feature level 5 on, at places where level 4 allows none. */
+  /** Skips white space at a place where only feature level 5 and later allow it. Does nothing at level 4. */
   #skipGap(): void {
     if (this.#isCorrected) this.skipSpaces();
   }
 
   #whole(): Expression {
-    // Most paths are plain queries, and need not pass through the levels of operators.
+    // Fast path: most paths are a plain query such as `$.a.b`. If more text follows, start again with the expression parser.
     if (this.take("$")) {
       const query = this.#query(false, undefined);
       if (this.at === this.source.length) return query;
@@ -205,8 +211,8 @@ class PathParser extends PathReader {
   }
 
   /**
-   * Parses a regular expression operand. An invalid literal is an error after `=~`.
-   * In match() and search() it matches nothing, as Redis documents.
+   * Parses an operand that is a regular expression. With `mustBeValid`, as after `=~`, an invalid pattern literal is an error.
+   * In match() and search(), an invalid pattern just matches nothing, as Redis documents.
    */
   #pattern(mustBeValid: boolean): Expression {
     this.skipSpaces();
@@ -272,7 +278,8 @@ class PathParser extends PathReader {
     const word = this.readWord();
     const name: FunctionName | undefined = FUNCTION_NAMES.find((one) => one === word);
     const isMethod = operands.length > 0;
-    // An unknown method has no value. In a filter it is an error, because `!=` would then select everything.
+    // Outside a filter, an unknown method such as `$.a.foo()` is allowed from feature level 5 on, and returns no value.
+    // In a filter it is an error. Otherwise a typo such as `@.lenght() != 0` would select everything.
     const isAllowed = name !== undefined || (this.#isCorrected && isMethod && word !== "" && this.#filterDepth === 0);
     this.#skipGap();
     if (!isAllowed || !this.take("("))
@@ -291,8 +298,8 @@ class PathParser extends PathReader {
 }
 
 /**
- * Recognizes a JSONPath, as opposed to a legacy path. It starts with `$`, or like a projection: `(`, `-$`, `length(`.
- * A name such as `$ref` does not count.
+ * Distinguishes a JSONPath from a legacy path by its first characters. A JSONPath starts with `$`, or with an expression that
+ * computes a value, such as `(`, `-$` or `length(`. A member name such as `$ref` is a legacy path.
  */
 const JSONPATH_START = /^(?:[+-]*(?:\$(?![\w$])|[a-z]*\()|[\d.]+ +[-+*/%] )/;
 /** Like JSONPATH_START, but allows white space, as in `- $` and `length (`. */

@@ -47,7 +47,7 @@ export class PathReader {
       this.at++;
   }
 
-  /** Like `take`, after any white space. */
+  /** Skips white space, and then consumes `token` if it comes next. Returns whether it did. */
   protected takeToken(token: string): boolean {
     this.skipSpaces();
     return this.take(token);

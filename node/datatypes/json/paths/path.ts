@@ -7,7 +7,7 @@ export interface Value {
   readonly end: number;
 }
 
-/** A client's error. `message` is the reply's text without its code. */
+/** An error in parsing or evaluating a client's JSON path. `message` is the error reply without a prefix such as `ERR`. */
 export class PathFault {
   readonly message: string;
   /** The position of a syntax error within the path. Undefined for an evaluation error. */
@@ -27,13 +27,13 @@ export interface Slice {
 }
 
 export type Selector =
-  /** Selects one child. `key` is an array index, or a member's canonical name as a latin1 string with its quotes. */
+  /** Selects one child, by array index or by member name. A name is its stored JSON bytes, with the quotes, as a latin1 string. */
   | { readonly kind: "child"; readonly key: string | number }
   | { readonly kind: "wildcard" }
-  /** The value and all containers in it. `..a` is this segment followed by a child. */
+  /** The operator `..`, which selects the value and all arrays and objects nested in it. `..a` is parsed as `..` and then `.a`. */
   | { readonly kind: "descendants" }
   | { readonly kind: "filter"; readonly condition: Expression }
-  /** A list of selectors, such as `[0,2]`. Each alternative's `next` is the same as the union's. */
+  /** A list of selectors, such as `[0,2]`. The `next` of every alternative points to the step that follows the union. */
   | { readonly kind: "union"; readonly alternatives: readonly Segment[] }
   | Slice;
 
@@ -42,7 +42,7 @@ export type Segment = Selector & { next: Segment | undefined };
 
 export interface Query {
   readonly kind: "query";
-  /** True if it starts at `@`, false if at `$`. */
+  /** True if the query starts at a filter's current value (`@`), and false if it starts at the document's root (`$`). */
   readonly isRelative: boolean;
   readonly first: Segment | undefined;
 }
@@ -78,7 +78,7 @@ export interface Call {
   readonly kind: "call";
   readonly name: FunctionName;
   readonly operands: readonly Expression[];
-  /** min(), max() and sum() give a double even for integers. */
+  /** If true, min(), max() and sum() return a double even if all their inputs are integers. */
   readonly givesDouble?: boolean;
 }
 
@@ -111,7 +111,7 @@ export interface JsonPath {
   readonly isRoot: boolean;
   /** True if the path has only single names and indexes, and so selects at most one value. */
   readonly isDefinite: boolean;
-  /** A query selects values of the document. Anything else is a projection, which computes values. */
+  /** The parsed path. The kind "query" selects values, as in `$.a`. Other kinds compute values ("projections"), as in `$.a + 1`. */
   readonly expression: Expression;
 }
 

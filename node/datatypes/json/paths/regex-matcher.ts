@@ -12,10 +12,10 @@ import type { Value } from "./path.ts";
 import type { Anchor, CharacterSet, RegexNode } from "./regex-syntax.ts";
 import { CHARACTER_COST, Characters } from "./values.ts";
 
-/** The price of running one instruction for one character. */
+/** The work units (meter.ts) charged for running one regex instruction on one character. */
 const INSTRUCTION_COST = 6;
 
-/** `fork` continues both at the next instruction and at `target`. */
+/** A branch instruction of a compiled regex. `jump` goes to `target`. `fork` tries both `target` and the next instruction. */
 interface Branch {
   readonly kind: "fork" | "jump";
   target: number;
@@ -73,7 +73,10 @@ function isWordCharacter(code: number): boolean {
   return code === 0x5f || (code >= 0x30 && code <= 0x39) || ((code | 32) >= 0x61 && (code | 32) <= 0x7a);
 }
 
-/** `before` and `after` are the characters around a position, or -1 at the ends of the string. */
+/**
+ * Whether an anchor such as `^` or `\b` matches between the characters `before` and `after`.
+ * The character -1 stands for the start or the end of the string.
+ */
 function holds(anchor: Anchor, before: number, after: number): boolean {
   switch (anchor) {
     case "textStart":
@@ -125,7 +128,7 @@ function compile(node: RegexNode, program: Instruction[]): void {
 /** A compiled regular expression. It holds the state of the current match, so it can run only one match at a time. */
 export class RegexMatcher {
   readonly #program: Instruction[] = [];
-  /** For each instruction, the last `#position` at which it ran. */
+  /** For each instruction, the `#position` at which it last ran. This keeps it from running twice for the same character. */
   readonly #ranAt: number[];
   /** A character counter that keeps growing across calls of `matches`, so that `#ranAt` never needs clearing. */
   #position = 0;
@@ -136,7 +139,7 @@ export class RegexMatcher {
     this.#ranAt = this.#program.map(() => 0);
   }
 
-  /** True if the pattern matches a part of the JSON string, or with `isWhole` all of it. */
+  /** Whether the pattern matches anywhere in the JSON string `subject`. With `isWhole`, it must match the entire string. */
   *matches(subject: Value, isWhole: boolean, meter: Meter): Steps<boolean> {
     const program = this.#program;
     const ranAt = this.#ranAt;

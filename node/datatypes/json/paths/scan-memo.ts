@@ -12,21 +12,24 @@ import { type Extent, type ScanState, Skipper } from "./scanner.ts";
 /** The limit on the total size of the cached texts. It fits one document of the maximum size, or several smaller ones. */
 const MAX_TEXT_BYTES = 16 * 1024 * 1024;
 const MAX_SCANS = 64;
-/** Comparing costs about as much as scanning 2^-5 of the bytes. */
+/** Comparing n bytes with a cached text is counted as the work of scanning `n >> COMPARE_COST_SHIFT` bytes. */
 const COMPARE_COST_SHIFT = 5;
 
 interface Scan {
   readonly text: WeakRef<Buffer>;
   readonly textBytes: number;
   readonly start: number;
-  /** The state at each pause, with `at` counted from `start`. */
+  /** Checkpoints from which the scan can resume, taken at its pauses. Their offsets (`at`) are relative to `start`. */
   readonly states: readonly ScanState[];
 }
 
 /** The cached scans, most recent first. */
 let scans: readonly Scan[] = [];
 
-/** Like `measureValue`, but uses the cache and no meter. `text` must never change. */
+/**
+ * Returns the end and the child count of the value at `start`, like `measureValue`, but resumes from a cached scan if it can.
+ * The work counts towards no limit. `text` must never change, because the cache refers to it.
+ */
 export function* measureWithMemo(text: Buffer, start: number): Steps<Extent> {
   const skipper = new Skipper(text);
   const states: ScanState[] = [];
@@ -41,7 +44,8 @@ export function* measureWithMemo(text: Buffer, start: number): Steps<Extent> {
   skipper.begin(start + skipper.at);
   while (!skipper.finish()) {
     const { at, depth, isInString, commaCount } = skipper;
-    // Save a state only inside a container or a string. Elsewhere it would not show whether the value has ended.
+    // Save a checkpoint only inside a container or a string, where the value has certainly not ended.
+    // A scan that resumed from any other state could not tell whether the value was already complete.
     if (depth > 0 || isInString) states.push({ at: at - start, depth, isInString, commaCount });
     yield;
   }

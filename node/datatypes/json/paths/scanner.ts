@@ -22,12 +22,12 @@ const COLON = 0x3a;
 const BACKSLASH = 0x5c;
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
-/** Setting this bit turns a square bracket into a brace. */
+/** Setting this bit turns ASCII `[` into `{` and `]` into `}`, so one comparison can test for both characters. */
 const BRACE_BIT = 0x20;
 /** The work units charged for skipping a name or a value, in addition to its bytes. */
 const SKIP_COST = 8;
 
-/** Paces the scans that are not part of a path. It has no limit, so it affects no result. */
+/** The default Meter, for scans outside the evaluation of a path. It only decides when to pause, and has no work limit. */
 const unlimited = new Meter();
 
 export function kindAt(text: Buffer, at: number): JsonKind {
@@ -56,7 +56,10 @@ function isCloserAt(text: Buffer, at: number): boolean {
   return ((text[at] as number) | BRACE_BIT) === CLOSE_BRACE;
 }
 
-/** Scans a string up to `stop`. Returns the offset after its closing quote, or the negated resume offset if it has not ended yet. */
+/**
+ * Scans the rest of a JSON string, and returns the offset after its closing quote.
+ * If it reaches `stop` first, it returns `-offset`, where `offset` is the place at which to resume.
+ */
 function passString(text: Buffer, from: number, stop: number): number {
   let at = from;
   while (at < stop) {
@@ -96,7 +99,11 @@ export class Skipper implements ScanState {
     this.#isAtEnd = false;
   }
 
-  /** Returns the end and the child count of the value at `start`. Call it after `finish`, and only for the skipper's first value. */
+  /**
+   * Returns the end offset and the child count of the value that was just skipped, which begins at `start`.
+   * Call it after `finish`.
+   * The count is correct only for the first value that this Skipper skips, because `begin` does not reset `commaCount`.
+   */
   extentFrom(start: number): Extent {
     return { end: this.at, childCount: this.at - start === 2 ? 0 : this.commaCount + 1 };
   }
@@ -163,10 +170,13 @@ function hasNameAt(text: Buffer, at: number, name: string): boolean {
 /** A cursor over the members of an object or the elements of an array. */
 export class Children {
   index = -1;
-  /** The offset of the opening quote of the member's name, which ends at `start - 1`. For an array element it equals `start`. */
+  /**
+   * In an object, the offset of the opening quote of the current member's name. The name ends at the colon, at `start - 1`.
+   * In an array, `memberStart` equals `start`.
+   */
   memberStart = 0;
   start = 0;
-  /** The end of the value. After DONE, the offset of the closing bracket. */
+  /** The offset after the current child. Once `next` has returned DONE, it is the offset of the container's closing bracket. */
   end: number;
   readonly #text: Buffer;
   readonly #skipper: Skipper;
@@ -264,7 +274,8 @@ export class Descendants {
     if (this.depth < 0) return DONE;
     const text = this.#text;
     const from = this.#at;
-    // Stop one unit before the meter's credit runs out, so that a pause is never due in a call that returns FOUND.
+    // A call cannot return both FOUND and PAUSE. So scan one byte less than the meter allows before the next pause.
+    // That last unit is charged below, only if the call returns PAUSE.
     const stop = from + this.#meter.credit - 1;
     let step: ScanStep = PAUSE;
     let at = this.#isInString ? passString(text, from, stop) : from;

@@ -1,15 +1,15 @@
-/** Reads the numbers and characters of values, and builds the values that the expressions of a path compute. */
+/** Helpers for evaluating JSON paths: they read JSON values from compact text, and build the text of computed results. */
 
 import { PAUSE_BYTES, type Steps } from "../../../base/steps.ts";
 import { type Meter, OPERATION_COST } from "./meter.ts";
 import type { Value } from "./path.ts";
 import { Children, countChildren, DONE, type JsonKind, kindAt, PAUSE } from "./scanner.ts";
 
-/** The price of reading or writing a number. */
+/** The work units (meter.ts) charged for parsing or formatting a number. */
 export const NUMBER_COST = 128;
-/** The price of decoding a character. */
+/** The work units (meter.ts) charged for decoding one character of a string. */
 export const CHARACTER_COST = 4;
-/** For the limit on held values, this many bytes of computed text count as one value. */
+/** Text that a path computes counts towards the memory limit MAX_MATCHES, at one value for this many bytes. */
 const BYTES_PER_VALUE = 64;
 
 export function makeValue(source: string): Value {
@@ -33,7 +33,7 @@ export function readBoolean(value: Value): boolean | undefined {
 
 const ESCAPED: Readonly<Record<number, number>> = { 98: 8, 102: 12, 110: 10, 114: 13, 116: 9 };
 
-/** A cursor over the code points of a string. Canonical text has no escaped surrogate pairs. */
+/** A cursor over the code points of a JSON string. It need not join `\u` surrogate pairs, because stored JSON never has them. */
 export class Characters {
   readonly #text: Buffer;
   readonly #end: number;

@@ -15,12 +15,15 @@ export interface CompactJson {
 const COPY_STEP_BYTES = 256 * 1024;
 
 /**
- * A reusable validator, because creating one is expensive. `compactJson` removes it from here while using it, so a paused or
- * abandoned call never shares it.
+ * An idle Validator, kept because creating one is expensive. `compactJson` clears this variable while it uses the validator.
+ * If that call pauses or never finishes, the next call creates its own.
  */
 let spare: Validator | undefined;
 
-/** Validates `buf[start, end)`, which must not change meanwhile. The size limit applies to the input, with its white space. */
+/**
+ * Validates the JSON text `buf[start, end)`, and returns its compact form. The bytes must not change until this finishes.
+ * The size limit applies to the input, including its white space.
+ */
 export function* compactJson(buf: Buffer, start: number, end: number): Steps<CompactJson | JsonFault> {
   if (end - start > MAX_DOCUMENT_BYTES) return TOO_LARGE;
   const input = buf.subarray(start, end);
@@ -47,7 +50,7 @@ export function* compactJson(buf: Buffer, start: number, end: number): Steps<Com
   spare = validator;
   if (text instanceof JsonFault) return text;
   if (duplicates === undefined) return { text, depth: maxDepth };
-  // Validate again after removing duplicate members, because the deepest value may have been among them.
+  // Run the validator again to recompute `depth`. The most deeply nested value may have been in a removed duplicate.
   const unique = yield* duplicates.remove(text);
   return yield* compactJson(unique, 0, unique.length);
 }

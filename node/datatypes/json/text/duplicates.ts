@@ -1,20 +1,21 @@
 /**
- * Removes duplicate members from a compact text: a name keeps its first place and its last value.
- * The validator marks the members, and one more pass copies each byte at most once, however the duplicates are nested.
+ * Removes duplicate object members from a compact JSON text. The last value wins, at the position of the first:
+ * `{"a":1,"b":2,"a":3}` becomes `{"a":3,"b":2}`.
+ * The validator marks the duplicates. A second pass then copies each byte at most once, however deeply they are nested.
  */
 
 import { copyRange } from "../../../base/bytes/bytes.ts";
 import { isPauseDue, PAUSE_BYTES, type Steps } from "../../../base/steps.ts";
 
 /**
- * A member's "cell" is its index in the arrays of `Duplicates`: its offset divided by 4.
- * Members begin at least 4 bytes apart, so cells are unique.
+ * `offset >> CELL_SHIFT` converts the text offset of an object member to its "cell", its index in the arrays of `Duplicates`.
+ * Members begin at least 4 bytes apart, so no two share a cell.
  */
 const CELL_SHIFT = 2;
 const CELL_MASK = 3;
 const DROPPED = -1;
 
-/** A range of the text that is still to be copied. The search for marked members resumes at `cell`. */
+/** A range [from, to) of the text that is still to be copied. `cell` is the next index of `#sources` to check for a duplicate. */
 interface Run {
   from: number;
   cell: number;
@@ -22,9 +23,17 @@ interface Run {
 }
 
 export class Duplicates {
-  /** For each member's cell: the offset of the later duplicate that replaces it, DROPPED, or 0 if it is unmarked. */
+  /**
+   * What to do with each object member, indexed by `offset >> CELL_SHIFT`:
+   * - 0: keep it.
+   * - DROPPED: remove it.
+   * - A positive number: replace it with the later duplicate at that offset.
+   */
   readonly #sources: Int32Array;
-  /** For each marked member's cell: `(end << 2) | (start & 3)`. */
+  /**
+   * The end offset of each duplicated member, indexed by `start >> 2`.
+   * It is packed as `(end << 2) | (start & 3)`, to keep the two bits of `start` that the index drops.
+   */
   readonly #ends: Int32Array;
 
   constructor(maxBytes: number) {
@@ -52,7 +61,7 @@ export class Duplicates {
     for (let run = runs.at(-1); run !== undefined; run = runs.at(-1)) {
       const { from } = run;
       const stop = Math.min(run.to, from + PAUSE_BYTES);
-      // Include the cell of `stop`, because dropping a member also drops the comma before it.
+      // Also check for a member that begins exactly at `stop`. If it is dropped, the comma at `stop - 1` must not be copied.
       const lastCell = stop >> CELL_SHIFT;
       let { cell } = run;
       while (cell <= lastCell && this.#sources[cell] === 0) cell++;

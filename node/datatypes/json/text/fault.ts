@@ -1,4 +1,4 @@
-/** Why a JSON text is refused. */
+/** The errors with which an invalid or oversized JSON text is rejected. */
 
 import { MAX_DEPTH, MAX_DOCUMENT_BYTES, MAX_SCANNED_BYTES } from "../limits.ts";
 

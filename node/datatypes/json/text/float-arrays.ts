@@ -94,10 +94,10 @@ function roundToBfloat16(value: number): number {
   return float32[0] as number;
 }
 
-/** Returns a short decimal that rounds to the same value of the type: 1.1 instead of 1.100000023841858. */
+/** Returns a number with few digits that equals `value` at the precision of `type`. For FP32, 1.100000023841858 becomes 1.1. */
 function shorten(value: number, type: FloatType): number {
   if (type === "FP64") return value;
-  // With fewer digits, the 16-bit types would print 4096 as 4100.
+  // Whole numbers start at MIN_FP32_DIGITS too. Otherwise 4096 could be printed as 4100, which a 16-bit type may round to 4096.
   const fewestDigits = type === "FP32" || Number.isInteger(value) ? MIN_FP32_DIGITS : 1;
   for (let digits = fewestDigits; value !== 0 && digits <= MAX_FP32_DIGITS; digits++) {
     const short = Number(value.toPrecision(digits));

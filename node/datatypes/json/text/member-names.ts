@@ -1,30 +1,33 @@
 /**
- * The member names of the objects that are open while a text is validated, for finding duplicates.
+ * Finds duplicate member names while a JSON text is validated. It tracks the names of every object that is not closed yet.
  *
- * A small object only keeps a fingerprint of each name, and different fingerprints prove that a name is new. Once two
- * fingerprints collide or the object grows large, the object gets a crit-bit tree of its names. Adding a name there costs time in
- * proportion to its length, whatever the other names are. Unlike a hash table, the tree needs no secret and no pause for
- * rehashing. A name includes its quotes, so none is a prefix of another.
+ * For a small object, it keeps only a fingerprint of each name. A name with a new fingerprint cannot be a duplicate.
+ * If two fingerprints collide or the object grows large, its names move into a crit-bit tree (a binary trie).
+ *
+ * An insertion there takes time proportional to the name's length, even for crafted input.
+ * A hash table would need a secret key for that guarantee, and would block the thread while rehashing.
+ * The tree requires that no name is a prefix of another. That holds, because names include their quotes.
  */
 
 import { MAX_DEPTH, MAX_DOCUMENT_BYTES } from "../limits.ts";
 
 /**
- * The fields of a member's row: the offset of its name, and the crit-bit node (BIT and two CHILDREN) that was added with it.
- * The member is always in that node's subtree.
+ * The indexes of the fields in a member's row. START is the offset of the member's name.
+ * Inserting a name adds one inner node to the crit-bit tree: BIT is the bit that it tests, and CHILDREN are its two links.
+ * The name always stays somewhere below that node.
  */
 const START = 0;
 const BIT = 1;
 const CHILDREN = 2;
-/** Until the object has a tree, a row holds the name's fingerprint and end offset in place of the node. */
+/** A small object has no crit-bit tree yet. Its rows reuse the tree node's fields for the name's fingerprint and end offset. */
 const FINGERPRINT = 1;
 const END = 2;
 const ROW = 4;
 const MAX_SMALL_MEMBERS = 48;
 const INITIAL_ROWS = 1024;
 /**
- * The growth factor of `#rows`. It is large, so that rows are copied rarely and only a few megabytes at a time.
- * Untouched memory costs nothing.
+ * The growth factor of `#rows`. It is large, so that the array is copied only a few times, while it is at most a few megabytes.
+ * The unused capacity takes no physical memory until it is written.
  */
 const GROWTH = 16;
 /** An upper bound for the number of members in a document, because names begin at least 4 bytes apart. */
@@ -33,8 +36,8 @@ const NATIVE_COMPARE_BYTES = 1024;
 
 export class MemberNames {
   /**
-   * The members' rows, of which row 0 is unused. A tree link is a row's offset: positive for its inner node, negative for its
-   * name.
+   * One row of ROW integers for each member. A row describes the member's name and one inner node of the crit-bit tree.
+   * In the tree, the link `+n` points to the inner node in the row at offset n, and `-n` to the name. Row 0 is unused.
    */
   #rows = new Int32Array(ROW * INITIAL_ROWS);
   #nextRow = ROW;
@@ -95,7 +98,10 @@ export class MemberNames {
     return this.#insert(text, row, end);
   }
 
-  /** Adds a row to the innermost object's tree. Returns as `add` does. */
+  /**
+   * Inserts the name in `row` into the crit-bit tree of the innermost open object.
+   * Returns the row of an earlier member with the same name, or 0 if the name is new.
+   */
   #insert(text: Buffer, row: number, end: number): number {
     const rows = this.#rows;
     const start = rows[row + START] as number;
@@ -125,12 +131,15 @@ export class MemberNames {
     return 0;
   }
 
-  /** Returns the offset in `text` of the innermost object's member called `name`, or -1. `name` may point into another text. */
+  /**
+   * Looks up `name` among the members of the innermost open object. Returns that member's offset in `text`, or -1.
+   * `name` need not be a part of `text`.
+   */
   find(text: Buffer, name: Buffer): number {
     const rows = this.#rows;
     let link = this.#roots[this.#level] as number;
     if (link === 0) {
-      // A small object has no tree.
+      // A small object has no crit-bit tree, so search its members one by one.
       const fingerprint = fingerprintOf(name, 0, name.length);
       for (let row = this.#firstRows[this.#level] as number; row < this.#nextRow; row += ROW) {
         if (rows[row + FINGERPRINT] === fingerprint && isNameAt(text, this.startOf(row), name))

@@ -1,8 +1,8 @@
-/** Reads and prints JSON numbers. Only exactly specified conversions are used, so every replica gets the same text. */
+/** Reads and prints JSON numbers. It avoids implementation-defined conversions, so every replica produces the same text. */
 
 import { assert } from "../../../base/assert.ts";
 
-/** A bigint is an integer of 64 bits. A number is a finite double, even if it is whole. */
+/** A parsed JSON number. A 64-bit integer such as `3` is a `bigint`. A finite double such as `3.5` or `3.0` is a `number`. */
 export type JsonNumber = bigint | number;
 
 const MINUS = 0x2d;

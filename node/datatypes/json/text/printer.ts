@@ -10,7 +10,7 @@ const BACKSLASH = 0x5c;
 const CLOSE_ARRAY = 0x5d;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
-/** The most bytes that one call of `print` copies without a layout. */
+/** The most bytes that one call of `print` copies if it adds no white space, that is, without a `Layout`. */
 const COPY_STEP_BYTES = 256 * 1024;
 
 export interface Layout {
@@ -31,7 +31,7 @@ export class Printer {
   sizeBytes = 0;
   readonly #layout: Layout | undefined;
   readonly #sink: Sink | undefined;
-  /** A newline, followed by indents for the deepest line so far. */
+  /** A cached newline with the deepest indentation needed so far. Lines with less indentation use a prefix of it. */
   #lineStart: Buffer | undefined;
   #depth = 0;
   #isInString = false;

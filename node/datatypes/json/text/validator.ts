@@ -52,7 +52,7 @@ const IN_STRING = 7;
 /** Returned in place of an offset when the validator must stop. Either `fault` or `needsOutput` is then set. */
 const STOPPED = -1;
 
-/** 1 for the bytes that stand for themselves in a string. */
+/** A lookup table with 1 for each byte that needs no special handling in a JSON string: ASCII from 0x20 on, except `"` and `\`. */
 const IS_PLAIN = Uint8Array.from({ length: 256 }, (_, byte) =>
   Number(byte >= SPACE && byte < 0x80 && byte !== QUOTE && byte !== BACKSLASH),
 );
@@ -67,7 +67,7 @@ export class Validator {
 
   #input: Buffer = NO_BYTES;
   #output: Buffer | undefined;
-  /** The input before this offset has become `#output[0, #outputLength)`. */
+  /** The input offset up to which the text has been copied. Its compact form is in `#output[0, #outputLength)`. */
   #copiedTo = 0;
   #outputLength = 0;
   #state = VALUE;
@@ -101,7 +101,7 @@ export class Validator {
     return this.fault ?? this.#output?.subarray(0, this.#outputLength) ?? this.#input;
   }
 
-  /** Validates the input up to `stop`, or a few bytes more to end a number, a literal or a character. */
+  /** Validates the input up to the offset `stop`. It reads past `stop` only to finish a number, a literal or a character. */
   advance(stop: number): void {
     const input = this.#input;
     let state = this.#state;
@@ -219,7 +219,7 @@ export class Validator {
       const sign = this.#byteAt(at + 1);
       const digitsStart = sign === MINUS || sign === PLUS ? at + 2 : at + 1;
       at = this.#readDigits(digitsStart);
-      // An upper bound is enough, because the exact check follows.
+      // Overestimate the exponent instead of parsing it. If the estimate is too large, the number is checked exactly below.
       if (sign !== MINUS) exponent += at - digitsStart <= 2 ? 99 : MAX_SAFE_EXPONENT;
     }
     if (at === STOPPED) return at;
@@ -228,7 +228,7 @@ export class Validator {
     return this.#refuse("number out of range", start);
   }
 
-  /** Reads one digit or more. It gives up beyond the length of any valid number. */
+  /** Reads one or more digits, and returns the offset after them. Stops early once the number exceeds MAX_NUMBER_BYTES. */
   #readDigits(start: number): number {
     const input = this.#input;
     const stop = Math.min(input.length, start + MAX_NUMBER_BYTES + 1);
