@@ -1,12 +1,12 @@
 /**
- * The command that the main thread is executing, in shared memory, so that the HTTP thread can name it while the node is blocked.
- * It holds a table's id and command names, never arguments.
+ * Records in shared memory which command the main thread is executing. While the main thread is blocked, the HTTP thread can thus
+ * report the command that blocks it. Only the table's id and command names are recorded, never arguments.
  *
- * Only the main thread writes. The stores are not atomic, because each command pays for two of them. A reader needs the value
- * only after it has stood still for hundreds of milliseconds.
+ * Only the main thread writes. It avoids atomic stores, because every command would pay for two of them.
+ * Plain stores are enough, because the value matters only after it has stayed the same for hundreds of milliseconds.
  */
 
-/** A code has 20 bits and a table's id 32, so both fit into one double. */
+/** The number of distinct command codes. A 20-bit code and a 32-bit table id fit into one double, so a single store writes both. */
 const CODE_COUNT = 2 ** 20;
 const CALL = 0;
 const INNER = 1;
@@ -38,7 +38,7 @@ export class Activity {
     this.#cells = new Float64Array(memory);
   }
 
-  /** `leave` must follow before the thread does anything else. */
+  /** Records that the thread is starting the command `code` for `table`. Call `leave` before the thread does any other work. */
   enter(table: number, code: number): void {
     this.#cells[CALL] = table * CODE_COUNT + code;
   }
@@ -47,7 +47,10 @@ export class Activity {
     this.#cells[CALL] = 0;
   }
 
-  /** Names a command inside the call. Returns the previous code, which the caller must restore in the same way. */
+  /**
+   * Records the command that a script, an EXEC or a log entry is starting. Returns the previous code.
+   * When the command ends, pass that code to `swapInner` to restore it.
+   */
   swapInner(code: number): number {
     const previous = this.#cells[INNER] as number;
     this.#cells[INNER] = code;

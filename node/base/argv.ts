@@ -28,9 +28,9 @@ export class Argv {
   offsets: Int32Array;
   /** The index in `offsets` of the first argument. It is 0 unless `shared` or `unfilled` created this Argv. */
   base = 0;
-  /** The numbered database that the command runs in. A derived command must copy this field. */
+  /** The numbered database that the command runs in. Code that builds another command from this one must copy this field. */
   database = 0;
-  /** The table's user who sent this script command, such as EVAL or FCALL. A copy of the Argv must keep this field. */
+  /** For a script command such as EVAL or FCALL, the ACL user who sent it. Code that copies the Argv must copy this field. */
   caller: ScriptCaller | undefined = undefined;
 
   constructor(buf: Buffer = Buffer.alloc(0), capacity: number | Int32Array = 16) {

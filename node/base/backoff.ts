@@ -4,11 +4,11 @@
  */
 
 export interface BackoffOptions {
-  /** The first step, ms. */
+  /** The longest wait before the first retry, in ms. Jitter shortens each wait by up to half. */
   readonly initialMs: number;
   /** No step is longer, ms. */
   readonly maxMs: number;
-  /** Growth from step to step; 2 when absent. */
+  /** The factor by which the wait grows with each retry. Defaults to 2. */
   readonly factor?: number;
 }
 

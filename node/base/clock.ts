@@ -1,5 +1,5 @@
 /**
- * Time as a port. This is the only file that reads the system's clocks or sets its timers.
+ * The Clock interface and its system implementation. This is the only file that reads the system's clocks or sets its timers.
  * Invariants: `monotonicMs` never goes back; a timer never fires early by the monotonic clock.
  */
 

@@ -12,7 +12,10 @@ export interface Durations {
   readonly sumMs: number;
 }
 
-/** Searches from the shortest on, because most commands are in the first bucket. */
+/**
+ * Returns the index of the histogram bucket for a duration. The search is linear, because most commands fall into the first
+ * bucket.
+ */
 export function findDurationBucket(elapsedMs: number): number {
   let bucket = 0;
   while (bucket < DURATION_BOUNDS_MS.length && elapsedMs > (DURATION_BOUNDS_MS[bucket] as number)) bucket++;

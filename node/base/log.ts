@@ -36,7 +36,7 @@ export function createLogger(options: Readonly<LogSettings>): Logger {
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (label: string) => ({ level: label }) },
     serializers: { error: pino.stdSerializers.err },
-    // Fields hold clients' text, and JSON does not escape all control characters.
+    // Escape the control characters that JSON leaves as they are, because log fields can contain text from clients.
     hooks: { streamWrite: escapeOutput },
   };
   const destination = pino.destination({ dest: 2, sync: true, maxLength: MAX_UNWRITTEN_BYTES });

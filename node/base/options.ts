@@ -15,7 +15,7 @@ interface OptionBase {
 }
 
 export type OptionSpec = OptionBase &
-  /** `isHost`: a name or an address. The brackets of an IPv6 address are removed. */
+  /** With `isHost`, the text is a host name or an IP address, and brackets around an IPv6 address are removed. */
   (
     | { readonly kind: "text"; readonly default: string; readonly pattern?: RegExp; readonly isHost?: boolean }
     | { readonly kind: "choice"; readonly default: string; readonly choices: readonly string[] }

@@ -7,7 +7,7 @@
 import { isPauseDue, isPauseDueAfterCopy, type Steps, sortIndexes } from "./steps.ts";
 
 export interface WordOrder {
-  /** A total order. */
+  /** Compares two items, given by their indexes. It must define a total order. */
   readonly compare: (one: number, other: number) => number;
   /**
    * Word number `depth` of a key, as a signed 32-bit integer whose bits count as unsigned. Where the words of two keys first
@@ -20,7 +20,10 @@ export interface WordOrder {
 const FEW = 64;
 const SHORT_RUN = 12;
 const MAX_DEPTH = 16;
-/** The number of items that a pass handles between two checks for a pause. Each item counts as WORD_BYTES of work. */
+/**
+ * A pass of the sort checks whether it must yield the thread after each batch of this many items.
+ * For that check, one item counts as WORD_BYTES of work.
+ */
 const BATCH = 2048;
 const WORD_BYTES = 4;
 const DIGIT_BITS = 8;
@@ -64,7 +67,7 @@ class RadixSort implements Lane {
     this.#order = order;
   }
 
-  /** Sorts positions [from, to), whose keys agree in the words before `depth`. */
+  /** Sorts the items at positions [from, to). The first `depth` 32-bit words of their keys must be equal. */
   *sortRange(from: number, to: number, depth: number): Steps {
     if (depth === MAX_DEPTH) return yield* this.#sortByComparing(from, to);
     this.#differingBits = 0;
@@ -113,7 +116,10 @@ class RadixSort implements Lane {
     return true;
   }
 
-  /** A stable pass for each digit in which the words differ, from the lowest on. */
+  /**
+   * Sorts positions [from, to) by their current 32-bit word. It makes one stable counting pass per byte, least significant first,
+   * and skips bytes that are equal in all words.
+   */
   *#sortByWords(from: number, to: number): Steps {
     const places = this.#places;
     let source: Lane = this;

@@ -1,9 +1,9 @@
 /**
  * Throttles long commands by pausing between their steps when the machine is short of CPU.
- * Each step also creates work for other threads, for the garbage collector, and for followers that may share this machine.
- * If that work keeps this thread waiting for a core, short steps alone do not help small commands. Only doing less work does.
+ * Short steps are not always enough to keep other clients' latency low. Each step also creates work for other threads, for the
+ * garbage collector, and for followers on the same machine. That work can leave the command thread waiting for a core.
  *
- * Invariant: there is no pause while cores are free, or while the node serves no other client between a command's steps.
+ * Invariant: a command pauses only if the cores are busy and the node is also serving other clients.
  */
 
 import type { Clock } from "./clock.ts";
@@ -14,13 +14,16 @@ const REST_FACTOR = 4;
 const MAX_REST_STEPS = 8;
 /** Clients give up after 2 to 5 s, so one command pauses for at most this long in all. */
 const MAX_PAUSED_MS = 1000;
-/** The cap on pause time that is carried over to later steps. */
+/** If a pause is cut short by MAX_REST_STEPS, the remainder is owed and lengthens later pauses. This caps the time owed. */
 const MAX_OWED_MS = 100;
-/** After this long without a step, the thread's wait for a core is not blamed on long commands, and causes no pause. */
+/**
+ * If no long command has run a step for this long, the time that the thread waited for a core meanwhile is ignored.
+ * Something else caused that wait, so it must not lead to a pause.
+ */
 const UNRELATED_MS = 250;
 /**
- * This many replies during a long command prove that another client is active.
- * One is not enough: on a follower, it may have gone to the command's own client.
+ * Once the node has sent this many replies during a long command, some other client must be active. One reply does not prove
+ * that: if a follower is replaying the command, the reply may be the one that it relayed to the command's own client.
  */
 const SERVED_COUNT = 2;
 /** Another client counts as active for this long after its last reply. */
@@ -28,7 +31,7 @@ const SERVED_MS = 50;
 
 /** The pauses of one long command. */
 export interface RunPauses {
-  /** A step that began at `fromMs` has just ended. */
+  /** Call this after each step of the command, with the step's start time. It determines the pause before the next step. */
   noteStep(fromMs: number): void;
   /** Calls `run` when the pause is over. Calls it at once if less than 1 ms is left, which is too short for a timer. */
   after(run: () => void): void;
@@ -55,8 +58,8 @@ export class Rests {
   }
 
   /**
-   * Starts tracking the pauses of one long command. Replies before its first step are ignored, because they may be for its own
-   * client.
+   * Starts tracking the pauses of one long command. It pauses only while other clients are active, which is detected by counting
+   * the node's replies. Counting starts after the first step, because earlier replies may have gone to the command's own client.
    */
   begin(): RunPauses {
     let firstCount: number | undefined;

@@ -13,9 +13,9 @@ export type Steps<Result = void> = Generator<void, Result, void>;
 /** The fixed cost of handling one element, expressed as the number of bytes that could be copied in the same time. */
 const ELEMENT_BYTES = 256;
 const COPIED_ELEMENT_BYTES = 32;
-/** Work between two pauses: 64 small elements, or 16 KiB. */
+/** How much work a generator does before it yields, measured in bytes copied. Handling 64 small elements counts the same. */
 export const PAUSE_BYTES = 16 * 1024;
-/** Comparisons between two pauses of a sort. Also the length of the runs that are sorted in one go. */
+/** The merge sort yields after this many comparisons. It begins by sorting chunks of this many items, each without yielding. */
 const SORT_BATCH = 512;
 
 let spentBytes = 0;

@@ -36,7 +36,10 @@ export class AbandonedCalls {
     return this.#calls.size > 0;
   }
 
-  /** Only writes that may run in steps are kept. */
+  /**
+   * Remembers a write whose client has given up, so that a retry can take it over.
+   * Ignores all calls except writes that may run in steps.
+   */
   add(open: AbandonedWrite): void {
     const { call } = open;
     if (call.kind !== "command" || !call.isWrite || steppingOf(call.command) === undefined) return;

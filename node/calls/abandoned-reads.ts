@@ -1,15 +1,15 @@
 /**
- * Identical reads of connections that have stopped sending share one execution. A client that times out closes and sends its
- * read again, so executing each would keep the node busy long after the clients have gone. None may be dropped either, because
- * a close looks like the half-close of a client that still reads.
+ * Lets identical slow reads from closed connections share one execution. A client that times out typically reconnects and repeats
+ * its read. Executing every copy would keep the node busy long after those clients have gone. The reads cannot simply be dropped,
+ * because a closed connection looks the same as a half-closed one whose client still waits for the reply.
  *
- * The newest read of a group is its runner. The others are stopped, and get the runner's reply.
+ * Identical reads form a group. Only the newest one, the runner, executes. The others are stopped, and get the runner's reply.
  *
  * Invariants
- * 1. A read gets only the reply of an execution that began after it did, so no reply is stale.
- * 2. The read of a connection that is still open is never stopped, but it may be a runner.
- * 3. A group that has waited for MAX_SHARED_WAIT_MS keeps its runner, so endless repeats starve nobody. One such group runs at a time.
- *    So closed connections have at most two executions of a read.
+ * 1. No reply is stale: a stopped read gets the reply of an execution that began after the read did.
+ * 2. A read on an open connection is never stopped, but it may be the runner for others.
+ * 3. Endless repeats cannot starve a group. After MAX_SHARED_WAIT_MS its runner is no longer replaced, and newer reads form a
+ *    second group. There is never a third, so closed connections cause at most two concurrent executions of the same read.
  */
 
 import { assert } from "../base/assert.ts";
@@ -32,7 +32,10 @@ export interface SharedRead {
 }
 
 export interface StoppedRead {
-  /** Gives the stopped read its reply. Does nothing if its connection is gone. */
+  /**
+   * Answers the stopped read with the reply of the identical read that ran in its place.
+   * Does nothing if the connection has closed.
+   */
   answer(reply: Reply): void;
   /** Executes the stopped read again. Returns the new execution, or undefined if the read's connection is gone. */
   restart(): SharedRead | undefined;
@@ -55,9 +58,15 @@ export function isShareable(call: SlotCall): boolean {
 
 export class AbandonedReads {
   readonly #clock: Clock;
-  /** The groups in which a newer identical read may still become the runner, by name. */
+  /**
+   * Groups of identical reads that share one execution, keyed by `nameOf`.
+   * In these groups, a newer identical read may still become the `runner`, the read that executes on behalf of all.
+   */
   readonly #joinable = new Map<string, Group>();
-  /** The groups that have waited for `MAX_SHARED_WAIT_MS`, by name. A newer read no longer replaces their runner. */
+  /**
+   * Groups of identical reads that have already waited `MAX_SHARED_WAIT_MS`, keyed by `nameOf`.
+   * Their current execution is allowed to finish, and is no longer replaced by a newer read.
+   */
   readonly #finishing = new Map<string, Group>();
   readonly #byRunner = new Map<SharedRead, Group>();
   #lastNumber = 0;
@@ -130,8 +139,8 @@ export class AbandonedReads {
 }
 
 /**
- * Gives the reply to each read. Large replies are spread over several turns, because each counts as its client's memory until the
- * node finds the socket closed.
+ * Sends the shared reply to each stopped read. A large reply goes to only a few reads per turn.
+ * Each delivery counts towards the memory of client buffers, until the node notices that the socket is closed.
  */
 async function deliver(reads: readonly StoppedRead[], reply: Reply): Promise<void> {
   const countPerTurn = Math.ceil(LARGE_BYTES / Math.max(1, sizeOfPieces(reply)));

@@ -30,7 +30,7 @@ export interface TopicHandler<M> {
    * Returns the answer, if the peer expects one.
    */
   take(from: NodeId, message: M): Buffer | undefined | void;
-  /** Like `take`, for a message that the peer has sent with `sendBack`. */
+  /** Handles a message that the peer has sent with `Topic.sendBack`. Unlike `take`, it returns no answer. */
   takeBack?(from: NodeId, message: M): void;
   /** Called when this node's outbound link to the peer has closed. */
   part?(peer: NodeId): void;
@@ -157,12 +157,15 @@ export class Bus {
     this.#roomWaiters.add(again);
   }
 
-  /** Whether this node sends to the peer, but has not heard all of the peer's state yet. */
+  /**
+   * Whether this node has an outbound link to the peer, but has not yet received the peer's complete greeting.
+   * The greeting carries the peer's state, such as its subscriptions.
+   */
   awaitsGreeting(peer: NodeId): boolean {
     return this.#outbound.has(peer) && this.#heard.get(peer)?.isWhole !== true;
   }
 
-  /** A heartbeat was answered. */
+  /** Records that the peer on `link` has answered a heartbeat, and so is responsive. */
   noteHeard(link: BusLink): void {
     this.#outboundOn(link)?.noteHeard();
   }

@@ -1,6 +1,7 @@
 /**
- * Assembles the path from the sources of commands to the slots' executors. Client connections get their lanes from `Calls`, and
- * peer links use its `forwardingClient` and `forwardingServer`. It starts before the client server and the peer links, and stops after them.
+ * Wires up the components that take a command from a client or a peer to the replica that executes it. Client connections get
+ * their lanes from `Calls`. Peer links use its `forwardingClient` and `forwardingServer`.
+ * So `Calls` starts before the client server and the peer links, and stops after them.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -58,7 +59,7 @@ export interface CallsDeps {
   readonly writeDelayMs: () => number;
   /** The seed for randomness that may be predictable: RANDOMKEY's choice of a slot, and SCAN cursors. */
   readonly seed: number;
-  /** The end of a turn has failed: the node must stop. */
+  /** Called when the work at the end of a turn throws. It must stop the node. */
   readonly fatal: (error: unknown) => void;
 }
 
@@ -181,7 +182,7 @@ export class Calls implements Service {
     return new Lane(this.#world, "client");
   }
 
-  /** A blocking pop or a read of streams over slots that may have different leaders. */
+  /** Creates the wait for a blocking command, such as BLPOP or XREAD, whose keys are in slots that may have different leaders. */
   newSpreadWait(what: TableCommand, client: Pick<SpreadWaitDeps, "onWritten" | "hangUp">): SpreadWait {
     return new SpreadWait(what, { world: this.#world, lookouts: this.#lookouts, ...client });
   }
@@ -220,8 +221,8 @@ export class Calls implements Service {
   }
 
   /**
-   * Sets up the SCAN cursors. The seed has only 32 bits, so the time is added to help keep this process's cursors distinct from
-   * the previous process's.
+   * Sets up the SCAN cursors. Their numbers should differ from those that the node issued before a restart.
+   * The random seed has only 32 bits, so the current time is added to it.
    */
   #openCursors(): CursorPeers {
     const { self, seed, clock, executors } = this.#deps;
@@ -269,8 +270,8 @@ export class Calls implements Service {
     const deposed = this.routes.table === undefined ? undefined : findDeposed(this.routes.topology, topology);
     this.forwardingClient.apply(topology.leases, this.routes.update(topology));
     if (deposed !== undefined) this.forwardingClient.giveUpOn(deposed);
-    // Run a turn so that the next one starts at the new epoch. Held replies are judged by the epoch at which their turn began,
-    // which could be very old on an idle node.
+    // Force a turn, so that the next real one records the new epoch as its start. A reply that waits for the lease fails if its
+    // slot was taken over since that recorded epoch. On an idle node, that epoch could otherwise be very old.
     if (this.routes.hasFailover) this.turn.schedule();
     this.noteRoles();
   }

@@ -10,7 +10,7 @@ import { DURATION_BUCKETS, type Durations } from "../base/durations.ts";
 export const COMMAND_KINDS = ["read", "write", "other"] as const;
 export type CommandKind = (typeof COMMAND_KINDS)[number];
 
-/** `command` is the client's own mistake, such as WRONGTYPE. */
+/** The categories by which error replies are counted. `command` means a mistake by the client, such as WRONGTYPE. */
 export const ERROR_REASONS = ["command", "denied", "redirect", "full", "unavailable"] as const;
 export type ErrorReason = (typeof ERROR_REASONS)[number];
 

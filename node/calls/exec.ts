@@ -106,8 +106,9 @@ export class ExecCalls {
   }
 
   /**
-   * Adds the call's keys to the connection's watches. A merge sends all keys to the peer again.
-   * Merges become rarer as the key count grows, so that many WATCH commands take linear time.
+   * Adds the call's keys to the connection's watched keys. If a peer leads the slot, each further WATCH creates a separate watch
+   * there. These are sometimes merged into one, which resends all keys.
+   * Merges become rarer as the key count grows, so the total cost stays linear.
    */
   #extend(call: WatchCall, reply: ReplyWriter): Promise<Buffer> | undefined {
     const { table, slot, protocol, keys, watch } = call;
@@ -142,8 +143,8 @@ export class ExecCalls {
     const merging = this.#merge(target);
     const watch = this.#watch;
     await merging;
-    // If the connection closed during the merge, `#watch` was ended and cleared.
-    // Restore it, so that the steps cannot run unwatched.
+    // If the connection closed during the `await`, its watch was ended and `#watch` was cleared.
+    // Put the watch back, because the transaction would otherwise run without any check of its watched keys.
     this.#watch = watch;
     return this.executeLogged(target, steps);
   }

@@ -15,7 +15,10 @@ import type { TableHolds } from "./scripts/table-holds.ts";
 import { isQuick, needsFollowers, type SlotCall } from "./slot-call.ts";
 import { waitsForRoom } from "./table-limits.ts";
 
-/** A quick command of at most this weight runs in any turn, and is not timed. */
+/**
+ * The largest `weightBytes` at which a quick command counts as light.
+ * A light command is not timed, and is exempt from the turn's time budget for slow commands.
+ */
 const LIGHT_BYTES = 16 * 1024;
 
 /** Why a call must be tried again later. `passGates` explains each reason. */
@@ -32,8 +35,8 @@ type Stop = GateWait | RefusalReply;
 
 export interface GatePace {
   /**
-   * Whether the lane's calls wait when the turn is full. False for the parts of a call, because the parent call has already
-   * waited.
+   * Whether the lane's calls wait for the next turn once this turn has reached its size limit.
+   * False for the per-slot calls of a multi-slot command, because the command as a whole has already waited.
    */
   readonly takesTurns: boolean;
   /**
@@ -60,8 +63,8 @@ export interface GateDeps {
 }
 
 /**
- * Returns the verdict of the first row that stops the call, or undefined if the call may be executed now.
- * The rows form one expression, because every command passes here and V8 would not inline a table of functions.
+ * Runs the checks that can delay or refuse a call. Returns the result of the first check that stops the call, or undefined if the
+ * call may run now. The checks form one expression and not an array of functions, so that V8 can inline them on this hot path.
  */
 export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop | undefined {
   const { isWrite, table } = call;
@@ -79,15 +82,15 @@ export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop 
       deps.reserved.holds(call) &&
       holds.find(table.id) === undefined &&
       "reserved") ||
-    // The slot has fewer followers than its table wants for a write.
+    // The slot has fewer followers than the table's `minInSyncReplicas`, so a write must wait.
     (isWrite && needsFollowers(call) && !deps.held.admits(call) && "fewFollowers") ||
     // Other calls have used up this turn.
     (pace.takesTurns && deps.turn.isFull && "turnFull") ||
-    // The database is behind.
+    // Flushes to the database are lagging, so writes are throttled.
     (throttle && mustDelay(call, throttle, deps) && "delayed") ||
     // The table is above its quota, and eviction has yet to make room.
     (throttle && table.limits && waitsForRoom(call, table.limits) && "overQuota") ||
-    // The table has had its share of the thread.
+    // The table has used up its share of the thread's time, so even a cheap call must wait in the backlog.
     (pace.mayForward === false && isLight(call) && deps.backlog.mustWait(table.id) && "overShare") ||
     // The node lacks the memory for a large call.
     (call.weightBytes > UNMEASURED_CALL_BYTES &&
@@ -101,8 +104,8 @@ export function isLight(call: SlotCall): boolean {
 }
 
 /**
- * Returns the key lock that the call must wait for, or undefined. A script that holds the table ignores locks, because their
- * owners wait for the script.
+ * Returns the key lock that the call must wait for, or undefined. Locks are ignored while a long script has exclusive use of the
+ * table. The locks' owners are waiting for that script, so waiting for them would deadlock.
  */
 export function findLock(
   call: SlotCall,
@@ -117,8 +120,8 @@ function stopOf(verdict: string | undefined): Stop | false {
 }
 
 /**
- * Whether the write must be delayed because the database is behind. Only a small, quick write can be spared the delay.
- * For other writes, the weight is a poor measure of how much they change.
+ * Whether the write must be delayed because flushes to the database are lagging. Tables that write little are exempt, but only
+ * for small, quick commands. Other commands can change far more data than the size of their arguments suggests.
  */
 function mustDelay(call: SlotCall, throttle: WriteThrottle, deps: GateDeps): boolean {
   const delayMs = deps.writeDelayMs();

@@ -1,6 +1,7 @@
 /**
- * The results of an attempt that only suspend the call's lane, each with the event that resumes the lane.
- * The call stays `waiting`, and the lane attempts it again. gates.ts explains most of the reasons.
+ * Maps each reason why a call cannot run yet to a function that waits for that reason to go away. The function suspends the
+ * call's lane and later resumes it. The lane then retries the call, which stays in the state `waiting` meanwhile.
+ * gates.ts explains most of the reasons.
  */
 
 import type { CallWorld } from "./call-world.ts";

@@ -1,14 +1,15 @@
 /**
- * The calls of one caller, in order. Each client connection has a lane. A leader also has a lane for each remote client
- * whose forwarded calls wait there. A waiting call delays only its own lane.
+ * A lane runs the calls of one caller in order. Each client connection has a lane.
+ * A leader also has a lane for each remote client whose forwarded calls wait there. A waiting call delays only its own lane.
  *
  * Invariants
- * 1. Calls begin in order, and no call begins while another is `working` on this node. The exception is a peer's reads, which
- *    may wait for the disk concurrently. In one client's lane their slots must differ. In a shared lane they need not.
- * 2. While forwarded calls are in flight, another call begins only if their slots still have the leader and term that they
- *    were sent to. A new epoch that changes other slots stops nothing.
- * 3. Once a forwarded call has come back unexecuted, no call begins until all forwarded calls are answered. The returned calls
- *    then begin again in order. A returned call fails instead if it was overtaken by a call that it must precede.
+ * 1. Calls begin in order. No call begins while another is `working`, that is, waiting for the disk or running in steps.
+ *    As an exception, reads forwarded by a peer may wait for the disk concurrently. They must be for different slots, unless
+ *    the lane is shared by many clients.
+ * 2. If the leader or term of a slot changes while the lane has a forwarded call in flight for it, no further call begins
+ *    until all forwarded calls are answered. Changes to other slots do not stop the lane.
+ * 3. The lane also stops in this way when a forwarded call comes back unexecuted. The returned calls are then retried in order.
+ *    A returned call fails instead if a later call may already have run, and the client could notice the wrong order.
  */
 
 import type { ReplyWriter } from "../resp/reply.ts";
@@ -26,7 +27,10 @@ import { OVERTAKEN } from "./replies/refusals.ts";
 import { READ_AHEAD_KEYS } from "./scheduling/read-ahead.ts";
 import { isBlocking, LARGE_BYTES, needsFollowers, type SlotCall } from "./slot-call.ts";
 
-/** The write epoch of a lane that has not written. It is greater than every real epoch. */
+/**
+ * The value of `#writeEpoch` while the lane has not written. That field keeps the lowest epoch of any write, so any real epoch
+ * replaces this value.
+ */
 const NO_WRITE = Number.POSITIVE_INFINITY;
 /** The most reads of one lane that may wait for the disk concurrently. */
 const MAX_WORKING = 64;
@@ -80,11 +84,14 @@ export class Lane implements CallLane, Pace {
    */
   #writeEpoch = NO_WRITE;
   #waitedEpoch = NO_WRITE;
-  /** The weight of all open calls. */
+  /** The sum of `weightBytes` over the lane's unfinished calls. It estimates their memory. */
   heldBytes = 0;
   /** The deadline for calls that wait for a leader, in monotonic ms. 0 while no call has waited. */
   waitDeadlineMs = 0;
-  /** Supplies the deadline in place of `waitDeadlineMs`, if several lanes wait for leaders together. */
+  /**
+   * Set if several lanes must share one deadline for finding a leader.
+   * The lane then gets its deadline from this object, and not from `waitDeadlineMs`.
+   */
   sharedDeadline: Pick<CallLane, "waitEndMs"> | undefined;
   /** The oldest call that is waiting, working or sent. Calls behind it stay in the list when they are done. */
   #head: OpenCall | undefined;
@@ -100,7 +107,10 @@ export class Lane implements CallLane, Pace {
   /** The slots of the reads that are `working`. Tracked only in a lane of the kind `peer`. */
   #workingSlots: Set<number> | undefined;
   readonly #kind: LaneKind;
-  /** The route table against which the leaders of the calls in flight were last checked (invariant 2). */
+  /**
+   * The route table as of the last check that the calls in flight still have the same leaders.
+   * A newer table requires a new check (invariant 2).
+   */
   #sentBy: RouteTable | undefined;
   #mustDrain = false;
   #wireNumber = 0;
@@ -140,9 +150,10 @@ export class Lane implements CallLane, Pace {
   }
 
   /**
-   * Runs a call. Returns undefined if the call has finished, and its reply is then in `reply`.
-   * No reply is written for a peer's call to a slot that this node does not lead.
-   * Otherwise returns the open call. The caller must call its `begin` at once, to name the receiver of the reply.
+   * Runs a call. There are three outcomes:
+   * - The call finishes at once. Its reply is written to `reply`, and undefined is returned.
+   * - The call came from a peer, and this node does not lead its slot. Nothing is written, and undefined is returned.
+   * - The call must wait. An OpenCall is returned. Call its `begin` at once, with the receiver of the reply.
    */
   call(call: SlotCall, reply: ReplyWriter): OpenCall | undefined {
     if (this.#head !== undefined && (this.#waitingCount > 0 || !this.#mayBegin(call))) return this.enqueue(call);
@@ -179,8 +190,8 @@ export class Lane implements CallLane, Pace {
   }
 
   /**
-   * Returns, for WAIT, the oldest epoch of the writes since the previous WAIT.
-   * If there were no such writes, returns the same epoch as last time.
+   * Returns the topology epoch of the oldest write since the previous WAIT. WAIT uses it to detect a later failover, which may
+   * have lost that write. If there were no new writes, returns the same epoch as last time.
    */
   takeWriteEpoch(): number {
     if (this.#writeEpoch !== NO_WRITE) this.#waitedEpoch = this.#writeEpoch;
@@ -190,8 +201,8 @@ export class Lane implements CallLane, Pace {
 
   /** Like `call`, but only queues the call. It begins when the earlier calls allow it and the caller has room for the reply. */
   enqueue(call: SlotCall): OpenCall {
-    // Read ahead for the pipeline of a peer's client, which queues in this lane.
-    // A local client's pipeline queues in its decoder instead (clients/dispatch/pipeline-peek.ts).
+    // An earlier call is busy, usually waiting for the disk, so prefetch this call's keys meanwhile. This serves forwarded
+    // pipelines. A local client's pipeline waits in its decoder instead, and clients/dispatch/pipeline-peek.ts prefetches for it.
     if (this.#workingCount > 0 && this.#waitingCount < READ_AHEAD_KEYS) this.world.local.readAhead.startFor(call);
     const open = this.#append(createOpenCall(call, this, undefined));
     this.goOn();
@@ -218,8 +229,8 @@ export class Lane implements CallLane, Pace {
   }
 
   /**
-   * Notes that the client has stopped sending. From now on, its reads may share an execution with identical reads of other
-   * clients.
+   * Called when the client has closed its sending side, which usually means that it has given up.
+   * To save work, its slow reads may now share one execution with identical reads of other clients (abandoned-reads.ts).
    */
   abandonReads(): void {
     this.hasInputEnded = true;
@@ -277,8 +288,8 @@ export class Lane implements CallLane, Pace {
 
   waitEndMs(nowMs: number): number {
     if (this.sharedDeadline !== undefined) return this.sharedDeadline.waitEndMs(nowMs);
-    // Calls that arrive together share one deadline. A new deadline is set once the old one is `waitMs` in the past, so that a
-    // client that never stops sending can wait again.
+    // The lane's calls share one deadline, so that a pipeline does not wait `waitMs` for each command. After the deadline, calls
+    // fail at once for another `waitMs`. Then a new deadline is set, so that a client that keeps sending gets to wait again.
     const { waitMs } = this.world.routes;
     if (this.waitDeadlineMs === 0 || nowMs > this.waitDeadlineMs + waitMs) this.waitDeadlineMs = nowMs + waitMs;
     return this.waitDeadlineMs;
@@ -398,7 +409,7 @@ function changed<T>(set: Set<T> | undefined, member: T, change: number): Set<T> 
 function createOpenCall(call: SlotCall, lane: CallLane, firstAttempt: FirstAttempt): OpenCall {
   if (call.kind !== "command") return new OpenCall(call, lane, firstAttempt);
   const mayBlock = isBlocking(call);
-  // A blocked command may wait for hours, and must not keep the whole buffer that it came in.
+  // Copy the arguments of a blocking command. It may wait for hours, and would otherwise keep the whole input buffer in memory.
   call.argv = mayBlock ? call.argv.own() : call.argv.shared();
   return mayBlock ? new BlockingCall(call, lane, firstAttempt) : new OpenCall(call, lane, firstAttempt);
 }

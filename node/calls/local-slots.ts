@@ -24,7 +24,7 @@ import { ScanLoads } from "./scheduling/scan-loads.ts";
 import { stepsOf } from "./scripts/sliced-call.ts";
 import type { RunningTask, SlotCall, TaskCall } from "./slot-call.ts";
 
-/** A call above this weight queues behind the other jobs in the backlog. */
+/** A call whose `weightBytes` exceeds this counts as heavy. It may not overtake the heavy jobs that its table has in the backlog. */
 const HEAVY_BYTES = 64 * 1024;
 
 /**
@@ -81,7 +81,10 @@ export class LocalSlots {
     this.readAhead = new ReadAhead(deps.executors);
   }
 
-  /** The lane of the call that is being executed. A task that needs it in later steps must keep it. */
+  /**
+   * The lane of the call that is being executed right now. An asynchronous task must save this value before its first `await`, if
+   * it needs the lane later.
+   */
   get pace(): Pace | undefined {
     return this.#pace;
   }
@@ -119,7 +122,7 @@ export class LocalSlots {
     return findLock(call, this.#deps)?.wait(stepsOf(call)) ?? Promise.resolve();
   }
 
-  /** Resolves when a call that has just missed may be tried again. */
+  /** Call this after a cache miss. Resolves when the disk read has finished, and the call may be retried. */
   awaitLoad(call: SlotCall): Promise<void> {
     return this.#scanLoads.find(call) ?? this.#scanLoads.add(call, this.executorOf(call).loaded());
   }

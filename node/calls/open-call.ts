@@ -53,7 +53,7 @@ import {
 
 export type CallState = "waiting" | "working" | "parked" | "sent" | "done";
 
-/** A lane, as its calls see it. */
+/** The part of `Lane` (lane.ts) that an OpenCall uses. */
 export interface CallLane extends Pace {
   readonly world: CallWorld;
   readonly window: SendWindow;
@@ -72,7 +72,10 @@ export interface CallLane extends Pace {
   waitDeadlineMs: number;
   enqueue(call: SlotCall): OpenCall;
   isOldest(open: OpenCall): boolean;
-  /** Whether a peer's call that cannot be served now waits here. */
+  /**
+   * Whether a forwarded call should wait on this node until its slot can be served.
+   * If false, the call is returned to the peer that sent it.
+   */
   holds(call: SlotCall): boolean;
   /** Records for WAIT that a write was executed under this topology epoch. */
   noteWrite(epoch: number): void;
@@ -88,8 +91,8 @@ export interface CallLane extends Pace {
 }
 
 /**
- * The result of a call's first attempt. `due` means that `begin` must make the attempt.
- * Undefined means that the lane makes it later.
+ * The result of the first attempt to execute a call. Two values mean that no attempt has been made yet.
+ * With `due`, `OpenCall.begin` makes it. With undefined, the call's lane makes it later.
  */
 export type FirstAttempt = Attempt | "due" | undefined;
 
@@ -101,7 +104,10 @@ export class OpenCall implements AskedCall, SharedRead {
   /** Whether the call has come back without a reply after it was sent or parked, and must be attempted again. */
   hasComeBack = false;
   laneNumber = 0;
-  /** The sequence number of a read that may share its execution (abandoned-reads.ts). 0 for other calls. */
+  /**
+   * Orders the slow reads that can share one execution with identical reads (abandoned-reads.ts).
+   * A higher number is a newer read. 0 for all other calls.
+   */
   readNumber = 0;
   /** The topology epoch under which the call was last routed. A task keeps the epoch of its creation. */
   epoch: number;
@@ -113,7 +119,10 @@ export class OpenCall implements AskedCall, SharedRead {
   protected deadlineMs = 0;
   #stalls: StallTime | undefined;
   #memoryWait: MemoryWait | undefined;
-  /** While this call runs in steps, the call that does the work. That is this call, or the abandoned write that it has taken over. */
+  /**
+   * The call that does the work while this command runs in steps. Normally that is this call itself.
+   * If this call retries a long write that its client abandoned, it is the original call, which keeps running.
+   */
   #runner: OpenCall | undefined;
   /** Whether a peer has executed the call, or may have. */
   #mayHaveRun = false;
@@ -160,9 +169,9 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 
   /**
-   * Lets this read share an execution with identical reads (abandoned-reads.ts). A read under CLIENT TRACKING is excluded,
-   * because it must reach the leader itself. So is the read of a client that is not reading replies, because it would delay the
-   * other reads.
+   * Lets this read share one execution with identical reads (abandoned-reads.ts). There are two exceptions. A read under CLIENT
+   * TRACKING must reach the leader, so that its keys are tracked. A read whose client is not consuming its replies would delay
+   * the other reads.
    */
   shareRead(): void {
     const lane = this.lane;
@@ -216,8 +225,9 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 
   /**
-   * Hands the call back, unless it has already been executed. A task that is running on this node is asked to finish now
-   * (`finishNow`). Such a task still gives its own reply, unless it is a data read.
+   * Cancels an unfinished call, and answers it with the empty reply `HANDED_BACK`. A task that is running on this node is also
+   * asked to finish early (`finishNow`). A task that does more than read data, such as a write or a WAIT, then sends its own
+   * reply instead.
    */
   cancel(): void {
     const { call } = this;
@@ -429,8 +439,8 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 
   /**
-   * Schedules a retry after a memory shortage. Returns false if the call has waited long enough, or is a blocked command that was
-   * being served.
+   * Schedules a retry of a call for which the node lacked memory, and returns true. Returns false if the call has already waited
+   * too long. Also returns false for a command that had blocked, and ran out of memory when its data arrived.
    */
   #awaitMemory(): boolean {
     if (this.state !== "waiting" && this.state !== "working") return false;
@@ -454,14 +464,14 @@ export class OpenCall implements AskedCall, SharedRead {
     else this.lane.world.routes.scheduleRetry(this.lane.suspend());
   }
 
-  /** Starts the deadline for a leader or a link unless it is running, and returns whether it has passed. */
+  /** Returns whether the call has waited too long for a leader, or for a link to it. The first check sets the deadline. */
   protected checkDeadline(): boolean {
     const nowMs = this.lane.world.clock.monotonicMs();
     if (this.deadlineMs === 0) this.deadlineMs = this.lane.waitEndMs(nowMs);
     this.#stalls ??= new StallTime(nowMs);
     if (this.#stalls.discount(nowMs) < this.deadlineMs) return false;
-    // Keep waiting while a replica's node has a blocked thread. The leader of a consistent table cannot serve until its voters
-    // respond.
+    // The deadline has passed. In a consistent table, keep waiting anyway if a replica's node is alive but its thread is blocked.
+    // The leader may only be waiting for that voter to respond.
     return !(this.call.table.isConsistent && this.lane.world.held.hasBusyReplica(this.call));
   }
 

@@ -46,8 +46,8 @@ export class OutboundPeer {
   #askedBytes = 0;
   #confirmedBytes = 0;
   /**
-   * The value of `#sentBytes` after the last message that found the window open.
-   * `MAX_UNCONFIRMED_BYTES` counts from here, so one message may exceed that limit.
+   * The value of `#sentBytes` after the last message that was sent with at most `WINDOW_BYTES` unconfirmed.
+   * Only later bytes count against `MAX_UNCONFIRMED_BYTES`, so a single message may be larger than that limit.
    */
   #admittedBytes = 0;
   #silentMs = 0;
@@ -57,7 +57,10 @@ export class OutboundPeer {
     this.link = link;
   }
 
-  /** False while the peer is responsive but has more than `WINDOW_BYTES` unconfirmed. */
+  /**
+   * Whether senders may continue without waiting for this peer. False while it has more than `WINDOW_BYTES` to acknowledge.
+   * Always true for an unresponsive peer, because nobody should wait for it.
+   */
   get hasRoom(): boolean {
     return this.#isMissed || this.#isWindowOpen;
   }
@@ -70,7 +73,10 @@ export class OutboundPeer {
     return this.#questions.size === 0;
   }
 
-  /** False where the message was dropped. `take` may be called before this returns. */
+  /**
+   * Sends a bus message. Returns false if it was dropped because the peer is too far behind.
+   * `take` receives the peer's answer, and may be called before this method returns.
+   */
   send(topic: number, payload: Buffer, take?: TakeAnswer): boolean {
     this.hasGap ||= this.#sentBytes - Math.max(this.#confirmedBytes, this.#admittedBytes) > MAX_UNCONFIRMED_BYTES;
     if (this.hasGap) {
@@ -116,7 +122,10 @@ export class OutboundPeer {
     if (this.#silentMs >= detectionMs) this.giveUp();
   }
 
-  /** Settles all open requests without an answer. No request waits for the peer until it responds again. */
+  /**
+   * Marks the peer as unresponsive, and resolves all its open requests with undefined.
+   * New requests also resolve at once, until the peer responds again.
+   */
   giveUp(): void {
     this.#isMissed = true;
     for (const question of this.#questions.values()) {

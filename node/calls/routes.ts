@@ -38,7 +38,10 @@ export class Routes {
   epoch = 0;
   /** How long a call waits for a leader of its slot before it is refused. */
   waitMs = RESTART_WAIT_MS;
-  /** Links to peers that ended without a Goodbye. Such a peer may have restarted and lost writes, whatever the epochs show. */
+  /**
+   * Counts the peer links that have closed without a Goodbye message.
+   * Such a peer may have crashed and lost writes, even if the topology does not show it.
+   */
   brokenLinkCount = 0;
   readonly #patience: Patience;
   readonly #takeoverEpochs = new Map<TableId, Map<number, number>>();
@@ -55,7 +58,7 @@ export class Routes {
     return present(this.#topology, "topology");
   }
 
-  /** Whether leaders are replaced and slots are handed over in this cluster. */
+  /** Whether this cluster supports failovers and hand-overs. Both require leases in the topology. */
   get hasFailover(): boolean {
     return this.#topology?.leases !== undefined;
   }
@@ -76,7 +79,10 @@ export class Routes {
     return new Set(takeovers.flatMap(({ replaced }) => replaced ?? []));
   }
 
-  /** The last epoch with which the slot may have lost writes, or 0. LED_SLOTS stands for any slot of the table. */
+  /**
+   * Returns the topology epoch of the slot's latest takeover, which may have lost writes, or 0 if none is known.
+   * Pass LED_SLOTS to get the latest takeover of any slot of the table.
+   */
   takeoverEpoch(table: TableId, slot: number): number {
     return this.#takeoverEpochs.get(table)?.get(slot) ?? 0;
   }
@@ -97,14 +103,14 @@ export class Routes {
   }
 
   /**
-   * Whether a forwarded call that cannot be served now should wait here and not be handed back.
-   * `askedEpoch` is the peer's topology epoch.
+   * Decides about a forwarded call whose slot this node cannot serve right now. Returns true to keep the call waiting here, and
+   * false to return it to the peer that sent it. `askedEpoch` is that peer's topology epoch.
    */
   holds({ table, slot }: CallTarget, askedEpoch: number): boolean {
     return (askedEpoch > this.epoch || this.willServe(table.id, slot)) && this.#patience.lasts(table.id);
   }
 
-  /** The topology, the lease or the role of a replica has changed. */
+  /** Retries the calls that wait for a leader. Call this when the topology, the lease or a replica's role has changed. */
   noteChange(): void {
     this.#patience.renew();
     this.#waiters.wakeAll();

@@ -30,7 +30,10 @@ export interface CallTarget {
 }
 
 interface CallBase extends CallTarget {
-  /** A write is sent at most once, and neither overtakes nor is overtaken. */
+  /**
+   * Whether the call may change data. A write is never resent if it may have been executed, and is never reordered with other
+   * calls of its lane.
+   */
   readonly isWrite: boolean;
   /** The size of the arguments, plus `ARGUMENT_BYTES` for each argument. It estimates both memory and work. */
   readonly weightBytes: number;
@@ -79,7 +82,7 @@ export interface Task {
   readonly isWrite: boolean;
   /** The data command that it runs, if any. */
   readonly dataCommand?: DataCommand | undefined;
-  /** Whether the task only runs the parts of a quick command. */
+  /** Whether the task only splits a cheap command (`DataCommand.isQuick`) into one call per slot. */
   readonly isQuick?: boolean;
   /** Runs the task if `node` is this node. It either writes the reply, or returns a `RunningTask` that replies later. */
   readonly run: (reply: ReplyWriter) => RunningTask | undefined;
@@ -141,7 +144,7 @@ export function taskCall({ table, slot, protocol }: CallTarget, task: Task): Tas
   };
 }
 
-/** Whether its work is in proportion to its weight. */
+/** Whether the call's cost depends only on the size of its arguments, and not on how much data its keys hold. */
 export function isQuick(call: SlotCall): boolean {
   if (call.kind === "command") return call.command.isQuick;
   return call.kind === "batch"

@@ -3,7 +3,7 @@
 import type { DataCommand } from "../commands/table/command.ts";
 import type { EvictionPolicy } from "../meta/tables/table-quota.ts";
 
-/** A connection, as the limit on commands sees it. */
+/** A client connection that may have to wait for its table's quota of commands per second. */
 export interface ThrottledClient {
   wake(): void;
 }
@@ -17,7 +17,10 @@ export interface TableLimits {
   readonly evictedKeys: number;
   /** Set while the restore of the table's `spec.restore` runs. The limit on commands and the hard ceiling do not apply then. */
   hasDeclaredRestore: boolean;
-  /** Whether the client's next command may run. After false, the client is woken when it may. */
+  /**
+   * Returns whether the quota of commands per second lets the client's next command run now.
+   * If not, `client.wake` is called once the command may run.
+   */
   admits(client: ThrottledClient): boolean;
   /** A command that was admitted has been dispatched. */
   charge(client: ThrottledClient): void;
@@ -43,7 +46,10 @@ interface GrowingCall {
   readonly steps?: readonly { readonly command: DataCommand }[];
 }
 
-/** Whether a call has to wait for its table's quota. Deletions never do, unless they are split over several slots. */
+/**
+ * Whether a write must wait until its table has room under the size quota. A deletion in one slot never waits.
+ * A command that is split over several slots is always treated as one that may add data.
+ */
 export function waitsForRoom({ isWrite, command, steps }: GrowingCall, limits: TableLimits): boolean {
   if (!isWrite || !limits.delaysGrowth) return false;
   if (steps !== undefined) return steps.some((step) => mayGrow(step.command, limits));
@@ -51,7 +57,8 @@ export function waitsForRoom({ isWrite, command, steps }: GrowingCall, limits: T
 }
 
 function mayGrow(command: DataCommand, limits: TableLimits): boolean {
-  // A script may write anything. DELOFTYPE is a program too, but it only deletes.
+  // Assume that every script may grow the table. `isProgram` alone does not identify a script: the internal DELOFTYPE also has
+  // that flag, but only deletes.
   if (command.isLimited || (command.isProgram && command.group === "scripting")) return true;
   // Above the hard ceiling, every command that can grow the table waits too.
   // A cache that can still evict does not refuse these commands, so they could otherwise outrun eviction.

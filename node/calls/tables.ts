@@ -32,9 +32,9 @@ export class TableView {
   readonly id: TableId;
   readonly name: string;
   readonly slots: number;
-  /** See SlotLayout. */
+  /** The key ranges of the slots in a Range table. Undefined if the table assigns keys to slots by hash. */
   readonly ranges: KeyRanges | undefined;
-  /** See TableReach. */
+  /** Whether the table's replicas keep an ordered index of their keys. A replica may still be building it. */
   hasOrderedKeys = false;
   /** Statistics of the commands that the table's clients have sent to this node. */
   readonly counts = new CommandCounts();
@@ -60,9 +60,12 @@ export class TableView {
   maxConnections: number | undefined = undefined;
   /** Tables that compete for the thread share it in proportion to their weights. */
   weight: number = DEFAULT_WEIGHT;
-  /** See TableReach. */
+  /** Whether one node leads all slots of the table, so that a transaction may use keys of any slot. */
   isTogether = false;
-  /** The spec says `leaders: Together`. The slots may still be moving. */
+  /**
+   * Whether the table's spec has `leaders: Together`. Unlike `isTogether`, this is already true while the slots are still moving
+   * to one leader.
+   */
   wantsTogether = false;
   /** The number of followers that must have a write before it is answered. */
   minInSync = 0;
@@ -74,7 +77,7 @@ export class TableView {
   isRestoring = false;
   /** Whether the table refuses the writes of clients. */
   isReadOnly = false;
-  /** Set while it is a standby, which is also read-only. */
+  /** The table's standby state, or undefined if the table is not a standby. A standby also has `isReadOnly` set. */
   standby: StandbyState | undefined = undefined;
   /** False once the table was deleted. */
   exists = true;
@@ -169,7 +172,7 @@ export class Tables {
     this.#listeners.push(listener);
   }
 
-  /** Calls `listener` after each topology in which a table has come or gone, or has got or lost its password. */
+  /** Calls `listener` after each topology update that creates or deletes a table, or changes whether a table requires a password. */
   onEntryChange(listener: () => void): void {
     let known = "";
     this.onUpdate(() => {
@@ -181,7 +184,7 @@ export class Tables {
     });
   }
 
-  /** Calls `listener` after each topology in which a user may have come, gone or got other rules. */
+  /** Calls `listener` after each topology update that may have added, removed or changed an ACL user. */
   onUsersChange(listener: () => void): void {
     let known: readonly (readonly TableUser[])[] = [];
     this.onUpdate(() => {
@@ -196,7 +199,7 @@ export class Tables {
     return [...this.#byName.values()];
   }
 
-  /** Whether the administrator or another table has a password, which gives access beyond `table`. */
+  /** Whether any password exists besides those of `table`: the administrator's, or another table's. */
   hasLoginBeside(table: TableView): boolean {
     return this.hasAdmin || this.#lockedCount > (table.isOpen ? 0 : 1);
   }
@@ -214,7 +217,10 @@ export class Tables {
     return this.#byName.get(DEFAULT_TABLE) ?? this.#none;
   }
 
-  /** The table that AUTH with this name logs in to. */
+  /**
+   * Resolves the user name of an AUTH to the id of its table. Returns `admin` for the administrator, and `unknown` if the name
+   * matches nothing.
+   */
   findUser(name: string): TableId | "admin" | "unknown" {
     return name === ADMIN_USER ? "admin" : ((this.#byName.get(name) ?? this.findLogin(name)?.table)?.id ?? "unknown");
   }

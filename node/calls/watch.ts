@@ -1,13 +1,13 @@
 /**
- * Watched keys (WATCH … EXEC). The slot's leader, which is this node or a peer, tracks each key by a version number.
- * The versions are lost when the leadership ends or the link to the peer breaks. The current leader then searches its log
- * for changes since the mark of each WATCH (shard/changes/watch-marks.ts).
+ * Detects changes to watched keys between WATCH and EXEC. Normally the slot's leader keeps a version number for each watched key.
+ * The versions are lost if the leader changes, or if the link to it breaks. As a fallback, the current leader then searches its
+ * log for changes. It starts at the log position, or mark, that each WATCH recorded (shard/changes/watch-marks.ts).
  *
- * Once its versions are lost, a watch counts as touched, and EXEC replies nil, in each of these cases:
+ * The fallback is impossible in the following cases, so EXEC replies nil:
  * - A WATCH has no mark, for example because its keys are in several slots.
- * - The current leader speaks a protocol without marks.
- * - A failover or a restart may have lost writes of the slot, which the client may have read. A restart can look like a
- *   hand-over, so a new term counts as a restart if a link of the client's node has also broken.
+ * - The current leader uses an older peer protocol without marks.
+ * - A failover or a restart may have lost writes that the client has read. The topology cannot always distinguish a restart from
+ *   a hand-over. So a new term counts as a restart if a link of the client's node has also broken.
  */
 
 import type { TableId } from "../meta/ids.ts";
@@ -41,11 +41,11 @@ interface Version {
 }
 
 export class Watch {
-  /** The size that the watched keys charge to memory limits. */
+  /** The size of the watched keys, as counted against the memory limits for watches. */
   sizeBytes = 0;
   readonly #routes: SlotTerms;
   readonly #target: WatchTarget;
-  /** The watch began at this topology epoch or a later one. */
+  /** A lower bound for the topology epoch at which the watch began. */
   readonly #epoch: number;
   /** The count of broken links, and the slot's term, at the time when the watch began. */
   readonly #brokenLinkCount: number;
@@ -62,7 +62,10 @@ export class Watch {
   #here: Map<string, Version> | undefined;
   #there: { readonly link: PeerLink; readonly id: number } | undefined;
 
-  /** @param since the epoch and marks of a watch that began on a peer. */
+  /**
+   * @param since set when this node rebuilds a peer's watch to check a forwarded EXEC.
+   * It holds the epoch and log positions at which the watch began.
+   */
   constructor(routes: SlotTerms, target: WatchTarget, since?: WatchSince) {
     this.#routes = routes;
     this.#target = target;
@@ -72,7 +75,7 @@ export class Watch {
     for (const { keys, mark } of since?.watched ?? []) this.#note(keys, mark);
   }
 
-  /** Whether a peer keeps the watch's versions. */
+  /** Whether the watch is registered on a peer, which tracks changes to the keys as their leader. */
   get isThere(): boolean {
     return this.#there !== undefined;
   }
@@ -105,7 +108,10 @@ export class Watch {
     return true;
   }
 
-  /** @param home is the executor of the watch's own slot. */
+  /**
+   * Checks on this node that no watched key has changed since its WATCH.
+   * @param home the executor of the slot for which the watch was created.
+   */
   isIntactHere(home: SlotExecutor): boolean {
     if (this.#isBroken) return false;
     const versions = this.#versionsAt(home);
@@ -123,8 +129,9 @@ export class Watch {
   }
 
   /**
-   * Returns the fields that identify the watch in an EXEC sent over `link`, or undefined if the watch counts as touched.
-   * The watch's id can be used only once, so a resent EXEC carries the marks instead.
+   * Returns the watch's fields for an EXEC that is forwarded over `link`, or undefined if the EXEC must reply nil. The first EXEC
+   * carries the id under which the peer registered the watch. That id works only once, so a resent EXEC carries the watch's log
+   * positions (`since`) instead.
    */
   takeFor(link: PeerLink): { readonly watchId?: number; readonly since?: WatchSince } | undefined {
     if (this.#there?.link === link) {
@@ -162,15 +169,17 @@ export class Watch {
 
   #isIntactInLog(executor: SlotExecutor): boolean {
     const since = this.#since();
-    // Trust the log only if the leader's term is the topology's. A leader that restarted while the managers were down chose its
-    // own term, and no topology reports that restart.
+    // The log proves that the keys are unchanged only if it has lost no writes. So require the leader's term to match the
+    // topology. A different term means that the leader restarted while the managers were down, and the topology does not show
+    // that restart.
     const isAssigned = executor.log.leadTerm === this.#routes.termOf(this.#target.table.id, this.#target.slot);
     return since !== undefined && isAssigned && executor.areUnchanged(since.watched);
   }
 
   /**
-   * Returns the epoch and marks from which a leader can check the watch in its log.
-   * Returns undefined if no log can prove the watch intact.
+   * Returns where the watch began: its epoch, and the log position of each WATCH. A leader can check its log from there for
+   * changes to the keys. Returns undefined if that check would be unreliable, for example because the slot may have lost writes
+   * since.
    */
   #since(): WatchSince | undefined {
     const { table, slot } = this.#target;

@@ -75,7 +75,10 @@ function explainRefusedToken(url: string, { status, headers }: HttpReply): Opera
   return new OperatingError("ManagerUnproven", `${url} does not accept this read-only token: ${remedy}`, { data });
 }
 
-/** The body of a manager's reply. @throws OperatingError the manager's refusal, or `BadReply`. */
+/**
+ * Parses the JSON body of a manager's reply with `schema`.
+ * @throws OperatingError with the manager's error code if the request failed, or `BadReply` if the body is invalid.
+ */
 export function readReply<T>(reply: HttpReply, schema: ZodType<T>): T {
   const refusal = readRefusal(reply);
   if (refusal !== undefined) throw refusal;

@@ -8,7 +8,10 @@ import { hmacSha256 } from "./mac.ts";
 
 const PREFIX = "pika-read-only-";
 
-/** Managers that accept tokens set it on a refused proof. A caller can then distinguish an outdated token from an old manager. */
+/**
+ * A response header with which a manager shows that it supports read-only tokens. It is set when authentication fails.
+ * The caller can then tell whether its token is outdated, or the manager is too old to know tokens.
+ */
 export const READ_ONLY_HEADER = "pika-read-only";
 
 export function readOnlyTokenOf(clusterSecret: string): string {

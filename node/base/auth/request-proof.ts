@@ -66,7 +66,7 @@ function requestText(identity: CallIdentity, content: CallContent): string {
   ].join("\n");
 }
 
-/** The headers of a proven request. */
+/** Returns the HTTP headers that authenticate a request to a manager. They include an HMAC of the request, keyed with `secret`. */
 function proveRequest(secret: string, identity: CallIdentity, content: CallContent): Record<string, string> {
   return {
     [PROOF_HEADERS.protocol]: String(MANAGER_PROTOCOL_VERSION),
@@ -130,7 +130,7 @@ function replyText(reply: ReplyContent): string {
   );
 }
 
-/** The headers of a proven reply. */
+/** Returns the HTTP headers that authenticate a manager's reply: the current challenge, and an HMAC of the reply. */
 export function proveReply(secret: string, reply: ReplyContent): Record<string, string> {
   return {
     [PROOF_HEADERS.challenge]: reply.challenge,
@@ -143,7 +143,10 @@ const CHALLENGE_LIFETIME_MS = 60_000;
 /** A challenge is replaced after this many requests. That limits the used nonces of the two valid challenges to a few MiB. */
 const CHALLENGE_NONCES = 50_000;
 
-/** The challenges of one manager process: the current one and the one before, each with the nonces used with it. */
+/**
+ * Issues the random challenges that callers include in signed requests to a manager. The current and the previous challenge are
+ * valid. The nonces used with each are remembered, so that a request cannot be replayed.
+ */
 export class ChallengeBook {
   readonly #nowMs: () => number;
   #current: { text: string; madeMs: number; nonces: Set<string> };
@@ -174,7 +177,8 @@ export class ChallengeBook {
 
   #renew(): void {
     const age = this.#nowMs() - this.#current.madeMs;
-    // Challenges are replaced only on demand. After two lifetimes, the outgoing challenge is too old to stay valid.
+    // Keep the replaced challenge valid, unless it is already two lifetimes old.
+    // That happens on an idle manager, because only a request triggers the replacement.
     this.#previous = age < 2 * CHALLENGE_LIFETIME_MS ? this.#current : undefined;
     this.#current = { text: randomHex(16), madeMs: this.#nowMs(), nonces: new Set() };
   }
@@ -241,7 +245,8 @@ export class CallerProof {
     const text = replyText({ nonce: asked.nonce, status, challenge, bodyHash });
     if (!isSameSecret(hmacSha256(asked.secret, text), proof)) return "unproven";
     this.#challenges.set(baseUrl, challenge);
-    // Compare with the challenge that this request used. A concurrent request may already have stored the new one.
+    // A 401 with a different challenge means that the request's challenge had expired.
+    // Compare with `asked.challenge` and not with `#challenges`, which a concurrent request may already have updated.
     return status === 401 && asked.challenge !== challenge ? "stale" : "proven";
   }
 }

@@ -1,6 +1,7 @@
 /**
- * The credential with which the restore of `spec.restore` sends whole slots. Nodes do not check stored pages, and bad ones
- * could hold up other tables, so the table's password is not enough. It is derived one-way from the cluster secret.
+ * The token that lets the restore of a table's `spec.restore` upload whole slots in their storage format. The table's password is
+ * not enough for that: nodes do not validate the uploaded pages, and malformed ones could stall other tables.
+ * The token is an HMAC keyed with the cluster secret, so it does not reveal the secret.
  */
 
 import { hmacSha256, isSameSecret } from "./mac.ts";

@@ -86,7 +86,7 @@ export class ByteReader {
     return size;
   }
 
-  /** A `bytes` field as a view. */
+  /** Reads a byte string with a varint length prefix. Returns a view of the input, not a copy. */
   bytes(): Buffer {
     return this.raw(this.byteLength());
   }

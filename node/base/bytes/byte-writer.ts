@@ -38,7 +38,7 @@ export class ByteWriter {
     this.length += 4;
   }
 
-  /** A whole number of 0 … 2^53−1. */
+  /** Appends an integer from 0 to 2^53−1 as eight big-endian bytes. */
   u64(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, "a u64 is a whole number below 2^53");
     this.u32(Math.floor(value / 0x100000000));

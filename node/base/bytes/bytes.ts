@@ -1,6 +1,6 @@
 /**
- * Big-endian integers and byte ranges, read and written where they lie. Plain loops: for the few bytes of a key or a
- * field they are several times faster than a native call, and allocate nothing.
+ * Reads and writes big-endian integers and byte ranges in place. The functions use plain loops.
+ * For the few bytes of a key or a field, a loop is several times faster than a native call, and allocates nothing.
  */
 
 import { assert } from "../assert.ts";
@@ -38,7 +38,7 @@ export function writeU16(buf: Buffer, at: number, value: number): void {
   buf[at + 1] = value;
 }
 
-/** Returns the offset after the four bytes. */
+/** Writes a big-endian 32-bit integer, and returns the offset after it. */
 export function writeU32(buf: Buffer, at: number, value: number): number {
   buf[at] = value >>> 24;
   buf[at + 1] = value >>> 16;
@@ -52,7 +52,7 @@ export function writeU48(buf: Buffer, at: number, value: number): void {
   writeU32(buf, at + 2, value >>> 0);
 }
 
-/** Asserts that the number is below 2^53. Nothing that this program counts comes near that. */
+/** Reads a big-endian 64-bit integer. Asserts that it is below 2^53, which none of this program's counters comes near. */
 export function readU64(buf: Uint8Array, at: number): number {
   const value = readU32(buf, at) * 0x100000000 + readU32(buf, at + 4);
   assert(value <= Number.MAX_SAFE_INTEGER, "a u64 field must fit a safe whole number");
@@ -126,7 +126,7 @@ export interface BufferRange {
   readonly end: number;
 }
 
-/** Shares the memory of the range. */
+/** Returns the range as a Buffer that shares its memory. Nothing is copied. */
 export function viewOf({ buf, start, end }: BufferRange): Buffer {
   return buf.subarray(start, end);
 }

@@ -1,8 +1,9 @@
 /**
- * CRC-32 of long runs of bytes, several times as fast as Node's zlib, which is built without the CPU's instructions for it.
- * x^300 + x^155 + x^117 + x^89 + 1 is a multiple of the CRC's polynomial, and so is its 128th power. So a word of 16 bytes can be
- * removed from the front of a message if it is added to the words that lie 145, 183, 211 and 300 words further on. A loop of
- * WebAssembly's vector instructions does that until only a short rest is left for zlib.
+ * A CRC-32 for large buffers. It is several times as fast as Node's zlib, which is built without hardware CRC support.
+ *
+ * It shortens the message without changing its CRC. Each step removes the first 16-byte word, and XORs it into the words 145,
+ * 183, 211 and 300 positions later. This is valid because x^300 + x^155 + x^117 + x^89 + 1 is a multiple of the CRC's polynomial,
+ * and so is its 128th power. A WebAssembly SIMD loop repeats the step, and zlib computes the CRC of the short remainder.
  * Source: Sam Russell, "Chorba: A novel CRC32 implementation", 2024.
  */
 
@@ -40,7 +41,7 @@ export function foldCrc32(bytes: Uint8Array, seed: number): number {
   for (let at = 0; at < foldedBytes; at += BLOCK_BYTES) {
     const sizeBytes = Math.min(BLOCK_BYTES, foldedBytes - at);
     memory.set(bytes.subarray(at, at + sizeBytes), REACH_BYTES);
-    // A CRC's start value has the same effect as adding it to the first four bytes.
+    // Apply the seed. Starting a CRC with a value is equivalent to XORing that value into the first four bytes.
     if (at === 0) memory.writeInt32LE(memory.readInt32LE(REACH_BYTES) ^ ~seed, REACH_BYTES);
     fold(0, REACH_BYTES, sizeBytes);
     memory.copyWithin(0, sizeBytes, sizeBytes + REACH_BYTES);

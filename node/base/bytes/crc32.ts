@@ -85,8 +85,8 @@ export function crc32InView(view: DataView, start: number, end: number): number 
 }
 
 /**
- * The CRC-32 of two runs of bytes in a row, from the CRC of each and the size of the second. A CRC is a remainder of
- * polynomials, so each byte that follows multiplies the first run's share by x^8.
+ * Returns the CRC-32 of two concatenated buffers, given the CRC of each and the length of the second. A CRC is a polynomial
+ * remainder. So the result is `firstCrc` multiplied by x^8 for each byte of the second buffer, XORed with `secondCrc`.
  */
 export function joinCrc32(firstCrc: number, secondCrc: number, secondBytes: number): number {
   let share = firstCrc;
@@ -101,7 +101,7 @@ export function joinCrc32(firstCrc: number, secondCrc: number, secondBytes: numb
 /** In this CRC the highest bit of a word stands for x^0. */
 const X_TO_THE_8 = 0x80000000 >>> 8;
 
-/** The product of two polynomials modulo the CRC's own, by Horner's rule. */
+/** Multiplies two polynomials modulo the CRC-32 generator polynomial, using Horner's rule. */
 function multiply(a: number, b: number): number {
   let product = 0;
   for (let bit = 0; bit < 32; bit++) {

@@ -24,7 +24,10 @@ function fillTables(): void {
   }
 }
 
-/** The CRC-64 of `buf[start, end)`, unsigned. @param before the CRC-64 of the bytes that precede them. */
+/**
+ * Returns the unsigned CRC-64 of `buf[start, end)`.
+ * @param before the CRC-64 of all earlier chunks, when a checksum is computed chunk by chunk.
+ */
 export function crc64(buf: Uint8Array, start: number, end: number, before = 0n): bigint {
   if (LOW[1] === 0) fillTables();
   let low = Number(BigInt.asIntN(32, before));

@@ -123,14 +123,14 @@ export class RdbWriter {
     bytes.length = bytes.buf.writeDoubleLE(value, bytes.length);
   }
 
-  /** Eight bytes, little-endian: a time in milliseconds, or the checksum. */
+  /** Appends a little-endian 64-bit integer. RDB uses this form for times in milliseconds and for the checksum. */
   fixed(value: bigint): void {
     const { bytes } = this;
     bytes.reserve(8);
     bytes.length = bytes.buf.writeBigUInt64LE(value, bytes.length);
   }
 
-  /** Adds the footer and gives the payload. */
+  /** Appends the RDB version and the checksum, and returns the complete payload. */
   finish(version: number): Buffer {
     return finishSteps(this.finishInSteps(version));
   }

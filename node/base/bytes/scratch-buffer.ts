@@ -1,4 +1,7 @@
-/** A buffer that is filled again and again. Making a view of its first bytes costs more than copying a short key, so views are kept. */
+/**
+ * A reusable buffer for temporary data. It caches one `subarray` view for each short length, because creating a view costs more
+ * than copying a short key.
+ */
 
 const MAX_KEPT_BYTES = 512;
 

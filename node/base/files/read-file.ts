@@ -22,7 +22,7 @@ export function readTextIfPresent(path: string): string | undefined {
   }
 }
 
-/** Undefined if the file cannot be read, for whatever reason. */
+/** Returns the file's text, or undefined if reading fails for any reason. */
 export function readTextIfReadable(path: string): string | undefined {
   try {
     return readFileSync(path, "utf8");

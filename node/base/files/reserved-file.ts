@@ -31,7 +31,8 @@ export async function replaceReservedFile(path: string, text: string): Promise<v
     await spare.writeFile(Buffer.concat([bytes, spaces(sizeBytes - bytes.length)]));
     await spare.datasync();
   });
-  // The link fails if there is no file yet.
+  // Hard-link the current file, so that it survives the rename and can become the next spare.
+  // On the first write there is no file, and `link` fails.
   const isLinked = await link(path, oldPath).then(
     () => true,
     () => false,
@@ -42,7 +43,8 @@ export async function replaceReservedFile(path: string, text: string): Promise<v
     if (isLinked) await rename(oldPath, sparePath);
     await withFile(sparePath, (spare) => reserve(spare, bytes.length));
   } catch {
-    // The text is stored. The next replacement makes a new spare, and reports it if that fails too.
+    // Ignore the error. The new text is already stored, and only preparing the spare file failed.
+    // The next replacement creates the spare file again, and throws if it cannot.
   }
 }
 

@@ -8,7 +8,10 @@ import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:
 import { open, rename, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 
-/** @param mode the file's permissions, before the umask. */
+/**
+ * Replaces the file's contents atomically and durably.
+ * @param mode the file's permissions, before the umask.
+ */
 export function replaceFile(path: string, text: string, mode = 0o666): void {
   writeFileSync(`${path}.new`, text, { mode, flush: true });
   renameSync(`${path}.new`, path);

@@ -16,6 +16,6 @@ export function isStoredChecksum(stored: number, crc: number): boolean {
 /** A file that cannot be read completely and correctly. */
 export interface DamagedFile {
   readonly path: string;
-  /** `EIO: i/o error, read`, or what is wrong and where. */
+  /** The read error, such as `EIO: i/o error, read`, or a description of the corruption and its position. */
   readonly reason: string;
 }

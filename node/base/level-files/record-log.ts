@@ -84,7 +84,7 @@ function* readRecords(log: Buffer): Generator<LogRecord> {
       const end = at + HEADER_BYTES + length;
       const state = isValid(block, at, length) ? "valid" : isTorn(block, at, length) ? "torn" : "damaged";
       yield { at: start + at, state, kind: block[at + 6] as number, payload: block.subarray(at + HEADER_BYTES, end) };
-      // A header that was never written says nothing about where the next record is.
+      // A header of zeros was never written, so its length cannot locate the next record. Skip to the next block.
       if (state !== "valid" && isZero(block, at)) break;
       at = end;
     }
@@ -97,7 +97,8 @@ function isValid(block: Buffer, at: number, length: number): boolean {
 }
 
 function isTorn(block: Buffer, at: number, length: number): boolean {
-  // A flipped bit in the length can make a complete record look as if the file ended within it.
+  // A flipped bit in the length can make a complete record look truncated.
+  // If the checksum matches with one bit of the length flipped back, the record is corrupt and not a torn write.
   for (let bit = 1; bit <= 0x8000; bit *= 2) if (isValid(block, at, length ^ bit)) return false;
   const end = at + HEADER_BYTES + length;
   if (end > block.length && end <= BLOCK_BYTES) return true;

@@ -34,8 +34,8 @@ interface Block {
 }
 
 /**
- * Reads a file in parts of the size of `into`, and awaits `pause` after each. A file that is gone has no damage,
- * because a compaction has moved its data elsewhere.
+ * Verifies the block checksums of an SST file, and returns the damage, if any. It reads through the buffer `into`, and awaits
+ * `pause` before each read. A missing file is not damage, because a compaction has moved its data elsewhere.
  */
 export async function readTable(
   { path, sizeBytes }: LevelTable,

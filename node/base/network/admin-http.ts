@@ -15,7 +15,7 @@ import type { Metrics } from "../metrics.ts";
 import { hostPort } from "./host-port.ts";
 import { createServer } from "./node-http.ts";
 
-/** Far more than probes and a few scrapers need. */
+/** The connection limit of the admin HTTP port. It is far above what probes and a few Prometheus scrapers need. */
 const MAX_CONNECTIONS = 256;
 /** The time allowed for receiving a request. Requests have no body, so they normally arrive at once. */
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -38,7 +38,7 @@ export interface AdminHttpDeps {
   /** `hanging` returns the reasons why /healthz fails, and `unready` those for /readyz. Each reason is one line. */
   readonly hanging: () => readonly string[];
   readonly unready: () => readonly string[] | Promise<readonly string[]>;
-  /** What /pulse answers as JSON. Absent: there is no such path. */
+  /** Returns the JSON body for the liveness probe `GET /pulse`. If the function is absent, that path is not served. */
   readonly pulse?: () => object;
 }
 
@@ -46,7 +46,7 @@ export class AdminHttp implements Service {
   readonly #options: AdminHttpOptions;
   readonly #deps: AdminHttpDeps;
   readonly #server: Server;
-  /** Open connections, the one that was silent for the longest time first. */
+  /** The open connections, ordered from least to most recently active. */
   readonly #sockets = new Set<Socket>();
 
   constructor(options: AdminHttpOptions, deps: AdminHttpDeps) {
@@ -130,7 +130,7 @@ function sendProblems(response: ServerResponse, problems: readonly string[]): vo
   else send(response, 503, `${problems.join("\n")}\n`);
 }
 
-/** One metric that cannot be read must not end the process. */
+/** Serves /metrics. If collecting a metric throws, it replies with status 500 instead of crashing the process. */
 async function sendMetrics(response: ServerResponse, { metrics, log }: AdminHttpDeps): Promise<void> {
   let text: string;
   try {

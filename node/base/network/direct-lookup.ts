@@ -10,9 +10,9 @@ import { hostname, networkInterfaces } from "node:os";
 import { codeOf } from "../errors.ts";
 import { readTextIfReadable } from "../files/read-file.ts";
 
-/** c-ares doubles the timeout with each try. */
+/** The options for Node's DNS resolver, c-ares. `timeout` is in ms, and applies to the first try. It doubles with each retry. */
 const QUERY_OPTIONS = { timeout: 1000, tries: 3 };
-/** The limit of glibc. */
+/** The highest `ndots` value in resolv.conf that glibc honours. */
 const MAX_NDOTS = 15;
 const NOT_FOUND = ["ENOTFOUND", "ENODATA", "EBADNAME"];
 
@@ -40,7 +40,7 @@ function findInHosts(hosts: string, name: string): LookupAddress[] {
   });
 }
 
-/** The names to ask for, in the order of resolv.conf(5). */
+/** Expands `name` with the search domains. Returns the DNS names to query, in the order that resolv.conf(5) specifies. */
 function listCandidates(resolvConf: string, name: string): string[] {
   if (name.endsWith(".")) return [name];
   let domains = hostname().match(/(?<=\.).+/) ?? ([] as string[]);

@@ -30,7 +30,7 @@ export interface HttpReply {
   readonly body: Buffer;
 }
 
-/** A topology of 4,096 tables fits many times over. */
+/** The size limit for a reply's body. It is many times the size of a topology with 4,096 tables. */
 const MAX_REPLY_BYTES = 64 * 1024 * 1024;
 /** Idle connections to one host that are kept. */
 const MAX_IDLE_CONNECTIONS = 8;
@@ -109,7 +109,7 @@ export class HttpClient {
       this.#agent =
         credentials === undefined
           ? new Agent(AGENT_OPTIONS)
-          : // A resumed TLS session would not be verified against the current CAs.
+          : // Disable session resumption, which would skip verification against the current CAs.
             new TlsAgent({ ...AGENT_OPTIONS, maxCachedSessions: 0, secureContext: credentials.context });
     }
     return this.#agent;

@@ -1,6 +1,9 @@
 /** Reports large socket reads and database reads of this thread to limits/buffer-sweeper.ts, which frees their buffers. */
 
-/** Shorter chunks are not reported. They hold small commands, which allocate enough objects to trigger garbage collection anyway. */
+/**
+ * The smallest socket read that is reported to the buffer sweeper. Smaller reads contain small commands.
+ * Executing those allocates so many objects that normal garbage collection frees their buffers in time.
+ */
 const LARGE_CHUNK_BYTES = 16 * 1024;
 
 export const largeReads: { listener: ((sizeBytes: number) => void) | undefined } = { listener: undefined };

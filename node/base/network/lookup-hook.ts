@@ -7,8 +7,8 @@ import { lookUpDirectly } from "./direct-lookup.ts";
 import { NameResolver, type Query } from "./name-resolver.ts";
 
 /**
- * Sends all look-ups of this process through one NameResolver. It replaces the two `lookup` functions of node:dns, because the
- * thread pool belongs to the process, and gRPC has no option for another function.
+ * Routes all DNS lookups of this process through one NameResolver, by replacing `dns.lookup` and `dns.promises.lookup`. The
+ * replacement must be global, because all lookups compete for the same thread pool. Also, gRPC accepts no custom lookup function.
  */
 export function installNameResolver(clock: Clock): void {
   const { lookup: byCallback } = dns;

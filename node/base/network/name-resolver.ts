@@ -1,13 +1,13 @@
 /**
- * Keeps the look-up of one host name from delaying another.
+ * Resolves host names so that one slow lookup cannot delay the others.
  *
- * Node runs getaddrinfo on at most two threads of libuv's pool and cannot cancel it, so two names that get no answer block all
- * others. Here getaddrinfo still answers whenever it is fast. A look-up that has waited PATIENCE_MS for it also asks
+ * Node runs getaddrinfo on at most two threads of libuv's pool, and cannot cancel it. So two names that get no answer block all
+ * other lookups. This resolver tries getaddrinfo first. After PATIENCE_MS without an answer, it also queries DNS through
  * direct-lookup.ts, which needs no thread.
  *
  * Invariants
  * 1. At most one getaddrinfo runs, so the other threads stay free for fsync and the database.
- * 2. Equal queries share their work. The queue holds only queries that somebody waits for.
+ * 2. Identical queries share one lookup. A queued query is dropped when no caller waits for it any more.
  */
 
 import type { LookupAddress } from "node:dns";
@@ -55,7 +55,8 @@ export class NameResolver {
     const direct = Promise.withResolvers<LookupAddress[]>();
     const timer = clock.after(Math.max(0, PATIENCE_MS - busyMs), () => {
       this.#askDirectly(key, query).then(direct.resolve, (error) => {
-        // The direct look-up failed. If getaddrinfo has started, wait for it, because it may know the name from another source.
+        // The fallback lookup through c-ares failed. Report that only if getaddrinfo has not started on this name.
+        // Otherwise wait for getaddrinfo, which may find the name in another source, such as mDNS.
         if (system.startedMs === undefined) direct.reject(error);
       });
     });
@@ -67,7 +68,10 @@ export class NameResolver {
     }
   }
 
-  /** Starts the first look-up of the queue unless it runs, and returns when it began. */
+  /**
+   * Starts the oldest queued lookup, unless it is already running. Returns its start time, or the current time if the queue is
+   * empty.
+   */
   #startFirst(): number {
     const nowMs = this.#deps.clock.monotonicMs();
     const [key, first] = this.#queue.entries().next().value ?? [];

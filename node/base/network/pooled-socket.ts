@@ -18,7 +18,7 @@ let pool = Buffer.allocUnsafeSlow(POOL_BYTES);
 let usedBytes = 0;
 
 class DirectSocket extends Socket {
-  /** Valid until the socket is destroyed. Negative on a system whose sockets have no descriptor. */
+  /** The socket's file descriptor, valid until the socket is destroyed. Negative on a platform whose sockets have none. */
   descriptor = -1;
 
   /**
@@ -38,8 +38,8 @@ class DirectSocket extends Socket {
 
 class PooledSocket extends DirectSocket {
   /**
-   * Pauses only the stream. With `onread`, `Socket.pause` would stop reading at once, and would miss a disconnect during the
-   * pause.
+   * Pauses `data` events but keeps reading from the kernel, so that a disconnect is still noticed.
+   * The inherited `Socket.pause` would stop reading at once, because this socket uses the `onread` option.
    */
   override pause(): this {
     return Duplex.prototype.pause.call(this) as this;
@@ -80,8 +80,8 @@ export function poolReads(accepted: Socket): Socket {
 }
 
 /**
- * As `poolReads`, for a listener that copies each chunk at once: a chunk is valid only during its `data` event.
- * A pause stops reading at once.
+ * Like `poolReads`, but the socket emits views of one reused buffer. A chunk is valid only during its `data` event, so the
+ * listener must copy it. Unlike with `poolReads`, `pause` stops reading from the kernel at once.
  */
 export function lendReads(accepted: Socket): Socket {
   return replace(accepted, true);

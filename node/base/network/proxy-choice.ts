@@ -23,7 +23,10 @@ export function isProxyVariable(name: string): boolean {
   return PROXY_VARIABLES.some((known) => name === known || name === known.toLowerCase());
 }
 
-/** @returns the proxy's URL; undefined: none. @throws OperatingError `InvalidOption` for a proxy that cannot be used. */
+/**
+ * Returns the URL of the proxy through which to reach `server`, or undefined for a direct connection.
+ * @throws OperatingError `InvalidOption` if the configured proxy cannot be used.
+ */
 export function chooseProxy(
   server: string,
   given: { readonly proxyUrl: string | undefined; readonly environment: ProxyEnvironment },

@@ -3,7 +3,7 @@
 import { openSync, readSync } from "node:fs";
 
 const text = Buffer.alloc(64);
-/** The schedstat file stays open, because each step of a long command reads it. */
+/** The file descriptor of /proc/thread-self/schedstat. It stays open, because each step of a long command reads the file. */
 let descriptor: number | undefined;
 let lastMs = 0;
 

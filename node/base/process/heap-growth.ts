@@ -12,9 +12,15 @@ const TUNE_EVERY_MS = 1000;
 /** Between two full collections, the heap and new buffers together may grow by at most this share of the process's memory. */
 const GROWTH_SHARE = 1 / 12;
 const MAX_GROWTH_BYTES = 128 * 1024 * 1024;
-/** If the heap is so large that our allowance is below this percentage of it, V8's default growth applies. */
+/**
+ * We override V8's heap growth only if our growth budget is at least this percentage of the current heap.
+ * A larger heap uses V8's default.
+ */
 const LEAST_GROWTH_PERCENT = 50;
-/** From this memory limit on, a node can afford a few hundred megabytes of garbage and free pages without shrinking its cache. */
+/**
+ * A node with at least this memory limit is tuned to trade memory for speed.
+ * It can afford a few hundred megabytes of garbage and unreleased pages without shrinking its cache.
+ */
 const ROOMY_BYTES = 2 * 1024 * 1024 * 1024;
 const REUSED = { largestBytes: 4 * 1024 * 1024, keptBytes: 32 * 1024 * 1024 };
 

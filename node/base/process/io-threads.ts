@@ -9,7 +9,7 @@ export const IO_THREAD_BYTES = 24 * MIB;
 export const AUTOMATIC_IO_THREADS = -1;
 
 const DEFAULT_COUNT = 2;
-/** With fewer cores, the threads would take their time from the command thread. */
+/** A node with fewer cores starts no I/O threads by default, because they would compete with the command thread for CPU. */
 const LEAST_CORES = 3;
 /** A node with less memory starts no I/O threads by default. */
 const LEAST_MEMORY_BYTES = 512 * MIB;

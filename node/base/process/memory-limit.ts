@@ -44,9 +44,9 @@ export function cacheBytesFor(limitBytes: number): number {
 }
 
 /**
- * Returns the memory limit for each node of a local cluster, which shares `totalBytes` with the managers and etcd.
- * Two nodes can reach this limit at once while the others use an ordinary amount, because a large value loads both a leader and
- * its follower. The result is never less than an equal share.
+ * Returns the memory limit for each node of a cluster that runs on one machine with `totalBytes`. The managers and etcd together
+ * count as one more node. Each node gets the default limit plus half of the remaining memory. So two nodes can peak at once, as a
+ * leader and its follower do with a large value. The result is never less than an equal share.
  */
 export function shareMemory(totalBytes: number, nodeCount: number): number {
   const ordinaryBytes = memoryLimitFor(DEFAULT_CACHE_BYTES);

@@ -52,10 +52,9 @@ function reportedLimit(): string {
 }
 
 /**
- * Returns the usable memory. If the process's own cgroup has a limit that fits the machine, the lowest cgroup limit is used in
- * full.
- * Otherwise the result is also capped at MACHINE_SHARE of the machine.
- * A parent cgroup's limit, such as that for all pods, is shared with other programs, so it does not lift this cap.
+ * Returns how much memory the process may use. This is the lowest limit of its cgroup and that cgroup's parents, capped at
+ * MACHINE_SHARE of the machine's memory. The cap is lifted if the process's own cgroup has a limit that fits the machine.
+ * A parent's limit does not lift it, because other programs share that limit.
  */
 function readMemoryLimit(read: Read, machineBytes: number): number {
   const { folders, limitBytes } = readMemoryGroups(read);

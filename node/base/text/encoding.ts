@@ -18,7 +18,10 @@ export function hasUtf8Mark(bytes: Buffer): boolean {
   return bytes.toString("utf8", 0, 3) === BYTE_ORDER_MARK;
 }
 
-/** Without a mark, the zero bytes of the first character show the encoding, because that character is ASCII. */
+/**
+ * Decodes UTF-8, UTF-16 or UTF-32, and keeps any byte-order marks. If the text has no mark, it is assumed to start with ASCII, so
+ * the positions of the first zero bytes reveal the encoding.
+ */
 function decodeWithMarks(bytes: Buffer): string {
   const start = bytes.toString("hex", 0, 4);
   if (/^(0000feff|000000..)/.test(start)) return decodeUtf32(bytes, (at) => bytes.readUInt32BE(at));

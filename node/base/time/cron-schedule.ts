@@ -41,7 +41,10 @@ function readValue(text: string, { min, words = [] }: Field): number {
   return /^\d+$/.test(text) ? Number(text) : Number.NaN;
 }
 
-/** The values of one item of a list; undefined if a CronJob would refuse it. */
+/**
+ * Expands one comma-separated item of a cron field. For example, `1-5/2` gives 1, 3 and 5.
+ * Returns undefined if a Kubernetes CronJob would reject the item.
+ */
 function expandItem(item: string, field: Field): number[] | undefined {
   const [, from = "", to, step] = /^([*?]|\w+)(?:-(\w+))?(?:\/(\d+))?$/.exec(item) ?? [];
   const isAll = from === "*" || from === "?";
@@ -92,7 +95,10 @@ export function parseSchedule(expression: string): Schedule {
   }
 }
 
-/** Whether Croner refuses the expression unless it is expanded first. The archiver of 0.3.0 refuses such expressions. */
+/**
+ * Whether the Croner library rejects the cron expression as written, so that its fields must first be expanded into lists of
+ * values. The archiver of 0.3.0 cannot run such a schedule.
+ */
 export function needsExpansion(expression: string): boolean {
   try {
     compile(expression);

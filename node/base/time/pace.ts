@@ -59,8 +59,8 @@ export class Pace {
   }
 
   /**
-   * Ends the slice now. Call it before returning to a caller that continues with other work, so that this work is not charged
-   * here.
+   * Ends the time slice now. Call this before returning to code that does unrelated work, whose time would otherwise be charged
+   * to this task.
    */
   end(): void {
     this.#account.release(this.#work);

@@ -24,8 +24,8 @@ export const NEWCOMERS = 0;
 /** The thread counts as contended for this long after it has switched from one table to another. */
 const CONTENDED_MS = 10_000;
 /**
- * The most credit that an idle table accumulates. It keeps a garbage collection during the table's next command from making the
- * table wait.
+ * The most thread time that an idle table can save up for later. Without this credit, a garbage collection pause during its next
+ * command would put the table over its share and make it wait.
  */
 const MAX_CREDIT_MS = 10;
 const MAX_LEAD_MS = 1_000;
@@ -35,7 +35,10 @@ const MAX_LEAD_MS = 1_000;
  */
 const MAX_OWED_MS = 100;
 const OWED_FACTOR = 3;
-/** A gap shorter than this since the previous charge is charged too, because the event loop spent it reading the socket. */
+/**
+ * If a table's commands start within this time after the previous charged work ended, the gap is charged to the table too.
+ * The event loop spent that gap reading the commands from the socket.
+ */
 const READ_GAP_MS = 0.02;
 /** How long a script or an EXEC may run in one piece while tables compete. */
 const CONTENDED_STEP_MS = 5;
@@ -52,7 +55,10 @@ export class TableShare {
   activeMs = Number.NEGATIVE_INFINITY;
   /** The number of the table's jobs in the backlog. */
   waitingCount = 0;
-  /** The time that the table's commands have taken since the backlog reset this field, which it did in turn `turnNumber`. */
+  /**
+   * `turnMs` is the thread time that the table's commands have used since the backlog last reset it.
+   * `turnNumber` is the turn of that reset.
+   */
   turnMs = 0;
   turnNumber = -1;
 
@@ -69,15 +75,21 @@ export class TableShares {
   #chargedUntilMs = Number.NEGATIVE_INFINITY;
   #lastActive: TableShare | undefined;
   #contendedUntilMs = Number.NEGATIVE_INFINITY;
-  /** The time of the last `passTime` call, plus the duration of all commands since. Now minus this is the idle time. */
+  /**
+   * Used to measure the thread's idle time, which is `nowMs - #idleSinceMs`.
+   * `passTime` sets it to the current time, and each command then advances it by the command's duration.
+   */
   #idleSinceMs = 0;
 
-  /** After this time, work that can be paused must let other tables run. */
+  /** How long interruptible work may run before it must yield to other tables. Unlimited while no tables compete for the thread. */
   get stepLimitMs(): number {
     return this.isContended ? CONTENDED_STEP_MS : Number.POSITIVE_INFINITY;
   }
 
-  /** @param id of a table, or ADMINISTRATOR or NEWCOMERS. */
+  /**
+   * Returns the record of a table's thread time, and creates it on first use.
+   * @param id a table id, or one of the pseudo-tables ADMINISTRATOR and NEWCOMERS.
+   */
   of(id: number): TableShare {
     let share = this.#shares.get(id);
     if (share === undefined) {
@@ -158,7 +170,10 @@ export class TableShares {
     this.#idleSinceMs = nowMs;
   }
 
-  /** Returns the most recently active table that has a smaller lead than `share` and no job in the backlog. */
+  /**
+   * Finds a table that should be served before `share`, but has no job queued at the moment.
+   * Such a table has used less of its fair share, so its lead is smaller. Of several, returns the most recently active.
+   */
   findRival(share: TableShare): TableShare | undefined {
     const leadMs = this.leadMsOf(share);
     let rival: TableShare | undefined;

@@ -22,13 +22,13 @@ import { type Priority, WORK_KINDS, type WorkKind } from "./work-kinds.ts";
 
 export const TICK_MS = 5;
 /**
- * Extra time per tick for replay, because nothing slows a leader down when its follower falls behind.
- * With three replicas, a node replays about two writes for each one that it executes.
- * So replay may take twice the time that the last tick spent outside background work.
+ * The extra time per tick that followers get for applying their leaders' log entries. They need it because a leader does not slow
+ * down for a follower that lags. With three replicas, a node replays about two writes for each write that it executes as a
+ * leader. So the allowance is twice the time that the last tick spent outside background work, up to `mostMs`.
  */
 export const REPLAY_ALLOWANCE = { factor: 2, mostMs: 50 } as const;
 const HIGH_WEIGHT = 3;
-/** Clients count as being served for this long after a reply. */
+/** Low-priority work is throttled only while clients are active. They count as active for this long after the node's last reply. */
 const SERVING_MS = 100;
 /** How long low-priority work may run before its first pause. */
 const LOW_BURST_MS = 2;
@@ -38,7 +38,7 @@ export interface Work {
   readonly kind: WorkKind;
   /** The id of the table that is charged, if the work is for one table. */
   readonly table: number | undefined;
-  /** The tick of its last slice, and how much of that slice it has used. */
+  /** `tick` is the tick in which the work last had a time slice. `usedMs` is how much of that slice it used. */
   tick: number;
   usedMs: number;
 }
@@ -86,7 +86,10 @@ export class TimeAccount {
   #tick = 0;
   #spentMs = 0;
   #allowanceMs = 0;
-  /** When the next tick was scheduled, plus the time charged since. Now minus this is the time spent outside background work. */
+  /**
+   * Used to measure the time spent outside background work, which is `nowMs - #scheduledMs`. It is set to the current time when
+   * the next tick is scheduled, and each background slice advances it by the slice's duration. Undefined if no tick is scheduled.
+   */
   #scheduledMs: number | undefined;
   /** The number of pending `setImmediate` callbacks, each of which will start one slice. */
   #starterCount = 0;
@@ -143,7 +146,10 @@ export class TimeAccount {
     this.#resumeLow();
   }
 
-  /** Whether the work may take another step now. If it has no slice, it gets one from what the tick has left. */
+  /**
+   * Returns whether the background work may run another step now. Work that is not in a time slice gets a new slice, if this tick
+   * has time left and no other work is due.
+   */
   admit(work: Work): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (this.#running === work) return nowMs < this.#sliceEndMs;
@@ -155,7 +161,10 @@ export class TimeAccount {
     return true;
   }
 
-  /** Calls `run` at the start of a new slice, in a later tick and in a callback of its own. */
+  /**
+   * Queues the work for a new time slice in a later tick. When the slice starts, `run` is called from its own `setImmediate`
+   * callback.
+   */
   enqueue(work: Work, run: () => void): void {
     this.release(work);
     this.#kinds[work.kind].waiters.push({ work, run });
@@ -204,8 +213,9 @@ export class TimeAccount {
   }
 
   /**
-   * Ends the slice when the work yields the thread. Work does not report that it has finished or is waiting for the disk.
-   * A `nextTick` callback that is set from a microtask runs once all microtasks are done, which is that moment.
+   * Ends the running slice as soon as the work returns to the event loop. The work does not report that moment itself, for
+   * example when it awaits a disk read. To detect it, this function runs as a microtask and calls `process.nextTick`.
+   * That callback fires once all remaining microtasks have run.
    */
   readonly #watchEnd = (): void => process.nextTick(this.#endSlice);
 
@@ -224,8 +234,8 @@ export class TimeAccount {
     this.#chargedUntilMs = nowMs;
     this.#allowanceMs -= allowedMs;
     this.#spentMs += elapsedMs - allowedMs;
-    // While tables compete, ordinary commands run from the backlog too.
-    // Count them as foreground time, so that they still add to replay's allowance.
+    // Replay's extra time (`REPLAY_ALLOWANCE`) is proportional to the time spent outside background slices. While tables compete,
+    // ordinary commands also run in slices. Count their time as outside, so that replay does not lose its allowance.
     const isOutside = kind === "command" && this.shares.isContended;
     if (this.#scheduledMs !== undefined && !isOutside) this.#scheduledMs += elapsedMs;
     work.usedMs += elapsedMs;
@@ -242,7 +252,7 @@ export class TimeAccount {
     const nowMs = this.#chargedUntilMs;
     if (kind === "command" || kind === "script") shares.chargeCommands(share, fromMs, nowMs);
     else shares.chargeIndirect(share, fromMs, nowMs);
-    // A table that is only replicated here competes for the thread as well.
+    // Replaying a table's log uses the thread too. So mark the table as active, even if no client uses it on this node.
     if (kind === "replay") shares.noteActive(share, nowMs);
   }
 
@@ -267,7 +277,8 @@ export class TimeAccount {
   #scheduleTick(): void {
     if (this.#scheduledMs !== undefined) return;
     this.#scheduledMs = this.#clock.monotonicMs();
-    // Immediates run in the order in which they were set, so the replies leave first.
+    // Schedule the sending of client replies before the background work.
+    // `setImmediate` callbacks run in order, so the replies do not wait for that work.
     this.#foreground?.schedule();
     setImmediate(this.#beginTick);
   }

@@ -1,6 +1,6 @@
 /**
- * Performs the TLS handshake on a port's accepted connections. It passes each connection on with the fault of its client
- * certificate, if any. The listener does the refusing, so that it can send the caller the reason.
+ * Performs the TLS handshake on a port's accepted connections. A connection with a bad client certificate is not closed here.
+ * It goes to the listener together with the reason, so that the listener can send that reason to the client.
  * Limits: the TLS settings bound the duration of a handshake. The listener can use `pendingCount` to limit concurrent handshakes.
  */
 

@@ -53,7 +53,10 @@ const HANDSHAKE_MS = 5000;
 /** The most intermediate CAs allowed between a certificate and its trusted CA. */
 const MAX_INTERMEDIATES = 8;
 
-/** Checks the texts. @throws OperatingError `BadCertificate` that names the text and says what to do. */
+/**
+ * Validates the PEM texts of the CA bundle, certificate and key, and builds credentials from them.
+ * @throws OperatingError `BadCertificate`. Its message names the invalid input and the remedy.
+ */
 export function createTlsCredentials(material: TlsMaterial, names: TlsMaterialNames = DEFAULT_NAMES): TlsCredentials {
   const authorities = parseCertificates(material.ca, names.ca);
   // Re-encode the bundle. Our parser accepts certificates without a line break between them, but OpenSSL does not.

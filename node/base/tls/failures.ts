@@ -10,7 +10,7 @@ const OTHER_CA = "its certificate was issued by a CA that is not trusted here: b
 const NO_TLS = "it does not speak TLS, or not a supported version: both sides need --inner-tls-dir, or neither";
 const NO_CERTIFICATE = "it presents no certificate: it needs --inner-tls-dir";
 
-/** The failures of the other side's certificate, as seen from here. */
+/** Maps Node's error codes for a failed TLS connection to explanations for the user. In these texts, "it" is the remote process. */
 const FAILURES: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "its certificate has expired, or that of its CA: issue a new one",
   CERT_NOT_YET_VALID: "its certificate is not valid yet: compare the clocks of both machines",

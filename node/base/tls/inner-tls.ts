@@ -44,7 +44,10 @@ export class InnerTls implements Service, TlsSource {
     this.#deps = deps;
   }
 
-  /** @throws OperatingError before `start`. */
+  /**
+   * The credentials from the latest valid certificate files.
+   * @throws OperatingError `NotStarted` if `start` has not read the files yet.
+   */
   get current(): TlsCredentials {
     if (this.#current !== undefined) return this.#current;
     throw new OperatingError("NotStarted", `${this.#names.cert} was not read yet`);
@@ -117,7 +120,7 @@ export class InnerTls implements Service, TlsSource {
     for (const listener of [...this.#listeners]) listener();
   }
 
-  /** Reports each fault once. */
+  /** Logs and counts that the new certificate files were rejected. The same error on later polls is not reported again. */
   #refuse(error: string): void {
     if (error === this.#fault) return;
     this.#fault = error;

@@ -35,9 +35,9 @@ import { ReservedKeys } from "./reserved-keys.ts";
 
 /** Receives the outcome of a call that waits or runs on this node for a while. Exactly one of the methods is called. */
 export interface LocalOwner {
-  /** The call was executed in the current turn. */
+  /** Called with the reply, in the turn in which the call was executed. */
   onExecuted(reply: Reply): void;
-  /** The slot is not served here any more. */
+  /** Called when this node has stopped serving the slot. The call was not executed, and must be routed again. */
   onMoved(): void;
   /**
    * Ends the call with an error.
@@ -57,7 +57,7 @@ export interface BlockedWait {
   forget(): void;
   /** Ends the wait as its timeout does. */
   expire(): void;
-  /** Accepts the waiter's offer, which confirms that its client is still waiting. */
+  /** Confirms that the blocked pop's client is still connected, so that the pop may take the elements offered to it. */
   claim(): void;
 }
 
@@ -86,8 +86,9 @@ interface WatchedKey extends DatabaseKey {
   readonly offers: Map<Waiter, Offer>;
   forget: () => void;
   /**
-   * A timer that serves the waiters again. It fires when the key expires, if the expiry ends a wait.
-   * After one node was notified of the key's elements, it fires when the next node is due to be notified.
+   * A timer that retries the commands blocked on this key. It has two uses:
+   * - It fires when the key expires, if that must end a wait, as for XREADGROUP.
+   * - It fires `OFFER_MS` after one node was notified that the key has elements, so that the next node gets its chance.
    */
   expiry: Timer | undefined;
 }
@@ -118,7 +119,7 @@ interface Round {
   readonly isPolled: boolean;
   /** For each queue with a binding offer, the number of elements that this round has not offered to a waiter yet. */
   readonly freeCounts: Map<string, number>;
-  /** The waiters whose offers still have elements. */
+  /** The waiters with an offer for which the key still has enough elements. The other offers are voided at the end of the round. */
   readonly covered: Set<Waiter>;
 }
 
@@ -178,8 +179,8 @@ export class BlockedCalls {
   }
 
   /**
-   * Hands waiters back to their owners (`onMoved`) if one of their slots is no longer served here.
-   * A slot keeps its waiters if `isOurs` reports that this node will serve it again.
+   * Ends the wait of each blocked command that has a key in a slot that this node no longer serves. The owner's `onMoved` then
+   * routes the command again. A slot is exempt if `isOurs` returns true, which means that this node will soon serve it again.
    */
   releaseMoved(isOurs: (executor: SlotExecutor) => boolean): void {
     for (const waiter of [...this.#waiters]) {
@@ -228,8 +229,8 @@ export class BlockedCalls {
       if (outcome === "offered") continue;
       hasMissed ||= outcome === "miss";
       if (outcome === "miss") this.#serveOnceLoaded(watched);
-      // A refused stream read does not mark its queue as empty. The data is still there for the next reader, and there may be no
-      // further write to wake that reader.
+      // `emptied` lists the queues on which no more waiters are tried in this round. Do not add the queue of a stream read that
+      // was refused. Its entries are still there for the next reader, and there may be no further write to wake that reader.
       if (outcome !== "done" && (outcome !== "refused" || reading === undefined)) emptied.add(retry.queue);
       else if (outcome === "done" && reading?.announcesTaker?.(retry.argv)) {
         emptied.add(retry.queue);
@@ -297,8 +298,8 @@ export class BlockedCalls {
   }
 
   /**
-   * Ends the waiter's offer.
-   * @param keys the keys whose waiters are served again, ahead of the commands that the offer has delayed.
+   * Ends the waiter's offer, which releases the commands that waited for its reserved keys.
+   * @param keys the keys whose blocked commands are retried first, before the released commands run.
    */
   #endOffer(waiter: Waiter, keys: readonly WatchedKey[]): void {
     const offers = waiter.offeredAt?.offers;
@@ -342,7 +343,8 @@ export class BlockedCalls {
 
   #serveWaiter(waiter: Waiter, { executor }: WatchedKey, retry: Retry): Outcome {
     const { call } = waiter.blocked;
-    // Only a move such as BLMOVE keeps all its keys in the retry, so only a move can still span slots.
+    // A retry is normally narrowed to the one key that changed, and so to one slot.
+    // Only a command such as BLMOVE keeps its original arguments, and may still span slots.
     const isAcross = call.isAcross && retry.argv === call.argv;
     let outcome = "block" as Outcome;
     const bytes = render(this.#executors.memory, call.protocol, (reply) => {

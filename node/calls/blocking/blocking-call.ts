@@ -1,14 +1,15 @@
 /**
- * The life cycle of a blocking command, such as BLPOP or XREAD. It extends that of other calls (../open-call.ts) by the wait for
- * data, which goes on across leader changes until the command is served, times out or is unblocked.
+ * The life cycle of a blocking command, such as BLPOP or XREAD. BlockingCall adds the wait for data to OpenCall
+ * (../open-call.ts). The wait survives leader changes. It ends when the command is served, times out or is unblocked.
  *
  * Invariants
- * 1. A pop with an unknown outcome is sent again only if its leader has failed or restarted, and only in a table where a failover
- *    may lose the last writes anyway.
- * 2. If a leader has handed the command back, the deadline for a new leader counts from the end of the command's own timeout.
- * 3. A stream read blocks only with start ids that its client's node knows. A leader first sends that node the ids that
- *    `$` stands for, and gets the read again with those ids. So the read misses no entry if it moves to another leader.
- * 4. Only a leader that serves the keys replies to a timeout. Each new leader gets the command with its remaining timeout.
+ * 1. A pop that may already have been executed is normally not sent again. It is resent only if its leader has failed or
+ *    restarted, and its table may lose the last writes in a failover anyway.
+ * 2. A leader that loses the slot returns its blocked commands unserved. Such a command waits for a new leader for the rest
+ *    of its own timeout, plus the time that any call waits for a leader.
+ * 3. A stream read misses no entry when it moves to another leader. Before the read blocks, the leader resolves `$` to
+ *    concrete ids and returns them to the client's node. That node sends the read again with those ids.
+ * 4. Only a leader that serves the keys sends the timeout reply. Each new leader gets the command with its remaining timeout.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -98,9 +99,9 @@ export class BlockingCall extends OpenCall {
   }
 
   /**
-   * Ends the wait of a blocked call. If a peer has served the call meanwhile, the call gets that reply.
-   * `ended` means that the client has stopped sending. The call then takes data only if its first attempt at a leader is still to
-   * come and finds some.
+   * Ends the wait of a blocked call. If a peer has served the call meanwhile, the call still gets that reply.
+   * `ended` means that the client has closed its sending side. A command that has not reached a leader yet still gets one
+   * attempt, and returns any data that is already there. It does not wait for more.
    */
   unblock(given: Release | "silently" | "ended"): void {
     const how = given === "ended" && this.hasBlocked ? "silently" : given;
@@ -132,12 +133,15 @@ export class BlockingCall extends OpenCall {
     }
   }
 
-  /** The client of this blocked pop still waits, so the pop may take what it was offered. */
+  /** Confirms that the client of this blocked pop is still connected. The leader may then pop the elements that it has offered. */
   claim(): void {
     if (this.state === "parked") this.#blocking.parked?.claim();
   }
 
-  /** The client of this blocking command has stopped sending. */
+  /**
+   * Called when the client has closed its sending side. If the command is blocked on this node, it ends at once with its timeout
+   * reply.
+   */
   decline(): void {
     this.#blocking.hasInputEnded = true;
     if (this.state !== "parked") return;
@@ -145,7 +149,10 @@ export class BlockingCall extends OpenCall {
     this.onTimeout();
   }
 
-  /** Sends the timeout reply. That reply states that the keys are empty, so it must pass the same checks as a read's reply. */
+  /**
+   * Sends the timeout reply. It implies that the keys are empty, which only a current leader can know.
+   * So, like the reply to a read, it is held until this node's leadership is certain.
+   */
   onTimeout(): void {
     const { world, mayForward } = this.lane;
     const { call } = this;
@@ -204,9 +211,10 @@ export class BlockingCall extends OpenCall {
   }
 
   /**
-   * Handles a blocked pop whose link has broken. If its leader has failed or restarted, the pop continues at the next leader. A
-   * leader that is still alive may have served the pop, so the outcome is unknown.
-   * Until it is clear which case applies, even a timeout does not reply nil.
+   * Handles a blocked pop after the link to its leader has broken. It polls until the leader's fate is known:
+   * - If the leader has failed or restarted, the pop is sent to the next leader.
+   * - If the leader is still alive, it may have served the pop, so the outcome is unknown.
+   * Until then, the pop does not reply nil even at its timeout, because an element may have been popped.
    */
   #awaitTakeover(why: string, sinceMs: number): void {
     if (this.state !== "sent") return;
@@ -223,9 +231,9 @@ export class BlockingCall extends OpenCall {
   }
 
   /**
-   * Closes the client's connection instead of failing the pop with `outcome unknown`. An idle queue worker is
-   * always blocked, so every failover would give it the error, and RQ's worker exits on it. Workers do recover from a closed
-   * connection, as they must with Redis. Feature level 1 still returns the error, as it did when released.
+   * Closes the client's connection instead of replying `outcome unknown` to a blocked pop. An idle job-queue worker is always
+   * blocked in a pop, so it would get that error at every failover. Some workers, such as Python RQ's, exit on the error, but
+   * reconnect after a closed connection, as they must with Redis. At feature level 1, the error is still sent, for compatibility.
    */
   protected override failInDoubt(why: string): void {
     this.recall = undefined;

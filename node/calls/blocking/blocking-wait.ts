@@ -28,13 +28,16 @@ export class BlockingWait {
   /** Whether the client has stopped sending. The command then takes the data that its attempt finds, and does not block. */
   hasInputEnded = false;
   /**
-   * Whether the command is a pop for which a leader has already found no data.
-   * Such a pop needs no further attempt once its client has closed.
+   * Whether the command is a pop that has already blocked at some leader.
+   * If its client then closes, the pop is dropped and not retried.
    */
   hasBlocked = false;
   /** Whether the clients' sockets have been polled for closed connections ahead of the command's next attempt. */
   isPolled = false;
-  /** Reports `hasInputEnded` to the peer at which the command waits. Undefined if that peer makes no offers. */
+  /**
+   * Notifies the peer at which the command is blocked that the client has closed its sending side.
+   * Undefined if that peer does not use offers (offer.ts) for this command.
+   */
   decline: (() => void) | undefined;
   /** The handle of the wait, while the command is blocked on this node. */
   parked: BlockedWait | undefined;

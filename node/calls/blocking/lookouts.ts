@@ -1,12 +1,12 @@
 /**
- * Watches the keys that this node's clients wait for in commands over several slots (spread-wait.ts).
- * A lookout is a blocking READY command at a key's leader. It pops nothing, and reports how many elements the key has.
- * All waiters that need the same READY share one lookout.
+ * Wakes blocking commands over several slots (spread-wait.ts) when one of their keys has data. For each key, a lookout sends the
+ * internal command READY to the key's leader. READY blocks until the key has elements, and then reports their number without
+ * popping any. Waiters that would send the same READY share one lookout.
  *
  * Invariants
- * 1. While a key has an idle waiter, either its READY is in flight or the waiters that it woke are trying the key.
- *    READY answers whenever the key has data, and not only when data arrives, so no wake-up is lost.
- * 2. A lookout wakes only as many waiters as there are elements for, oldest first.
+ * 1. No wake-up is lost. While a command waits for a key, either a READY is in flight, or woken waiters are trying the key.
+ *    Data that arrives between two READYs is not missed, because READY answers at once if the key already has data.
+ * 2. A lookout wakes the oldest waiters first, and only as many as the elements can serve.
  */
 
 import { SharedLimit } from "../../base/shared-limit.ts";
@@ -26,11 +26,14 @@ export const MAX_LOOKOUTS = MAX_IN_FLIGHT / 2;
 const MAX_WOKEN = 256;
 
 export interface KeyWaiter {
-  /** Whether the waiter is taking from one of its keys right now. If it finds nothing, it calls `watch` on all its lookouts. */
+  /**
+   * Whether the blocked command is trying to read or pop one of its keys right now.
+   * If it finds nothing, it resumes waiting by calling `Lookout.watch` for each key.
+   */
   readonly isBusy: boolean;
   /** The most elements that the waiter takes. */
   readonly appetite: number;
-  /** Makes the waiter try the key. Resolves when the attempt has ended. */
+  /** Makes the blocked command try to read or pop this key. Resolves when that attempt has ended. */
   wake(): Promise<void>;
   /** Ends the wait with this error reply. */
   fail(reply: Buffer): void;
@@ -86,7 +89,7 @@ export class Lookouts {
 }
 
 export class Lookout {
-  /** In the order of their arrival. */
+  /** The blocked commands that wait for this key, oldest first. */
   readonly waiters = new Set<KeyWaiter>();
   readonly #world: CallWorld;
   readonly #call: CommandCall;

@@ -1,6 +1,6 @@
 /**
- * Returns the call for `note`, a write that records a blocked read's attempt (`BlockingRead.takeNotes`).
- * The write's key is argument 1.
+ * Builds the call for a note. A note is an internal write that records that a blocking read was attempted and found nothing
+ * (`BlockingRead.takeNotes`). The note's key must be its argument 1.
  */
 
 import type { Argv } from "../../base/argv.ts";

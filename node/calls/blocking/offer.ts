@@ -12,14 +12,17 @@
 
 import type { Clock, Timer } from "../../base/clock.ts";
 
-/** How long a node has to claim or take the elements that it was notified of. */
+/**
+ * How long a leader waits after it has notified a node that there are elements for its blocked client.
+ * If the node has not responded by then, other blocked clients may get the elements.
+ */
 export const OFFER_MS = 100;
 
 export interface OfferedNode {
   /**
-   * The number of offers whose answer from the node is overdue. While it is above 0, new offers start in the state `late`, so a
-   * stalled node delays a queue only once. Offers that start as `late` are not counted, because overlapping offers would keep the
-   * count above 0 forever.
+   * The number of offers that the node has left unanswered for over `OFFER_MS`. While it is above 0, the leader does not wait for
+   * the node: new offers start as `late`. So a stalled node delays the other consumers only once.
+   * Those new offers do not add to the count, or a steady flow of them would keep it above 0 forever.
    */
   lateCount: number;
 }

@@ -1,13 +1,15 @@
 /**
- * The keys of the pops that have an offer (offer.ts). Redis serves a blocked pop before the next command. To give the same results,
- * a call that may use such a key waits here until the offers have ended.
+ * Reserves the keys of a blocked pop during an offer, while the leader asks whether the pop's client is still there (offer.ts).
+ * Redis serves a blocked pop before it runs the next command. To give the same results, a call that may use a reserved key waits
+ * here until the key's offers have ended.
  *
  * Invariants
- * 1. The only write that passes a reservation is a push behind the offered elements. If that waited too, a queue would carry
- *    one job for each round trip.
- * 2. A write that may change keys which it does not name, such as a script or a flush, waits for every offer in the slots it can reach.
- * 3. A write that may cause an offer does not overtake a waiting call that shares a key with it. So busy queues starve no call,
- *    and a pop that has waited here does not find what was pushed after it.
+ * 1. The only write allowed on a reserved key is a push at the other end, such as RPUSH during an offer to BLPOP. If pushes
+ *    waited too, a job queue could deliver only one job per network round trip.
+ * 2. Some writes, such as scripts and FLUSHDB, may change keys that they do not name. They wait for every offer in the slots
+ *    that they can reach.
+ * 3. A write that may cause a new offer does not overtake a call that waits here for one of its keys. So a busy job queue
+ *    cannot starve that call, and a delayed pop does not see elements that were pushed after it arrived.
  */
 
 import type { DataCommand } from "../../commands/table/command.ts";
@@ -40,7 +42,7 @@ interface Reservation {
 
 /** The keys that a call may use. */
 interface KeyUse {
-  /** Undefined if the call can reach all slots. */
+  /** The only slot that the call can access, or undefined if it can access any slot. */
   readonly slot: number | undefined;
   /** The keys that the call names. A key maps to a push command if that push is all that the call does to the key. */
   readonly named: Map<string, Push | undefined>;
@@ -71,7 +73,8 @@ export class ReservedKeys {
     const { byName } = this.#tables.getOrInsertComputed(table, () => ({ byName: new Map(), waiting: [] }));
     const names = namesOf(pop);
     for (const [i, name] of names.entries()) {
-      // The second key is the destination of a move.
+      // Only the source key can have a push that is allowed during the reservation.
+      // A second key is the destination of a command such as BLMOVE.
       const safePush = i === 0 ? findSafePush(pop) : undefined;
       const reservation = byName.getOrInsert(name, { slot, offerCount: 0, safePush });
       reservation.offerCount++;
@@ -100,7 +103,8 @@ export class ReservedKeys {
     const sizeBefore = byName.size;
     for (const name of names) if (--(byName.get(name) as Reservation).offerCount === 0) byName.delete(name);
     if (byName.size === sizeBefore) return;
-    // A resumed call runs at once, and may add reservations and waiting calls.
+    // Resume each call that no longer has to wait. `resume` runs the call synchronously, which can add reservations and extend
+    // `waiting`. So each iteration reads both again.
     for (let at = 0, next = waiting[0]; next !== undefined; next = waiting[at]) {
       if (mustWait(table, next.use, at)) at++;
       else {
@@ -114,7 +118,10 @@ export class ReservedKeys {
   }
 }
 
-/** @param place how many of the waiting calls are ahead of this one. */
+/**
+ * Whether a call that uses these keys must wait, either for a reservation or behind an earlier waiting call.
+ * @param place the number of entries in `waiting` that are ahead of the call.
+ */
 function mustWait({ byName, waiting }: TableReservations, use: KeyUse, place: number): boolean {
   if (use.mayWriteAnyKey && byName.values().some(({ slot }) => mayShareSlot(use.slot, slot))) return true;
   for (const [name, push] of use.named) {
@@ -161,13 +168,14 @@ function mayWriteUnnamedKey({ isWrite, keys, traits }: DataCommand): boolean {
 
 function pushOf({ command: { name }, argv }: BatchStep): Push | undefined {
   if (name === "lpush" || name === "rpush") return name;
-  // XADD is a pure push only if the id directly follows the key. Options that trim the stream would come before the id.
+  // An XADD counts as a push only if it does not trim the stream. Options such as MAXLEN come between the key and the id, so
+  // check that the id directly follows the key.
   return name === "xadd" && /^[*\d]/.test(argv.text(2)) ? "xadd" : undefined;
 }
 
 /**
- * Returns the push command that leaves the elements offered to this pop in place. The pop must have one source key.
- * Returns undefined for a sorted set, because ZADD may replace the offered member or sort before it.
+ * Returns the push command that cannot change what this blocked pop will get, for example RPUSH for BLPOP. The pop must have one
+ * source key. Returns undefined for a sorted set, because any ZADD may change which member is popped next.
  */
 function findSafePush({ command: { name }, argv }: BatchStep): Push | undefined {
   if (name === "xreadgroup") return "xadd";

@@ -104,7 +104,8 @@ export class SpreadWait {
     // A client that has stopped sending gets the data that the first check of the keys finds, but no data that arrives later.
     const ending = this.#finalCheck === undefined ? "timeout" : "silently";
     const how = given === "ended" ? ending : given;
-    // A second timeout must not cancel a pop that the last check of the keys has sent.
+    // Once the wait is ending, ignore further requests to end it, unless the client has left.
+    // The final check of the keys may have a pop in flight, which a second timeout must not cancel.
     if (this.#released !== undefined && how !== "silently") return;
     this.#released = how;
     if (this.#state === "waiting") this.#release();
@@ -218,7 +219,8 @@ export class SpreadWait {
     if (command.isWrite) for (const { slot } of ready) onWritten(slot, epoch);
     const served = replies.filter((reply) => !isNilReply(reply) && !isErrorReply(reply));
     const error = replies.find(isErrorReply);
-    // Entries that a consumer group has delivered must reach the consumer, even if another stream returned an error.
+    // If one stream returned an error, XREAD fails as a whole. XREADGROUP still returns the entries of the other streams, because
+    // they are already marked as delivered.
     if (served.length === 0 || (error !== undefined && !command.isWrite)) return error;
     return render(this.#deps.world.memory, protocol, (reply) => {
       if (protocol === 2) reply.array(served.length);
@@ -265,8 +267,8 @@ export class SpreadWait {
   }
 
   /**
-   * Pops or reads from one key, and returns the reply. The reply is nil if the key had no data or the element was restored.
-   * It is empty if the wait ended before the pop was sent.
+   * Pops or reads from one key, and returns the reply. The reply is nil if the key had no data, or if the client has left and the
+   * popped element was pushed back. Returns an empty buffer if the wait ended before the pop was sent.
    */
   async #take(split: KeyByKey, key: SlotKey): Promise<Buffer> {
     const { world, onWritten, hangUp } = this.#deps;
@@ -282,7 +284,8 @@ export class SpreadWait {
     this.#taking = undefined;
     if (reply.length === 0 || isNilReply(reply) || isErrorReply(reply)) return reply;
     if (this.#what.command.isWrite) onWritten(key.slot, taking.open.epoch);
-    // A client that has only half-closed still gets the elements that existed when it sent the command.
+    // If the client has left, push the popped elements back. A client that has only closed its sending side can still get a
+    // reply. It counts as having left only if the elements arrived after its command had blocked.
     const hasLeft = this.#isGone || (isWoken && this.#released === "silently");
     if (!hasLeft || split.putBack === undefined) return reply;
     await this.#putBack(key, split.putBack(reply));

@@ -1,6 +1,6 @@
 /**
- * Where a slot's commands go, decided once for each topology and looked up for each command.
- * Pure: (topology, own node, table, slot) → route. A lookup allocates nothing; routes are shared values.
+ * The route table, which says where to send the commands of each slot. It is built once per topology, and consulted for every
+ * command. A lookup allocates nothing, because route objects are shared. Pure.
  */
 
 import type { NodeId, TableId } from "../../meta/ids.ts";

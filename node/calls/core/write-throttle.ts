@@ -6,17 +6,23 @@
  * Invariant: the longer the delay, the fewer writes share it. Near the limit of dirty memory, each write has its own delay.
  */
 
-/** The most writes that share a delay, and the longest delay that they may add up to. */
+/**
+ * Small pipelined writes wait once for the sum of their throttling delays.
+ * These are the limits on the number of such writes, and on that sum.
+ */
 const SHARED = { count: 32, delayMs: 16 };
-/** A timer cannot wait less, so shorter delays are added up. */
+/** The shortest delay that a timer supports. Shorter write delays are accumulated until they reach it. */
 const SHORTEST_TIMER_MS = 1;
 
 export class WriteThrottle {
   /** Whether the lane's next write has had its delay. */
   #wasDelayed = false;
-  /** The number of the turn after the last delayed write. A connection that the delay stalled resumes in this turn. */
+  /**
+   * The last turn in which further writes may share the previous delay.
+   * It is the turn after the delayed write ran, because only then does the connection continue with its pipeline.
+   */
   #lastTurn = -1;
-  /** The writes that have shared the last delay. */
+  /** The number of writes that have run since the last throttling delay, including the delayed write itself. */
   #sharedCount = 1;
 
   /**
@@ -40,7 +46,7 @@ export class WriteThrottle {
     return Math.max(delayMs, owedMs);
   }
 
-  /** A call of the lane has run. */
+  /** Call this after each executed call of the lane. If that call was delayed, the writes right behind it may now share its delay. */
   noteRun(turnNumber: number): void {
     if (!this.#wasDelayed) return;
     this.#wasDelayed = false;

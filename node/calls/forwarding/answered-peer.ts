@@ -243,15 +243,16 @@ export class AnsweredPeer implements OfferedNode {
 
   #await({ id, key }: { id: number; key: number }, open: OpenCall, send: (reply: Reply) => void): void {
     const { call } = open;
-    // Two kinds of call do not count towards `MAX_OPEN_BYTES`. Tasks and blocking commands may wait forever, and must not stop
-    // the link from being read. Large calls in numbered lanes are already limited by the peer.
+    // The link is not read while its open calls exceed `MAX_OPEN_BYTES`. Tasks and blocking commands are not counted, because
+    // they may wait forever. Large calls are counted only for an old peer that sends no lane numbers (`key < 0`).
+    // Newer peers limit their large calls themselves.
     const isCounted = call.kind !== "task" && !isBlocking(call) && (key < 0 || call.weightBytes <= LARGE_BYTES);
     let weightBytes = isCounted ? call.weightBytes : 0;
     this.#countOpen(1, weightBytes);
     open.begin({
       popClient: this.#popClientOf(id, open),
-      // Release the call's weight before its reply is sent. The reply may wait for acknowledgements that arrive over this same
-      // link, so the link must be read.
+      // Stop counting the call towards `MAX_OPEN_BYTES` as soon as it has run. Its reply may still wait for follower
+      // acknowledgements, which arrive over this same link. They could not arrive while the limit keeps the link from being read.
       onExecuted: () => {
         this.#countOpen(0, -weightBytes);
         weightBytes = 0;
@@ -275,8 +276,9 @@ export class AnsweredPeer implements OfferedNode {
   }
 
   /**
-   * Builds a watch from the marks in a forwarded EXEC, for which this link has no registered watch.
-   * An EXEC with an unknown watch id carries no marks, so its watch counts as broken.
+   * Builds the watch for a forwarded EXEC whose watch is not registered on this link. The keys are then checked against the log,
+   * from the positions in `since`. If the EXEC has only an unknown `watchId`, the watch counts as broken.
+   * Returns undefined for an EXEC without WATCH.
    */
   #watchByMarks(target: CallTarget, { watchId, since }: Forward): Watch | undefined {
     return watchId === undefined && since === undefined ? undefined : new Watch(this.#deps.world.routes, target, since);
@@ -301,7 +303,10 @@ export class AnsweredPeer implements OfferedNode {
     return this.#watchCounts.hasRoom(table.id) && this.#watchedBytes.hasRoom(table.id, watchedBytesOf(keys));
   }
 
-  /** Registers the watch and charges it to the limits. Returns its new id. */
+  /**
+   * Stores a peer's watch, and returns the id by which the peer refers to it.
+   * The watch counts towards this link's limits on watches and watched bytes.
+   */
   #keep({ watch, table, keys }: WatchCall): number {
     const sizeBytes = watchedBytesOf(keys);
     do this.#lastWatchId = (this.#lastWatchId % MAX_WATCH_ID) + 1;

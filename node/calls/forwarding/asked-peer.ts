@@ -46,7 +46,7 @@ export class AskedPeer {
   #lastId = 0;
   #sentLimitBytes = Number.POSITIVE_INFINITY;
 
-  /** @param onRoom is called when answers have made room for calls that had none. */
+  /** @param onRoom called when the link accepts calls again after it was full or silent. */
   constructor(link: PeerLink, onRoom: () => void) {
     this.link = link;
     this.#onRoom = onRoom;
@@ -131,7 +131,10 @@ export class AskedPeer {
     else asked.onOffer(answer);
   }
 
-  /** Asks the peer to hand back the reads of a lane. A command in a run has no id by which it could be cancelled. */
+  /**
+   * Asks the peer to cancel all unexecuted reads of one lane. They are addressed by lane, because a command that was forwarded in
+   * a batch has no id of its own.
+   */
   cancelReads(lane: number): void {
     if (this.link.version < CLOSED_CLIENTS_VERSION) return;
     this.#runs.send();
@@ -159,7 +162,8 @@ export class AskedPeer {
     const inRuns = this.#runs.abandon(isChosen);
     const alone = [...this.#alone].filter(([, { call }]) => isChosen(call));
     for (const [id, asked] of alone) {
-      // A blocked call would otherwise stay with the peer, and take an element that no client gets.
+      // Cancel the call at the peer. A blocked pop would otherwise keep waiting there, and pop an element that no client
+      // receives.
       asked.recall?.();
       this.#alone.set(id, new AbandonedCall(asked));
     }

@@ -34,7 +34,10 @@ export interface AskedCall {
   /** The reply is `buf[start, end)`, valid during this call. */
   onReply(buf: Buffer, start: number, end: number): void;
   onLongReply(reply: Reply): void;
-  /** The peer offers elements to this blocked pop. `answer` must be called once, with whether the client still waits. */
+  /**
+   * Called when the leader has elements for this blocked pop, and asks whether the client is still there before it pops them.
+   * Call `answer` exactly once, with true if the client still waits.
+   */
   onOffer?(answer: (isWaiting: boolean) => void): void;
   /**
    * The peer did not execute the call.
@@ -72,7 +75,10 @@ const MAX_COMMAND_BYTES = 32 * 1024;
 /** A run is sent when it reaches this size, so that the peer does not execute too much at once. */
 const FULL_RUN_BYTES = 64 * 1024;
 
-/** A run that was sent. An entry of `waiters` becomes undefined when its command is answered. */
+/**
+ * A batch of commands that was forwarded in one message. `waiters` has one entry per command, which becomes undefined when the
+ * reply arrives.
+ */
 interface Run {
   readonly waiters: (AskedCall | undefined)[];
   unansweredCount: number;
@@ -175,7 +181,10 @@ export class AskedRuns {
     }
   }
 
-  /** Returns the chosen commands that have no answer yet. Their answers will be dropped. */
+  /**
+   * Stops waiting for the unanswered commands that match `isChosen`, and returns them.
+   * If their replies still arrive, they are dropped.
+   */
   abandon(isChosen: (call: SlotCall) => boolean): AskedCall[] {
     this.send();
     const abandoned: AskedCall[] = [];

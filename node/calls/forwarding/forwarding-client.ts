@@ -21,7 +21,10 @@ const RECHECK_MS = 100;
 /** Keeps lane numbers within V8's small integers. They wrap around long after a peer has forgotten the old lanes. */
 const MAX_LANE_NUMBER = 2 ** 30 - 1;
 
-/** Replies of up to this average size are copied in bulk, because a separate copy call for each would cost more than the copying. */
+/**
+ * If the replies in a peer's message average at most this size, they are copied into the turn's buffer in one piece.
+ * For such small replies, the overhead of one copy call each would dominate.
+ */
 const SMALL_REPLY_BYTES = 1024;
 
 export class ForwardingClient implements PeerLinkEvents {
@@ -67,8 +70,8 @@ export class ForwardingClient implements PeerLinkEvents {
   }
 
   /**
-   * Other leaders were elected for these slots. A former leader that is silent may hang and never answer, so the calls for these
-   * slots stop waiting for it. Its link stays open for all other calls.
+   * Stops waiting for replies from former leaders that have gone silent, because they may be hung. `deposed` maps each former
+   * leader to the slots that it lost in an election. Only the calls for those slots are abandoned, and the link stays open.
    */
   giveUpOn(deposed: ReadonlyMap<NodeId, SlotSets>): void {
     for (const [node, tables] of deposed) {
@@ -98,7 +101,7 @@ export class ForwardingClient implements PeerLinkEvents {
     if (this.#leases !== undefined) for (const peer of this.#peers.values()) peer.noteRound();
   }
 
-  /** A heartbeat was answered. */
+  /** Records that the peer on `link` has answered a heartbeat, so that it does not count as silent. */
   noteHeard(link: PeerLink): void {
     this.#peerOf(link)?.noteHeard();
   }

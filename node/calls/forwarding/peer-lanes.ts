@@ -1,10 +1,11 @@
 /**
- * The lanes of the calls that arrive over one link. A peer numbers its clients' lanes, so each client waits only for its own
- * calls. A peer of protocol 3 sends no numbers, so all its calls for one slot share a lane.
+ * Sorts the forwarded calls of one peer link into lanes. The peer gives each client a lane number, so a client's calls wait only
+ * for each other. A peer with protocol version 3 sends no numbers, so all its calls for one slot share a lane.
  *
- * A numbered lane is cut off when one of its calls is refused, or when its replies are far larger than the peer can have
- * expected. The lane then hands back all its waiting and future calls, and the peer resends them under a new number.
- * So no call overtakes a refused call, and a client that does not read cannot fill a node's memory.
+ * A numbered lane can be cut off. It then returns all its waiting and future calls unexecuted, and the peer resends them under a
+ * new number. This happens in two cases:
+ * - One of its calls is refused. Later calls must not overtake that call.
+ * - Its replies are far larger than the peer can have expected. A client that does not read could otherwise fill a node's memory.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -17,14 +18,17 @@ import type { OpenCall } from "../open-call.ts";
 import { isDataRead, LARGE_BYTES, type SlotCall } from "../slot-call.ts";
 import { REPLY_WINDOW_BYTES } from "./send-window.ts";
 
-/** Replies of up to this size do not count towards `CUT_BYTES`, because even a full send window of them is small. */
+/**
+ * A lane is cut off once its replies add up to more than `CUT_BYTES`.
+ * Replies of up to this size are not counted, because the peer's send window already keeps their total small.
+ */
 const COUNTED_REPLY_BYTES = 16 * 1024;
 const CUT_BYTES = 2 * REPLY_WINDOW_BYTES;
 /** How many bytes of unexpectedly large replies may be added to a link that is already full. Beyond this, all lanes wait. */
 const MAX_EXCESS_BYTES = 16 * 1024 * 1024;
 /**
- * The most lanes whose reply sizes are tracked. At this limit, the older half is dropped.
- * If a call is overtaken in a dropped lane, the peer detects that.
+ * The most entries in `#replied`. At this limit, the older half is dropped. A lane that was cut off may then accept calls again,
+ * which could overtake its refused call. That is safe, because the peer detects it and fails the overtaken call.
  */
 const MAX_REMEMBERED = 32_768;
 
@@ -39,7 +43,7 @@ export function laneKey(number: number | undefined, table: number, slot: number)
 export class PeerLanes {
   /** The topology epoch in the peer's latest request. */
   askedEpoch = 0;
-  /** The output limit that the peer has sent last. */
+  /** The hard output limit of the peer's clients, as the peer last reported it. No reply is built beyond this size. */
   askedLimitBytes = Number.POSITIVE_INFINITY;
   readonly #world: CallWorld;
   readonly #link: PeerLink;
@@ -84,7 +88,7 @@ export class PeerLanes {
     if (this.#busy.size > 0 && this.#busy.get(key)?.isIdle) this.#busy.delete(key);
   }
 
-  /** The link has room again. */
+  /** Resumes the waiting lanes. Call this when the link has room for replies again. */
   goOn(): void {
     if (this.#link.hasLargeRoom) this.#excessBytes = 0;
     for (const lane of this.#busy.values()) lane.goOn();

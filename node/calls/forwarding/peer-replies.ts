@@ -1,7 +1,9 @@
 /**
- * Sends replies back to the peer that forwarded the calls. The immediate replies of a run are adjacent in the turn's buffer, and
- * leave in a few messages after the turn's log write. A later reply gets its own message.
- * A large reply is sent outside the link's normal order. An empty reply means that the call was refused.
+ * Sends replies back to the peer that forwarded the calls.
+ * - The commands of a batch (a run) that finish at once are answered together, after the turn's log write.
+ * - A command that finishes later gets its own message.
+ * - A large reply is sent so that smaller messages can overtake it.
+ * - An empty reply means that the call was refused, and not executed.
  */
 
 import type { PeerLink } from "../../peers/peer-link.ts";
@@ -57,7 +59,10 @@ export class RunReplies implements TurnParticipant {
     this.#address = address;
   }
 
-  /** The reply to command `index` is what the turn's buffer holds at [start, end). */
+  /**
+   * Records that the reply to the batch's command `index` is at bytes [start, end) of the turn's buffer.
+   * It is sent when the turn ends.
+   */
   add(index: number, start: number, end: number): void {
     let last = this.#last;
     if (last?.end !== start || last.first + last.lengths.length !== index || end - last.start > LARGE_BYTES) {
@@ -99,8 +104,8 @@ export class RunReplies implements TurnParticipant {
   #sendAlone(first: number, reply: Reply): void {
     const { link, id, epoch } = this.#address;
     const sizeBytes = sizeOfPieces(reply);
-    // Large replies have their own message type. No message can overtake a fragmented message of the same type and id, so the
-    // run's small replies would otherwise wait for the large one.
+    // Send a large reply under a separate message type, if the peer knows that type. The link keeps messages of the same type and
+    // id in order. With a single type, the batch's small replies would wait until all fragments of the large one were sent.
     const largeName = link.version >= LANES_VERSION ? "forwardRunLargeReply" : "forwardRunReply";
     if (sizeBytes > LARGE_BYTES) link.sendLarge(largeName, id, runReplyPieces(first, epoch, fitted(reply)));
     else

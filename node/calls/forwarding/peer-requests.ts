@@ -24,7 +24,10 @@ const PEER_COMMANDS = [...dataCommands, readyCommand, keyPieceCommand, deleteOfT
 const MISPLACED =
   "ERR the keys of a forwarded command do not belong to the slot that it was sent to: nothing was executed";
 
-/** The result of checking a peer's request: a call to run, an error text for the peer, or undefined if the request is refused. */
+/**
+ * The result of checking a peer's request. A call is to be executed, and a string is sent as an error reply.
+ * Undefined means that the request goes back to the peer unexecuted, to be routed again.
+ */
 export type Requested = SlotCall | string | undefined;
 
 interface PeerRequestsDeps {
@@ -43,7 +46,7 @@ export class PeerRequests {
     this.#deps = deps;
   }
 
-  /** Checks one command of a run, and turns it into a call. */
+  /** Validates one command from a batch of forwarded commands (a run), and turns it into a call. */
   ofRun(target: CallTarget, argv: Argv): Requested {
     const command = this.#check(target, argv);
     if (typeof command !== "object") return command;

@@ -14,7 +14,10 @@ const REQUEST_WINDOW_BYTES = 1024 * 1024;
 const MAX_IN_FLIGHT = 1024;
 /** The initial estimate of a reply's size. It allows 16 calls in flight until the first replies arrive. */
 const FIRST_EXPECTED_BYTES = 256 * 1024;
-/** A reply below the estimate lowers the estimate by this fraction of the difference. 32 small replies open the whole window. */
+/**
+ * How fast the estimated reply size falls. A smaller reply lowers the estimate by this fraction of the difference.
+ * From the initial estimate, it takes 32 small replies until `MAX_IN_FLIGHT` calls may be in flight.
+ */
 const DECAY = 1 / 8;
 
 export class SendWindow {

@@ -25,7 +25,7 @@ const SCAN = commandNamed("scan");
 /** The slots that one node leads, and the call that asks the node to walk them. */
 export interface LeaderShare {
   readonly slots: readonly number[];
-  /** Undefined if this node must walk the slots itself. */
+  /** The call that asks the leader to scan `slots`. If undefined, this node scans them itself, one slot at a time. */
   readonly call: SlotCall | undefined;
 }
 
@@ -54,7 +54,10 @@ export class KeyRangeWalk {
     });
   }
 
-  /** Starts a leader's walk over its slots. The task's reply is a page of keys without values. */
+  /**
+   * Starts the part of a range scan that a leader runs over its own slots.
+   * The task replies with one page of keys, without their values.
+   */
   overSlots(slots: readonly number[]): RunningTask {
     return this.#calls.run(async () => (await this.#walk(slots)) ?? this.#replyKeys());
   }

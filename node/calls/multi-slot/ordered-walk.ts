@@ -1,10 +1,12 @@
 /**
- * KEYS, SCAN and Pika's range commands on the ordered index. Each leader merges its own slots, and the client's node merges
- * the leaders (commands/multi-slot/key-merge.ts).
+ * Runs KEYS, SCAN and Pika's range commands on the ordered index. Each leader merges the keys of its slots, and the client's node
+ * merges the leaders' results (commands/multi-slot/key-merge.ts).
  *
  * Invariants
- * 1. A leader gets the list of slots to merge, and calls each like any command. So the result is right whoever leads them by then.
- * 2. As with SCAN, a key that exists from the beginning to the end is seen. Others may be.
+ * 1. The result is correct even if leaders change meanwhile. A leader gets an explicit list of slots, and routes its request for
+ *    each slot like any other command.
+ * 2. As with SCAN, a key that exists during the whole command is returned.
+ *    A key that is added or deleted meanwhile may be missed.
  * 3. If any slot has no complete index, the command is answered without the index.
  */
 
@@ -143,8 +145,8 @@ export class OrderedWalk {
     const run = () => this.overSlots(question);
     const parts = new Parts(this.#world);
     let isAnswered = false;
-    // Cancel the task once the node leads none of the slots. A task for a dead node otherwise waits for the next epoch, and an
-    // election does not change the epoch.
+    // Poll the routes, and cancel the request once `node` leads none of its slots. A request to a dead node is normally released
+    // by the next topology epoch. But a consistent table elects a new leader without changing the epoch.
     const giveUpIfDeposed = () => {
       if (isAnswered) return;
       if (question.slots.some((slot) => this.#peerOf(slot) === node)) routes.scheduleRetry(giveUpIfDeposed);

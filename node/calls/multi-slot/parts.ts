@@ -47,7 +47,10 @@ export class Parts {
     return areDone ? (replies as Buffer[]) : this.#settle(calls, replies);
   }
 
-  /** Like `run`, but always resolves only when the replies are safe to send. */
+  /**
+   * Runs the calls, and resolves with their replies once they are safe to send to the client.
+   * `run`, in contrast, may return replies synchronously, before the turn is in the log.
+   */
   async ask(calls: readonly SlotCall[]): Promise<readonly Buffer[]> {
     return await this.#settle(
       calls,

@@ -7,7 +7,10 @@ import { encodeBulk, readBulks } from "../../commands/keys/key-list.ts";
 import { bytesOf } from "../../commands/keys/key-search.ts";
 import type { TableId } from "../../meta/ids.ts";
 
-/** Beyond this many, the table that has the most positions loses its oldest. */
+/**
+ * The most resume positions of PKPATTERNMATCHDEL that a node stores.
+ * Above this limit, the table with the most positions loses its least recently used one.
+ */
 export const MAX_POSITIONS = 256;
 /** The most bytes of `found` keys that are stored with one position. */
 const MAX_FOUND_BYTES = 32 * 1024;
@@ -21,13 +24,16 @@ export interface SlotCursor {
 export interface PatternPosition {
   /** An index into the slots that may hold a matching key. */
   readonly slotIndex: number;
-  /** Undefined at the start of the slot. */
+  /** Where to continue within the slot. Undefined means from its first key. */
   readonly cursor: SlotCursor | undefined;
   /** Matching keys before the cursor that are not deleted yet, as latin1 strings. */
   readonly found: readonly string[];
 }
 
-/** The keys are copied into a buffer, because their strings are slices that keep whole replies in memory. */
+/**
+ * The stored form of a position. The `found` keys are copied into one buffer.
+ * As strings they are slices of larger replies, and V8 would keep those whole replies in memory.
+ */
 type Stored = Omit<PatternPosition, "found"> & { readonly found: Buffer };
 
 export class PatternPositions {

@@ -1,11 +1,12 @@
 /**
- * One call of PKPATTERNMATCHDEL. The client's node reads the slots in a circle, from where the last call with the pattern stopped.
- * It reads a slot's ordered index if the pattern has a prefix, and otherwise uses SCAN. Each step takes its turn in the backlog.
+ * Executes one PKPATTERNMATCHDEL, which deletes up to `max` keys that match a pattern. The client's node resumes where the last
+ * command with that pattern stopped, and wraps around after the last slot.
+ * It reads a slot's ordered index if the pattern has a prefix, and otherwise uses SCAN. Each step queues in the backlog.
  *
  * Invariants
- * 1. A reply below `max` means that this call has read every slot from start to end, and has deleted what it found.
- * 2. The error of any slot is the reply. Keys may have been deleted before it.
- * 3. Each step is an ordinary call to a slot, so it follows a change of leader and passes the same gates as a client's DEL.
+ * 1. If the reply is less than `max`, the command has read every slot from start to end, and has deleted all matches it found.
+ * 2. If any slot returns an error, the client gets that error. Some keys may already have been deleted.
+ * 3. Each step is an ordinary call to a slot. So it follows a change of leader, and passes the same checks as a client's DEL.
  * 4. No deletion begins while CLIENT PAUSE holds the client's writes.
  */
 
@@ -53,8 +54,8 @@ interface PatternRequest extends PatternDelete {
 export class PatternWalk {
   readonly #world: CallWorld;
   /**
-   * The client's lane. The steps run outside the client's call, but need the lane for CLIENT PAUSE and for the origin that NOLOOP
-   * checks.
+   * The lane of the client that sent the command. The deletions run in other lanes, but use this one for two things: to obey
+   * CLIENT PAUSE, and to identify the client for CLIENT TRACKING's NOLOOP option.
    */
   readonly #lane: Pace | undefined;
   readonly #positions: PatternPositions;

@@ -1,6 +1,6 @@
 /**
- * RANDOMKEY in a Range table. Ranges differ in size by any factor, so a slot is drawn in proportion to its keys.
- * That costs as much as a DBSIZE.
+ * Implements RANDOMKEY for a Range table. Its slots can differ widely in size, so a slot is chosen with a probability
+ * proportional to its key count. Counting the keys makes the command as expensive as DBSIZE.
  */
 
 import type { Argv } from "../../base/argv.ts";

@@ -23,12 +23,15 @@ export interface WaitLimits {
   readonly count: number;
   /** 0 means no timeout. */
   readonly timeoutMs: number;
-  /** For WAITAOF. With a `leaderCount` of 1, the wait also lasts until the leaders have synced. */
+  /**
+   * Set only for WAITAOF. `leaderCount` is its `numlocal` argument. If that is 1, the leaders must also have synced the writes to
+   * disk.
+   */
   readonly sync?: { readonly leaderCount: number } | undefined;
 }
 
 interface WaitCounts {
-  /** 1 if all leaders have synced. Always 0 for WAIT. */
+  /** The first number of WAITAOF's reply: 1 if all leaders have synced the writes to disk, otherwise 0. Always 0 for WAIT. */
   readonly leaders: number;
   readonly followers: number;
 }
@@ -49,8 +52,8 @@ interface ClientQuestion extends Omit<WaitQuestion, "table"> {
 }
 
 /**
- * Waits for the followers of slots that this node leads, and resolves with their count.
- * With `sync`, it resolves with a pair: this node's own count, then the followers' count.
+ * Waits until followers have the writes of slots that this node leads. For WAIT, resolves with the number of such followers. For
+ * WAITAOF (`sync`), resolves with both numbers of its reply: whether this node has synced (1 or 0), and how many followers have.
  */
 export type WaitFollowers = (question: WaitQuestion) => Promise<number | readonly [leaders: number, followers: number]>;
 
@@ -63,7 +66,10 @@ export class ReplicaWaits {
     this.#waitFollowers = waitFollowers;
   }
 
-  /** Resolves with the counts, at the latest at the timeout. Without `slots`, it waits for the whole table. */
+  /**
+   * Runs a client's WAIT or WAITAOF. Resolves with the numbers for its reply, once enough replicas have the writes or the timeout
+   * has passed. Without `slots`, it waits for all slots of the table.
+   */
   async wait(table: TableView, { writeEpoch, ...question }: ClientQuestion): Promise<WaitCounts> {
     const { routes, clock } = this.#world;
     const { slots = [LED_SLOTS], signal, timeoutMs } = question;
@@ -119,8 +125,8 @@ export class ReplicaWaits {
       const question = { table: target.table.id, slots, count, timeoutMs, sync, signal: leaving.signal };
       return { reply: this.#waitHere(question), finishNow: () => leaving.abort() };
     };
-    // Mark a forwarded WAIT as a write, so that it is sent at most once.
-    // A leader that has restarted may have lost the awaited writes.
+    // Mark a forwarded WAIT as a write, so that it is not resent after a broken link.
+    // The leader may have restarted and lost the client's writes, and a repeated WAIT would wrongly confirm them.
     const isWrite = node !== this.#world.routes.self;
     const head = sync === undefined ? ["WAIT"] : ["WAITAOF", sync.leaderCount];
     const argv = Argv.of(...head, Math.min(Math.max(0, count), MAX_COUNT), timeoutMs);

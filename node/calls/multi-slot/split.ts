@@ -88,7 +88,10 @@ export class SplitCalls {
     });
   }
 
-  /** Returns the call that answers a peer's KEYPIECE over several slots, or an error text. */
+  /**
+   * Builds the task for a peer's KEYPIECE, the internal command that fetches the next keys of an ordered scan from several slots.
+   * Returns an error text if the arguments are invalid.
+   */
   callOfPiece(what: TableCommand): TaskCall | string {
     const argv = what.argv.own();
     const question = readPieceQuestion(argv);
@@ -176,7 +179,10 @@ export class SplitCalls {
     return undefined;
   }
 
-  /** Runs the command atomically on all slots, as an EXEC with one step. A SWAPDB that stopped halfway could not be retried. */
+  /**
+   * Runs the command atomically on all slots, by wrapping it in an EXEC.
+   * SWAPDB needs this: if it failed halfway, a retry would swap the finished slots back.
+   */
   async #runAsOne({ table, protocol, command, argv }: TableCommand): Promise<Buffer> {
     const call = batchCall({ table, slot: 0, protocol }, [{ command, argv }], undefined);
     const [reply] = (await new Parts(this.#world).ask([call])) as [Buffer];
@@ -203,7 +209,7 @@ export class SplitCalls {
     if (fanOut?.over === "leaders" && fanOut.join === "anyValue") return await this.#runOnAnySlot(what, slots);
     const parts = new Parts(this.#world);
     const replies: Buffer[] = [];
-    // KEYS reads whole slots: one at a time, so that only one slot's records are in memory.
+    // KEYS reads every record of a slot. So it runs on one slot at a time, to keep only one slot's records in memory.
     const readsAll = fanOut?.over === "leaders" && fanOut.join === "arrays";
     const sliceSize = readsAll ? 1 : SLOTS_A_SLICE;
     for (let from = 0; from < slots.length; from += sliceSize) {
@@ -270,8 +276,8 @@ export class SplitCalls {
       });
     }
     for (const answer of first) join.add(answer);
-    // A SCAN that needs more slots starts over. The first slot's answer cannot be kept, because it is safe to send only with this
-    // turn's replies.
+    // The SCAN needs more slots, so restart it as an asynchronous task. Discard the first slot's answer.
+    // It may show writes that are not logged yet, and only a reply sent in this turn is withheld if logging them fails.
     if (!join.isDone)
       return this.#start(what, (calls) => this.#scanOn(what, new ScanJoin(what.argv, what.table.slots), calls));
     join.write(reply);

@@ -99,7 +99,7 @@ export class WalkCalls {
   /** Reads the keys' values, and returns the reply `[next, [key, value, …]]`. A key that no longer holds a string is left out. */
   async readValues(asked: Omit<CallTarget, "slot"> & { argv: Argv }, keys: KeyList, next: string): Promise<Buffer> {
     const { table, protocol, argv } = asked;
-    // All values are read through one `Parts`, so the size limit of one reply applies to their total.
+    // Use one `Parts` for all GETs. It adds up the sizes of their replies, so the limit on a reply's size applies to the total.
     const parts = new Parts(this.#world);
     const pieces: Buffer[] = [];
     let count = 0;

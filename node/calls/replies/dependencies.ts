@@ -10,7 +10,10 @@ import type { SlotCall } from "../slot-call.ts";
 export type Dependency = number;
 /** The dependency of a reply that reveals nothing about this node's data. */
 export const NO_DEPENDENCY: Dependency = 0;
-/** The number of codes for each table: enough for every slot and for `LED_SLOTS`. */
+/**
+ * A Dependency packs a table id and a slot into one number. Each table gets this many values, which is enough for all slots and
+ * `LED_SLOTS`.
+ */
 const SLOT_CODES = 32_768;
 
 export function dependencyOf(call: Pick<SlotCall, "table" | "slot" | "isWrite">): Dependency {
@@ -56,7 +59,7 @@ export class TurnDependencies {
     this.#usedCount = 0;
   }
 
-  /** Whether a reply within [start, end) has a dependency that the gate holds. */
+  /** Whether `gate` requires any reply in bytes [start, end) of the turn's buffer to be held back. */
   isHeld(start: number, end: number, gate: { holds(dependency: Dependency): boolean }): boolean {
     const numbers = this.#numbers;
     for (let at = this.#firstFrom(start); at < this.#usedCount && (numbers[at] as number) < end; at += 3) {

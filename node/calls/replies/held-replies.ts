@@ -25,7 +25,7 @@ import { type LogEnd, UnconfirmedGroups } from "./unconfirmed-groups.ts";
 
 /** How long writes wait for missing followers. A new leader's followers connect within moments. */
 const FOLLOWERS_WAIT_MS = 2000;
-/** How often deadlines are looked at. */
+/** The interval at which held replies are checked for timeouts. */
 const RECHECK_MS = 100;
 
 /** The replication progress of the slots that this node leads. */
@@ -50,7 +50,7 @@ interface SlotWrites extends Pick<SlotCall, "table" | "slot"> {
 }
 
 export class HeldReplies {
-  /** Set on a node that has replication. */
+  /** Reports the replication progress of this node's followers. Undefined on a node without replication. */
   followers: Followers | undefined;
   /** Whether a peer is silent only because its main thread is blocked. */
   isBusy: (node: NodeId) => boolean = () => false;
@@ -93,7 +93,7 @@ export class HeldReplies {
     return this.#lease.isHeld;
   }
 
-  /** Holds a reply of the turn that is ending until the lease is regained. */
+  /** Withholds a reply until this node has a valid lease again. Call this at the end of the turn that produced the reply. */
   holdForLease(dependency: Dependency, settle: Settle): void {
     if (dependency === NO_DEPENDENCY) settle(undefined);
     else this.#forLease.push(this.#hold(dependency, settle));
@@ -120,8 +120,8 @@ export class HeldReplies {
     if (waiting === undefined) {
       waiting = { table: call.table, slot: call.slot, writes: [] };
       this.#forFollowers.set(dependency, waiting);
-      // Check at once if the followers already have the index. A write that changed nothing has no log entry, so no
-      // acknowledgement will trigger the check.
+      // If the followers have already acknowledged this log index, schedule the check now, because no further acknowledgement may
+      // come. That happens when the write changed nothing, and so added no log entry.
       if (this.#hasFollowers(call, index)) queueMicrotask(this.#recheck);
     }
     waiting.writes.push({ held: this.#hold(dependency, settle), index, turn: this.#turnCount });

@@ -5,7 +5,10 @@ import type { Logger } from "../../base/log.ts";
 import { isStoreDamage } from "../../engine/store/store.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 
-/** The errors that replace a held reply (held-replies.ts) that can never be sent. */
+/**
+ * This error and the next four replace a reply that was withheld (held-replies.ts), when the confirmation that it waited for does
+ * not come.
+ */
 export const UNCONFIRMED_WRITE =
   "ERR outcome unknown: this node's lease expired while the command was executed; check the result before you retry";
 export const UNREPLICATED_WRITE =
@@ -31,7 +34,10 @@ export function execAbortText(reason: string): string {
   return `EXECABORT Transaction discarded because of: ${reason}`;
 }
 
-/** The command was sent to the leader and the link broke: a write may have happened. */
+/**
+ * Returns the error for a write that was sent to the leader but got no reply, for example because the link broke.
+ * The write may or may not have been executed.
+ */
 export function outcomeUnknownText(detail: string): string {
   return `ERR outcome unknown: the command was sent to the slot's leader, and may have been executed: ${detail}`;
 }
@@ -42,11 +48,14 @@ export const NOT_SERVED = ERRORS.slotNotServed;
 /** The call's deadline passed while there was no link to the slot's leader. */
 export const UNREACHABLE = ERRORS.clusterDown;
 
-/** A call cannot be retried, because a call that must run after it may already have been executed. */
+/**
+ * The error for an unexecuted call that the node cannot retry. A later command of the same connection may already have run, so a
+ * retry would reorder them.
+ */
 export const OVERTAKEN =
   "TRYAGAIN not executed: the slot's leader changed or was cut off while commands of this connection were in flight";
 
-/** Client buffers fill the node's memory. */
+/** The error for a call that is refused because client buffers have filled the node's memory. */
 export const NO_MEMORY = ERRORS.outOfMemory;
 
 export function noTableText(table: string): string {

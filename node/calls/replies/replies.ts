@@ -10,15 +10,18 @@ import { errorReply, STALE_READ, UNCOMMITTED_READ } from "./refusals.ts";
 /** The RESP bytes of one reply, in pieces that nobody changes. A long reply is never joined on its way to a client. */
 export type Reply = readonly Buffer[];
 
-/** In place of a reply: the call was not executed, and this node will not execute it. */
+/** The empty reply. It means that this node has not executed the call and never will, so the sender may route it elsewhere. */
 export const HANDED_BACK: Reply = [];
 
 /** Takes the reply of a call, once, when it is safe to send. */
 export interface ReplyTaker {
   answer(reply: Reply): void;
-  /** As `answer`, with bytes that are valid during this call only. */
+  /**
+   * Like `answer`, for the reply `buf[start, end)`. The buffer is reused after this method returns, so copy the bytes to keep
+   * them.
+   */
   answerRange?(buf: Buffer, start: number, end: number): void;
-  /** The call was executed here, and its reply is still to come. */
+  /** Called as soon as the call has been executed on this node. `answer` follows when the reply is safe to send. */
   onExecuted?(): void;
   /** Set for a blocking pop of a peer that answers offers. */
   readonly popClient?: PopClient | undefined;
@@ -27,8 +30,8 @@ export interface ReplyTaker {
 }
 
 /**
- * Returns what to send to a peer for a settled reply: the reply or its error.
- * A possibly stale read is handed back instead, so that the peer asks the new leader.
+ * Returns the final answer to a forwarded call: `reply`, or `error` if it is set. If the error means that a read may be stale,
+ * returns `HANDED_BACK` instead. The peer then retries the read at the new leader.
  */
 export function settledForPeer(reply: Reply, error: string | undefined): Reply {
   if (error === undefined) return reply;

@@ -21,7 +21,7 @@ export class ReplyGate implements TurnGate {
   readonly #held: HeldReplies;
   readonly #executors: Executors;
   readonly #tables: Tables;
-  /** Whether the lease covers the turn that is ending. */
+  /** Whether the node's lease was still valid at the end of this turn. */
   #isLeased = true;
   #nowMs = 0;
 
@@ -71,7 +71,8 @@ export class ReplyGate implements TurnGate {
     const executor = this.#executors.find(table, slot);
     const isConsistent = executor === undefined ? this.#tables.get(table)?.isConsistent : executor.isConsistent;
     if (!isConsistent) return this.#isLeased ? undefined : "lease";
-    // A call over all led slots need not wait, because each of its parts has already waited for its commit.
+    // LED_SLOTS marks a command that ran on all slots that this node leads.
+    // Its reply need not wait, because the call to each slot has already waited for that slot's commit.
     if (slot === LED_SLOTS) return undefined;
     const leadership = executor?.leadership;
     return leadership?.isSettled(this.#nowMs) ? undefined : (leadership ?? "lost");

@@ -1,9 +1,10 @@
 /**
- * Tracks the transactions over several slots that too few followers have acknowledged, in tables with `minInSyncReplicas`.
+ * In tables with `minInSyncReplicas`, tracks the multi-slot transactions that too few followers have acknowledged yet.
+ * A later write counts as replicated only when all such earlier transactions are fully replicated.
  *
- * A follower may acknowledge a transaction's entry in one slot, and lack its entry in another slot that is still being copied. A
- * successor stops fetching at such an incomplete transaction (replication/streams/group-gate.ts), and loses all later entries.
- * So a write counts as replicated only when all earlier transactions are fully replicated.
+ * The reason is that a follower can have a transaction's entry in slot A but not in slot B, which is still being copied. In a
+ * failover, the successor stops fetching at that incomplete transaction (replication/streams/group-gate.ts).
+ * So it would lose the later writes to slot A, although the follower had acknowledged them.
  */
 
 import type { TableView } from "../tables.ts";

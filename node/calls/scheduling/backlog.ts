@@ -22,7 +22,10 @@ import type { Turn } from "./turn.ts";
 
 /** How much of a turn heavy commands, or one connection's pipeline, may use before they must queue in the backlog. */
 export const SLICE_MS = WORK_KINDS.command.sliceMs;
-/** How much of a turn all commands of unknown cost may use together. Further ones queue in the backlog. */
+/**
+ * The time budget per turn for commands that may or may not be slow.
+ * Once they have used it up, further such commands queue in the backlog.
+ */
 const DIRECT_MS = 8;
 /**
  * Two limits that apply while tables compete. A table of normal weight may use `TABLE_TURN_MS` of a turn, and may be
@@ -31,8 +34,8 @@ const DIRECT_MS = 8;
 const TABLE_TURN_MS = 0.5;
 const DIRECT_LEAD_MS = 1;
 /**
- * The length of a slice while tables compete. The shorter `YIELDING_SLICE_MS` applies if a table with less lead has just been
- * active.
+ * The length of a backlog slice while several tables compete for the thread.
+ * The shorter `YIELDING_SLICE_MS` applies if another table has just been active and has used less of its fair share.
  */
 const CONTENDED_SLICE_MS = 1;
 const YIELDING_SLICE_MS = 0.25;
@@ -41,7 +44,7 @@ const YIELDING_SLICE_MS = 0.25;
  * The pause is this fraction of its lead.
  */
 const PATIENCE = 1 / 4;
-/** A timer cannot wait less, so a shorter wait polls the sockets instead. */
+/** The shortest delay that a timer supports. For a shorter wait, the backlog only lets the event loop poll the sockets. */
 const TIMER_MS = 1;
 /** The weight of the latest log write in the moving average `#appendMs`. */
 const APPEND_SMOOTHING = 1 / 8;
@@ -66,7 +69,10 @@ export class Backlog {
   #running: JobQueue | undefined;
   #isSliceTaken = false;
   #isScheduled = false;
-  /** When the last slice ended. `#heldFor` is the table in whose favour that slice held jobs back, if any. */
+  /**
+   * `#lastSliceMs` is when the last time slice ended. If that slice postponed jobs to leave the thread free for another table,
+   * `#heldFor` is that table.
+   */
   #lastSliceMs = 0;
   #heldFor: TableShare | undefined;
   #holdTimer: Timer | undefined;
@@ -92,8 +98,8 @@ export class Backlog {
   }
 
   /**
-   * Calls `run`, which executes a peer's commands for the table, and charges the time to the table.
-   * Each small command checks `mustWait` first.
+   * Calls `run`, which executes commands that a peer has forwarded, and charges the time to their table.
+   * During `run`, `mustWait` turns true once the table has used up its time. Each small command checks it first.
    */
   forPeer(table: number, run: () => void): void {
     const share = this.shares.of(table);
@@ -107,7 +113,7 @@ export class Backlog {
     this.shares.chargeInput(share, fromMs, this.#clock.monotonicMs());
   }
 
-  /** Whether the table has had its share for now. */
+  /** Whether the table has used up its share of the thread for now, so that its commands must queue in the backlog. */
   mustWait(table: number): boolean {
     if (!this.shares.isContended) return false;
     const nowMs = this.#clock.monotonicMs();
@@ -116,8 +122,8 @@ export class Backlog {
   }
 
   /**
-   * Whether a command that may take long can run now. A command that is known to be heavy does not overtake its table's queued
-   * heavy jobs.
+   * Whether a possibly slow command may run now. If not, it must queue in the backlog.
+   * With `isHeavy`, the command is known to be slow, and must not overtake the slow jobs that its table has queued.
    */
   admits(table: number, isHeavy: boolean): boolean {
     const { small, heavy, isSlow } = this.#jobsOf(this.shares.of(table));
@@ -151,7 +157,7 @@ export class Backlog {
     this.#enqueue(jobs, jobs.heavy, run);
   }
 
-  /** Adds small commands that wait only for their table's share. */
+  /** Queues a job that runs cheap commands. They are in the backlog only because their table has used up its share of the thread. */
   addSmall(run: () => void, share: TableShare): void {
     const jobs = this.#jobsOf(share);
     this.#enqueue(jobs, jobs.small, run);
@@ -247,9 +253,9 @@ export class Backlog {
   }
 
   /**
-   * Whether the table's next job may run in this slice, or must yield to a rival table with less lead. A rival whose clients wait
-   * for each reply has no jobs in the backlog, however busy it is. To give it its share, jobs wait until a poll of the sockets
-   * brings no command from the rival. Their slices are also shortened.
+   * Whether the table's next backlog job may run now, or must leave the thread to a rival. A rival is a table that has used less
+   * of its fair share. If its clients send one command at a time, it never has jobs in the backlog, however busy it is.
+   * So this table's jobs wait until a poll of the sockets brings no command from the rival, and then run in a shortened slice.
    */
   #mayGoOn(share: TableShare, beginMs: number): boolean {
     const rival = this.shares.findRival(share);
@@ -279,7 +285,8 @@ export class Backlog {
     this.#running = undefined;
     const nowMs = this.#clock.monotonicMs();
     this.shares.chargeCommands(share, fromMs, nowMs);
-    // A job from `nextSlice` uses the rest of the slice after `run` has returned, so charge that time now.
+    // A job that `nextSlice` queued only resolves a promise. Its real work follows after `run` has returned, and takes the rest
+    // of the slice. So charge that time in advance.
     queue.share.charge((this.#isSliceTaken ? Math.max(nowMs, this.#sliceEndMs) : nowMs) - fromMs);
     return nowMs;
   }

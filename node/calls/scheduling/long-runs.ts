@@ -27,16 +27,19 @@ const MAX_RUNNING = 4;
 const MAX_RUNNING_WITH_GUESTS = 2 * MAX_RUNNING;
 /** Memory is measured each time that a reply has grown by so much. */
 const MEASURE_BYTES = 1024 * 1024;
-/** The memory that must be free at each measurement: the next piece of each run, and as much again for small commands. */
+/**
+ * The memory that must be free whenever a long command checks before it grows its reply.
+ * Half of it lets each running command add another `MEASURE_BYTES`. The other half is left for small commands.
+ */
 const SPARE_BYTES = 2 * MAX_RUNNING * MEASURE_BYTES;
 /** How long a read waits for free memory before it fails. It polls every `RECHECK_MS`. */
 const ROOM_WAIT_MS = 5_000;
 const RECHECK_MS = 10;
 
 export interface LongOwner extends LocalOwner {
-  /** Whether its caller can take a long reply now. */
+  /** Whether the client connection or peer link that gets the reply has room for a large reply now. */
   readonly hasLongRoom: boolean;
-  /** See `Pace`. */
+  /** The client's hard output limit. A reply is not built beyond this size. */
   readonly outputLimitBytes: number;
 }
 

@@ -17,8 +17,8 @@ export class Patience {
   }
 
   /**
-   * Whether the table's grace period is still running, so that a call should wait.
-   * A new period starts if no call has met the shortage for `limitMs`.
+   * Records that a call of the table cannot be served now, and returns whether the call should still wait. Calls wait only during
+   * the first `limitMs` of an outage. After `limitMs` without any such call, the next one starts a new outage.
    */
   lasts(table: TableId): boolean {
     const nowMs = this.#clock.monotonicMs();

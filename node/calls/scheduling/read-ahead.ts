@@ -14,7 +14,10 @@ import type { SlotCall } from "../slot-call.ts";
 export const READ_AHEAD_KEYS = 64;
 
 interface ComingCommand extends BatchStep {
-  /** Whether a follower on this node would answer the command for a slot. Absent: only leaders answer it. */
+  /**
+   * Returns whether this node may answer the command from its follower replica of the slot.
+   * If the function is absent, only a leader may answer.
+   */
   readonly isFollowerRead?: ((slot: number) => boolean) | undefined;
 }
 
@@ -26,7 +29,10 @@ export class ReadAhead {
     this.#executors = executors;
   }
 
-  /** Whether the node has read from the database since the last call. If not, a slow command had another cause. */
+  /**
+   * Whether the node has read from disk since this method was last called.
+   * It shows whether a slow command was waiting for the disk, in which case read-ahead can help.
+   */
   hasReadDisk(): boolean {
     const before = this.#seenReadCount;
     this.#seenReadCount = this.#executors.diskReadCount ?? 0;

@@ -1,6 +1,7 @@
 /**
- * Keeps a stall of this node from using up a timeout. While the event loop is blocked, the node can neither renew its lease nor
- * read acknowledgements, so a wait that spans the stall would fail for a reason that ends with it.
+ * Excludes stalls of this node's event loop from timeouts. During a stall, the node can neither renew its lease nor read its
+ * followers' acknowledgements. A call that waits for either would otherwise time out right after the stall, just before it could
+ * have succeeded.
  */
 
 /** Waiting calls poll at least ten times a second, so a gap of this length between two polls is a stall. */
@@ -8,7 +9,7 @@ const MIN_STALL_MS = 1500;
 /** The most that one wait is extended by. */
 const MAX_EXTENSION_MS = 60_000;
 
-/** The time that a wait has lost to stalls. */
+/** Measures how long the event loop was blocked during one wait, so that this time does not count towards the wait's timeout. */
 export class StallTime {
   #polledMs: number;
   #lostMs = 0;
@@ -18,7 +19,10 @@ export class StallTime {
     this.#polledMs = nowMs;
   }
 
-  /** To be called at each poll. Returns `nowMs` without the stalls so far, to be compared with the deadline. */
+  /**
+   * Returns `nowMs` minus the duration of all stalls so far. Compare the result with the deadline.
+   * Call this on every poll, because a long gap between two calls counts as a stall.
+   */
   discount(nowMs: number): number {
     const gapMs = nowMs - this.#polledMs;
     this.#polledMs = nowMs;

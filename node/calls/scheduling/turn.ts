@@ -15,7 +15,10 @@ export type Settle = (error: string | undefined) => void;
 
 /** Holds replies back while the lease has expired, or while they show uncommitted data (reply-gate.ts). */
 export interface TurnGate {
-  /** Whether all replies of the turn may leave at once. */
+  /**
+   * Called at the end of each turn. Returns true if all of the turn's replies may be sent now.
+   * After false, each reply must be checked with `holds`.
+   */
   endTurn(): boolean;
   holds(dependency: Dependency): boolean;
   /** Calls `settle` when a reply with this dependency may be sent or has failed. The call is immediate if `holds` is false. */
@@ -24,7 +27,10 @@ export interface TurnGate {
   holdForTable(table: TableId, settle: Settle): void;
 }
 
-/** Passed to a turn's participants if some replies may have to be held back. `gate` decides which, from their dependencies. */
+/**
+ * Passed to `onTurnEnd` when some of the turn's replies may be unsafe to send yet, for example because the lease has expired.
+ * `dependencies` gives the slot behind each reply, and `gate` decides whether that slot's replies must wait.
+ */
 export interface Lapse {
   readonly dependencies: TurnDependencies;
   readonly gate: TurnGate;
@@ -33,13 +39,13 @@ export interface Lapse {
 /** An object that is notified when the turn ends, usually because it has replies in the turn's buffer. */
 export interface TurnParticipant {
   /**
-   * Called when the turn ends. If `error` is undefined, the turn is in the log.
-   * Otherwise its writes were undone, and `error` must replace every reply that used data.
+   * Called when the turn ends. If `error` is undefined, the turn's writes are in the binlog. Otherwise they were undone, and the
+   * participant must replace the reply of every command that read or wrote data with `error`.
    */
   onTurnEnd(reply: ReplyWriter, error: string | undefined, lapse: Lapse | undefined): void;
 }
 
-/** When a turn's replies take more room than this, connections wait for the next one: bounds the shared buffer. */
+/** Limits the turn's shared reply buffer. Once the replies reach this size, further commands wait for the next turn. */
 const FULL_BYTES = 8 * 1024 * 1024;
 /**
  * The most write weight in one turn while a peer link is behind. A link sends one window of 256 KiB in each turn, so followers
@@ -96,8 +102,9 @@ export class Turn {
   isWriting = false;
 
   /**
-   * Whether it is unsafe to add replies on behalf of another participant now. That is so while a participant is writing.
-   * It is also so while the turn ends, because participants may still have replies in the old buffer.
+   * Whether code must wait before it appends replies to the shared buffer for some other connection. True while a participant is
+   * writing its own replies. Also true while the turn is ending, because participants may still have unsent replies in the
+   * previous buffer.
    */
   get isBusy(): boolean {
     return this.isWriting || this.#isEnding;
@@ -160,7 +167,10 @@ export class Turn {
     }
   }
 
-  /** Takes part in the current turn. To be called once a turn. */
+  /**
+   * Registers the participant, so that its `onTurnEnd` is called when this turn ends.
+   * Call this at most once per participant and turn.
+   */
   join(participant: TurnParticipant): void {
     this.#participants.push(participant);
     this.schedule();
@@ -180,8 +190,8 @@ export class Turn {
   }
 
   /**
-   * Resolves with undefined once everything executed so far is in the log and the dependency is confirmed.
-   * On failure, resolves with the error that must replace the replies.
+   * Waits until the results of this turn are safe to send. Its writes must be in the binlog, and this node's leadership of the
+   * slot in `dependency` must be certain. Resolves with undefined on success, or with the error that must replace the replies.
    */
   ended(dependency = NO_DEPENDENCY): Promise<string | undefined> {
     return new Promise((resolve) => this.whenSafe(dependency, resolve));

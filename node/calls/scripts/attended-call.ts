@@ -1,11 +1,12 @@
 /**
- * Drives a script or an EXEC that has interrupted itself (scripts/attendance.ts) until it is executed.
- * Each interruption states a need. The need is met, and the call is attempted again.
- * A call that needs more time runs in slices, and the next attempt only commits the result.
+ * Completes a script or an EXEC that could not finish in its first attempt (scripts/attendance.ts). Such a call stops with a
+ * `ScriptNeed`, which asks either for data from other nodes or for more time. AttendedCall waits for the data and retries the
+ * call. A call that needs more time is run in slices, and a final attempt only commits the result.
  *
  * Invariants
  * 1. The owner gets exactly one result, unless it cancels the call. A cancelled call is not executed.
- * 2. A run in slices is valid only under the table hold that it began with, and only while the table's data is unchanged.
+ * 2. The result of a run in slices is valid only if the call has had exclusive use of the table (its hold) throughout, and
+ *    the table's data has not changed.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -29,7 +30,7 @@ import type { ScriptPeers } from "./script-peers.ts";
 import { SlicedCall, stepsOf } from "./sliced-call.ts";
 import type { Hold, TableHolds } from "./table-holds.ts";
 
-/** The call has waited for its turn already. */
+/** Settings for an attempt that does not wait for room in the turn. The call has already passed that check in its lane. */
 const AT_ONCE: Pace = { takesTurns: false };
 
 /** How long a finished run waits for the node's lease to be renewed before it starts over. One long command can outlast the lease. */
@@ -42,11 +43,18 @@ const EVICTION_POLL_MS = 10;
 export interface ScriptOwner {
   readonly origin: CallOrigin | undefined;
   readonly outputLimitBytes: number;
-  /** @param announced a promise that must resolve before the reply is sent. */
+  /**
+   * Called when the call has been executed.
+   * @param announced resolves when the other nodes have been notified, for example that the script has ended.
+   * The reply must wait for it.
+   */
   onExecuted(reply: Reply, announced?: Promise<unknown>): void;
   /** The call was not executed, and must be routed again. */
   onMoved(): void;
-  /** @param isShortage the node lacks memory only for now, so the call may be attempted again. */
+  /**
+   * Fails the call with the error `text`.
+   * @param isShortage true if the cause is a temporary lack of memory, so the call may be retried.
+   */
   fail(text: string, isShortage?: boolean): void;
 }
 
@@ -109,7 +117,8 @@ export class AttendedCall {
       return undefined;
     }
     const { holds, backlog, executors } = this.#deps;
-    // Two calls may run out of time in one turn, and only one gets the table. The other starts over when the first has ended.
+    // The call has exceeded its time limit, and needs exclusive use of the table to run in slices. Another call may have reserved
+    // the table in the same turn. In that case, this call starts over after the other one has ended.
     if (!holds.reserve(this.#call)) throw NOT_SERVED;
     if (backlog.shares.isContended || executors.changes.locks.isAny || this.#delaysEviction()) {
       await this.#giveWay();
@@ -131,8 +140,8 @@ export class AttendedCall {
       this.#replies = outcome;
     } catch (thrown) {
       if (thrown !== MISS) throw thrown;
-      // A miss here means that the database is closed until its disk has room.
-      // The next attempt misses too, and waits for the database.
+      // A run in slices throws a cache miss only while the database is closed because its disk is full.
+      // Release the table and retry. The retry misses too, and then waits until the database reopens.
       this.#release();
       return undefined;
     }
@@ -141,8 +150,9 @@ export class AttendedCall {
   }
 
   /**
-   * Whether this call is a read whose hold would delay needed eviction. No key is evicted from a held table.
-   * A write has already waited for room, but a series of reads could hold the table forever.
+   * Whether this read-only call should wait for eviction before it takes exclusive use of the table. Eviction cannot run during
+   * that time, so a series of long reads could block it forever. A write needs no such check, because it has already waited for
+   * room.
    */
   #delaysEviction(): boolean {
     const { isWrite, table } = this.#call;
@@ -150,9 +160,9 @@ export class AttendedCall {
   }
 
   /**
-   * Lets the table's other work run before this call takes its hold. With back-to-back holds, a client's pipeline would otherwise
-   * advance by only one command per hold. This yields twice: for the command that has been waiting, and for the commands after
-   * it.
+   * Lets the table's other work run before this call takes exclusive use of the table. Otherwise, if long scripts follow each
+   * other directly, another client's pipeline would advance by only one command per script.
+   * The call yields twice: once for that client's waiting command, and once for the rest of its pipeline.
    */
   async #giveWay(): Promise<void> {
     const { clock, backlog } = this.#deps;
@@ -201,7 +211,10 @@ export class AttendedCall {
     });
   }
 
-  /** Attempts the call. Returns its next need, or undefined if it was executed. */
+  /**
+   * Tries to execute the call. Returns undefined if it was executed.
+   * Otherwise returns what it needs first: more time, or data from other nodes.
+   */
   #attempt(): ScriptNeed | undefined {
     const call = this.#call;
     const { attempt, runner, executors, holds } = this.#deps;
@@ -259,7 +272,10 @@ export class AttendedCall {
     this.#attendance.announcements.push(this.#deps.peers.announceEnd(running));
   }
 
-  /** Throws if the call is over, or if the held table has changed. A long write that began before the hold can change the table. */
+  /**
+   * Throws NOT_SERVED if the call has ended, or if the table has changed since the call took exclusive use of it.
+   * A long write that was already running can cause such a change.
+   */
   #checkHold(): void {
     if (this.#isOver || this.#hold?.table.isIntact === false) throw NOT_SERVED;
   }

@@ -13,13 +13,13 @@ import type { CallOrigin } from "../call-origin.ts";
 import { busyText } from "./running-scripts.ts";
 
 /**
- * The CPU time allowed for a library function that cannot be paused, such as `cjson.encode`.
- * The limit applies only if other tables are waiting, or the node is about to lose its slots.
+ * The CPU time that a script may spend in one Lua library call that cannot be paused, such as `cjson.encode`.
+ * The limit applies only if other tables are waiting, or if the stall is about to cause a failover.
  */
 const MAX_UNPAUSED_MS = 1_000;
 /**
- * Another table counts as waiting if it used the thread within this time before an unpausable function blocked it.
- * That table probably has a command in an unread socket.
+ * While a Lua library call blocks the thread, no sockets are read, so the node cannot see whether other tables have commands
+ * waiting. It assumes that a table has, if that table was active within this time before the blocking began.
  */
 const RECENT_MS = 1_000;
 /** A stall of this length counts as risky, because a node that is blocked for 30 s loses its slots (peers/busy-peers.ts). */
@@ -44,7 +44,7 @@ export interface LongScriptDeps {
   readonly slices: Slices;
   /** When the script first began, monotonic ms. */
   readonly sinceMs: number;
-  /** `script-time-limit`. */
+  /** Returns the current value of the setting `script-time-limit`. */
   readonly limitMs: () => number;
   readonly shares: Pick<TableShares, "isWantedBeside">;
   readonly peers: { readonly hasPeers: boolean };
@@ -91,7 +91,7 @@ export class LongScript implements Pacer {
     }
   }
 
-  /** SCRIPT KILL or FUNCTION KILL: gives `OK` or the error. */
+  /** Handles SCRIPT KILL or FUNCTION KILL. Returns `OK`, or the error text if the script cannot be killed. */
   kill(kind: PreparedScript["kind"]): string {
     if (this.#context?.hasWritten) return UNKILLABLE;
     if (kind !== this.#script.kind) return busyText(this.#script.kind);

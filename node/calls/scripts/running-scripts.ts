@@ -14,7 +14,7 @@ export const NOT_BUSY = "NOTBUSY No scripts in execution right now.";
 export interface ScriptTimes {
   /** When the script first started, on this node's monotonic clock. */
   readonly sinceMs: number;
-  /** Its CPU time, as last reported. */
+  /** The CPU time that the script has used, as last reported by the node that runs it. */
   readonly usedMs: number;
 }
 
@@ -41,7 +41,7 @@ export class RunningScripts {
   /** `busy-reply-threshold`. 0 disables BUSY replies. */
   thresholdMs = 5_000;
   readonly #routes: Routes;
-  /** At most one for each node and table. */
+  /** The long scripts that are running in the cluster. A node runs at most one per table. */
   #all: RunningScript[] = [];
 
   constructor(routes: Routes) {

@@ -21,7 +21,7 @@ const MAX_ASKED = 10_000;
  */
 const SHARE_WAIT = { roundCount: 10, roundMs: 10 } as const;
 
-/** The parts of this node that peers reach. */
+/** The parts of this node that handle messages from peers about scripts and functions. */
 export interface ScriptPeersDeps {
   readonly clock: Clock;
   readonly bus: Bus;

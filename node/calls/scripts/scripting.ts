@@ -53,7 +53,7 @@ export class Scripting {
   readonly peers: ScriptPeers;
   readonly running: RunningScripts;
   readonly holds: TableHolds;
-  /** `script-time-limit`. */
+  /** The value of the setting `script-time-limit`. */
   limitMs = 30_000;
   readonly #deps: ScriptingDeps;
   readonly #attending: AttendedCallDeps;

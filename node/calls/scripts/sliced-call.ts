@@ -1,6 +1,7 @@
 /**
- * Executes a script or an EXEC in slices of a few milliseconds while its call holds the table. Other tables and replication
- * run between the slices. Each command is executed once, in the hold's lasting run, and nothing is committed here.
+ * Executes a long script or EXEC in slices of a few milliseconds, while the call has exclusive use of its table. Other tables and
+ * replication run between the slices. Each command is executed once, and its changes stay uncommitted from slice to slice.
+ * attended-call.ts commits them at the end.
  */
 
 import { EXEC_CODE } from "../../base/activity.ts";
@@ -33,7 +34,7 @@ export interface SlicedCallDeps {
   readonly attendance: Attendance;
   readonly origin: CallOrigin | undefined;
   readonly outputLimitBytes: number;
-  /** Throws where the call cannot go on. */
+  /** Throws if the call must be aborted, because it was cancelled or its table has changed. */
   readonly check: () => void;
   /** Called periodically once the script has run long enough to be reported as running. */
   readonly onLong: (script: PreparedScript, times: ScriptTimes) => void;
@@ -62,8 +63,8 @@ export class SlicedCall implements Slices {
   }
 
   /**
-   * Returns the replies of all commands. If a script first needs data from other nodes, returns that need, and the call must
-   * start over.
+   * Runs the call's commands, and returns their replies. If a script cannot run until data arrives from other nodes, returns a
+   * `ScriptNeed` instead. The caller must then wait for that data and restart the call.
    */
   async run(): Promise<Buffer | ScriptNeed> {
     try {
@@ -120,7 +121,10 @@ export class SlicedCall implements Slices {
     this.#sliceFromMs = undefined;
   }
 
-  /** Executes the command at `index`. A script is only prepared here. It is returned as a need, and `#runScript` runs it. */
+  /**
+   * Executes the command at `index`. If the command is a script, this only prepares it and returns a `ScriptNeed`.
+   * The caller then runs the script with `#runScript`.
+   */
   #execute(index: number): ScriptNeed | typeof UNFINISHED | undefined {
     const { runner, attendance } = this.#deps;
     runner.attendance = attendance;

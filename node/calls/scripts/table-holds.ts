@@ -24,8 +24,8 @@ export interface Hold {
   readonly pace: Pace;
   script: LongScript | undefined;
   /**
-   * Describes `script` once it has run long. As in Redis, only a script causes BUSY replies.
-   * During an EXEC, other calls just wait.
+   * Set once `script` has run long enough to be reported, after which it can cause BUSY replies.
+   * A long EXEC without a script never sets it, so other calls just wait, as in Redis.
    */
   running: RunningScript | undefined;
 }
@@ -102,7 +102,10 @@ export class TableHolds {
     return this.#reserved.get(call.table.id) === call;
   }
 
-  /** Does nothing unless the call has the reservation. */
+  /**
+   * Gives up the call's reservation of its table, so that waiting calls can continue.
+   * Does nothing if the call has no reservation.
+   */
   unreserve(call: SlotCall): void {
     if (!this.hasReserved(call)) return;
     this.#reserved.delete(call.table.id);
@@ -119,7 +122,10 @@ export class TableHolds {
     return hold;
   }
 
-  /** Says which script of the hold is running long, if any. */
+  /**
+   * Registers `running` as the long script of the call that holds the table, in place of the previous one.
+   * Pass undefined when the script has ended.
+   */
   setRunning(hold: Hold, running: RunningScript | undefined): void {
     if (hold.running !== undefined) this.#running.remove(hold.running.node, hold.running.table);
     if (running !== undefined) this.#running.add(running);
